@@ -9,8 +9,8 @@
  * A fresh page costs a page fault, so some free units stay warm: whoever takes and frees large
  * blocks all the time gets the same ones again. When there are too many, the kernel has those back
  * that were free the longest. A program that rests needs few; one that keeps giving pages back and
- * taking them again may keep more (warm_max). Failure: without the range, or when it is full, the
- * heap serves. */
+ * taking them again may keep more (warm_max), until it rests again. Failure: without the range, or
+ * when it is full, the heap serves. */
 #include "base/large.h"
 
 #include <pthread.h>
@@ -25,8 +25,9 @@ enum {
     UNIT_SIZE = TT_LARGE_ALIGN,
     UNIT_COUNT = 1 << 22, /* 16 GiB of addresses, not of memory */
     WARM_MIN = 1 << 5,    /* units: 128 KiB; what warm_max begins with */
-    WARM_MAX = 1 << 10,   /* 4 MiB; what it is once the program has had work */
+    WARM_MAX = 1 << 10,   /* 4 MiB; what it is while the program has work */
     COOLED_MAX = 1 << 13, /* 32 MiB; that is when so many units have gone back */
+    BUSY_MIN = 1 << 8,    /* 1 MiB; who frees less in a second rests: 256 page faults at most */
     SIZE_COUNT = 88,      /* lists by size: four for each power of two up to UNIT_COUNT */
     AGED = SIZE_COUNT,    /* the list by age */
     SPARSE_MIN = 16,      /* units: a zeroed block of this size has pages that are not used soon */
@@ -51,7 +52,8 @@ struct range {
     uint32_t end;                  /* of the units from here on none was ever taken */
     uint32_t warm_count;           /* of free units */
     uint32_t warm_max;             /* so many may be */
-    uint64_t cooled;               /* units that have gone back so far */
+    uint64_t cooled;               /* units that have gone back since it last rested */
+    uint64_t given;                /* units that were freed since the last tick */
     struct span spans[UNIT_COUNT]; /* by unit; those of the first ones are heads of lists */
     /* By unit: its page may be there, with anything in it. Of a block: when it was taken. */
     bool is_warm[UNIT_COUNT];
@@ -290,6 +292,13 @@ static void cool_oldest(uint32_t warm_max)
     release(cold, end - cold, false);
 }
 
+static void cool_down_to(uint32_t warm_max)
+{
+    while (range->warm_count > warm_max) {
+        cool_oldest(warm_max);
+    }
+}
+
 /* Each unit that goes back costs whoever takes it again a page fault. */
 static void note_cooled(uint32_t count)
 {
@@ -307,12 +316,27 @@ void tt_large_give(void *block)
     TT_ASSERT(!range->spans[first].is_free);
     memset(&range->is_warm[first], true, count);
     range->warm_count += count;
+    range->given += count;
     release(first, count, true);
     if (range->warm_count > range->warm_max) {
         note_cooled(range->warm_count - range->warm_max);
     }
-    while (range->warm_count > range->warm_max) {
-        cool_oldest(range->warm_max);
+    cool_down_to(range->warm_max);
+    (void)pthread_mutex_unlock(&range->lock);
+}
+
+void tt_large_tick(void)
+{
+    if (range == NULL) {
+        return;
+    }
+    (void)pthread_mutex_lock(&range->lock);
+    bool rests = range->given < BUSY_MIN;
+    range->given = 0;
+    if (rests) {
+        range->cooled = 0;
+        range->warm_max = WARM_MIN;
+        cool_down_to(WARM_MIN);
     }
     (void)pthread_mutex_unlock(&range->lock);
 }
@@ -323,9 +347,7 @@ void tt_large_give_back(void)
         return;
     }
     (void)pthread_mutex_lock(&range->lock);
-    while (range->warm_count > 0) {
-        cool_oldest(0);
-    }
+    cool_down_to(0);
     (void)pthread_mutex_unlock(&range->lock);
 }
 

@@ -25,6 +25,8 @@ size_t tt_large_size(const void *block);
 /* True: the block has room for so many bytes, where it is. It never becomes smaller. */
 bool tt_large_resize(void *block, size_t size);
 void tt_large_give(void *block); /* it is free */
+/* About once a second: a program that rests again gives back what it kept while it was busy. */
+void tt_large_tick(void);
 /* The kernel has all free blocks back: for whoever frees much that nobody takes again. */
 void tt_large_give_back(void);
 

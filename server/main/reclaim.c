@@ -56,9 +56,10 @@ void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *p
         .hand_over = hand_over, .cold = tt_cold_new(&cold), .is_cold = is_cold};
 }
 
-/* Snapshots, new leaders and lists read all of them. */
+/* Snapshots, new leaders and lists read all cold values. */
 void server_reclaimer_tick(struct server_reclaimer *reclaimer)
 {
+    tt_large_tick();
     uint64_t now_ms = tt_clock_ms(tt_clock_real());
     if (now_ms >= reclaimer->trim_ms) {
         reclaimer->trim_ms = now_ms + TRIM_MS;

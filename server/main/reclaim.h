@@ -20,7 +20,7 @@ struct server_reclaimer {
 };
 void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *pool,
                            const char *data_dir);
-/* Now and then, always on the same thread. */
+/* About once a second, always on the same thread. */
 void server_reclaimer_tick(struct server_reclaimer *reclaimer);
 /* The start is over: sheds what it needed. Nothing, when told again. */
 void server_reclaimer_settle(struct server_reclaimer *reclaimer);

@@ -114,6 +114,33 @@ static void all_that_is_free_goes_back_when_told(void **state)
     assert_int_equal(again[MIB - 1], 0);
 }
 
+/* Fills and frees a block: how many of its bytes are still there after so many ticks. */
+static size_t kept_of(size_t size, unsigned ticks)
+{
+    size_t kept = 0;
+    char *block = tt_xmalloc(size);
+    memset(block, 'x', size);
+    tt_free(block);
+    for (unsigned i = 0; i < ticks; i++) {
+        tt_large_tick();
+    }
+    TT_AUTO_FREE char *again = tt_xmalloc(size);
+    assert_ptr_equal(again, block);
+    for (size_t i = 0; i < size; i += TT_LARGE_ALIGN) {
+        kept += again[i] == 'x' ? TT_LARGE_ALIGN : 0;
+    }
+    return kept;
+}
+
+static void a_program_keeps_more_only_while_it_is_busy(void **state)
+{
+    (void)state; /* no fixture */
+    tt_free(tt_xmalloc(64 * MIB));
+    assert_int_equal(kept_of(2 * MIB, 1), 2 * MIB);
+    assert_in_range(kept_of(2 * MIB, 2), 0, MIB / 8); /* nothing was freed between the two */
+    assert_in_range(kept_of(2 * MIB, 0), 0, MIB / 8);
+}
+
 /* Each thread fills its blocks with its own sign, and must find it there. */
 static void *take_and_give(void *arg)
 {
@@ -132,6 +159,7 @@ static void *take_and_give(void *arg)
         if (round % 64 == 0) {
             tt_large_give_back();
         }
+        tt_large_tick();
     }
     for (size_t i = 0; i < HELD; i++) {
         tt_free(held[i]);
@@ -166,6 +194,7 @@ int main(void)
         cmocka_unit_test(a_block_grows_where_it_is_or_moves_with_its_bytes),
         cmocka_unit_test(much_that_is_freed_goes_back_to_the_kernel),
         cmocka_unit_test(all_that_is_free_goes_back_when_told),
+        cmocka_unit_test(a_program_keeps_more_only_while_it_is_busy),
         cmocka_unit_test(threads_never_share_a_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
