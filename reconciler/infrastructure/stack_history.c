@@ -1,5 +1,6 @@
 /* Revisions of a stack: each spec that has once been ready as a whole is kept, the newest ones.
- * When a newer one fails, the last good one is in force again, until the spec is changed.
+ * When a newer one fails, the last good one is in force again, until the spec is changed. Drift
+ * that is only told does not count against a spec: what it made would go with the next failure.
  *
  * A spec has failed when one of its resources cannot be done, or is not ready in time, or waits
  * that long for a value or a namespace. What it has made by then is taken down like everything that
@@ -183,7 +184,7 @@ int stack_judge(struct stack_pass *plan, struct tt_err *err)
     if (plan->failure.len > 0 || plan->good == plan->generation) {
         return TT_OK;
     }
-    if (plan->ready_count == plan->graph.part_count) {
+    if (plan->settled_count == plan->graph.part_count) {
         bool is_kept = false;
         int r = stack_check_room(plan, err);
         r = r == TT_OK ? keep(plan, &is_kept, err) : r;

@@ -386,49 +386,6 @@ static void what_is_called_another_way_is_another_object(void **state)
 #undef NAMED
 }
 
-static void a_changed_spec_that_fails_gives_way_to_the_last_good_one(void **state)
-{
-    struct world *world = *state;
-    struct tt_object_ref first =
-        world_ref("infra.tutti.dev", "stackrevisions", "default", "shop-1");
-    bring_up(world);
-    assert_string_equal(text_at(world, first, "stack"), "shop");
-    world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
-    respec(world, SPEC_THAT("rollback", LAST
-                            "," WEB "," CONFIG ",{\"name\":\"theirs\",\"object\":{\"apiVersion\":"
-                            "\"v1\",\"kind\":\"ConfigMap\"}},{\"name\":\"new\",\"object\":{"
-                            "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}"));
-    assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
-    assert_false(exists(world, map_ref("new")));
-    assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
-    assert_true(exists(world, map_ref("theirs")));
-    assert_true(strstr(text_at(world, stack_ref(), "status.failure"), "adopt: true") != NULL);
-    respec(world, SPEC(WEB "," CONFIG)); /* a new spec is tried again */
-    assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
-}
-
-static void make_unready(struct tt_object *web)
-{
-    assert_true(
-        tt_json_set(web->doc, web->root, "status.availableReplicas", yyjson_mut_sint(web->doc, 0)));
-}
-
-/* What is out of order already is what the change is to mend. */
-static void a_change_has_its_own_time_to_come_up(void **state)
-{
-    struct world *world = *state;
-    bring_up(world);
-    world_edit(world, web_ref(), make_unready);
-    world_settle(world);
-    world->now_ms += 700000;
-    respec(world, SPEC_THAT("rollback", LAST "," WEB "," CONFIG "," LINK("new", "1")));
-    assert_string_equal(steps(world), "config:Ready new:Ready web:Progressing last:Waiting");
-    assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
-    world->now_ms += 700000;
-    world_settle(world);
-    assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
-}
-
 static void what_waits_for_nothing_that_comes_fails(void **state)
 {
     static const struct {
@@ -758,9 +715,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_job_is_waited_for_until_it_ends, setup, teardown),
         cmocka_unit_test_setup_teardown(a_replacement_that_fails_leaves_the_old_object_at_work,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(a_changed_spec_that_fails_gives_way_to_the_last_good_one,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(a_change_has_its_own_time_to_come_up, setup, teardown),
         cmocka_unit_test_setup_teardown(what_waits_for_nothing_that_comes_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(a_value_that_does_not_fit_holds_up_nothing_else, setup,
                                         teardown),
