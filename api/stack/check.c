@@ -4,13 +4,21 @@
  * after the other in a scratch arena; issues are copied out of it. */
 #include "api/stack/fill.h"
 
-enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
+enum {
+    SCRATCH_CHUNK = 64 << 10,
+    SCRATCH_MAX = 64 << 20,
+    FILLED_MAX = 256 << 20, /* bytes of all objects: parameters can make gigabytes of a megabyte */
+};
 
 struct check {
     const struct tt_graph *graph; /* borrowed */
     struct tt_issues *issues;     /* borrowed */
     struct tt_arena *scratch;     /* owned; of one object */
+    size_t *filled;               /* borrowed; bytes so far, with those of outer stacks */
 };
+
+static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
+                       size_t *filled, struct tt_err *err);
 
 static void take_over(struct check *check, const struct tt_issues *found,
                       const struct tt_field_path *path)
@@ -36,7 +44,8 @@ static int check_inner(struct check *check, const struct tt_part *part, struct t
     struct tt_graph inner;
     int r = tt_graph_read(&source, found, &inner, err);
     return r != TT_OK ? r
-                      : tt_graph_check(&inner, yyjson_obj_get(source.spec, "outputs"), found, err);
+                      : check_graph(&inner, yyjson_obj_get(source.spec, "outputs"), found,
+                                    check->filled, err);
 }
 
 /* As it would be created; unknown_count > 0: with samples in it. */
@@ -93,11 +102,11 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
                                                : tt_fill(&fill, NULL, outputs, &path, &value, err);
 }
 
-int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
-                   struct tt_err *err)
+static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
+                       size_t *filled, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct check check = {graph, issues, scratch};
+    struct check check = {graph, issues, scratch, filled};
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
     struct tt_field_path item = {.parent = &list};
@@ -107,8 +116,23 @@ int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, struct tt_
     for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
         item.index = i;
         r = check_part(&check, &graph->parts[i], &path, err);
+        *filled += tt_arena_used(scratch);
         tt_arena_reset(scratch);
+        if (r == TT_OK && *filled > FILLED_MAX) {
+            r = TT_FAIL(
+                err, TT_ETOOLARGE,
+                "spec.resources[%u]: with parameters filled in, the objects up to here take "
+                "more than %d MiB: make several stacks of them",
+                i, FILLED_MAX >> 20);
+        }
     }
     r = r == TT_OK ? check_outputs(&check, outputs, err) : r;
     return r == TT_OK ? tt_issues_fail(issues, err) : r;
+}
+
+int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
+                   struct tt_err *err)
+{
+    size_t filled = 0;
+    return check_graph(graph, outputs, issues, &filled, err);
 }

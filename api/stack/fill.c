@@ -2,6 +2,8 @@
  * they decide what a number becomes, and, while checking, what may stand where. */
 #include "api/stack/fill.h"
 
+#include "api/kinds/applied.h"
+
 enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
 
 /* What a reference leads to. */
@@ -136,13 +138,25 @@ static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_va
 
 /* ---- checking ---- */
 
+/* Below metadata. One annotation holds the whole object as it was applied. */
+static bool includes_wish(struct tt_str path)
+{
+    struct tt_str member, annotation;
+    if (!tt_path_next(&path, &member)) {
+        return true;
+    }
+    return tt_str_eq_c(member, "annotations") &&
+           (!tt_path_next(&path, &annotation) || tt_str_eq_c(annotation, TT_LAST_APPLIED));
+}
+
 /* What a Secret holds goes into Secrets only, and of a Stack, which may hold Secrets, nothing but
  * its metadata and what it says of itself. */
 static const char *leak_of(const struct source *source, const struct place *place)
 {
     struct tt_str path = source->path, first = TT_STR("");
     bool is_named = tt_path_next(&path, &first);
-    if (source->kind == NULL || (is_named && tt_str_eq_c(first, "metadata"))) {
+    bool is_metadata = is_named && tt_str_eq_c(first, "metadata");
+    if (source->kind == NULL || (is_metadata && !includes_wish(path))) {
         return NULL;
     }
     if (tt_kind_is_stack(source->kind)) {

@@ -51,7 +51,7 @@ static const char *reading(struct fixture *fixture, const char *spec)
         r = tt_graph_check(&graph, yyjson_obj_get(source.spec, "outputs"), &issues, &err);
     }
     if (r != TT_OK) {
-        assert_int_equal(r, TT_EINVALID);
+        assert_true(r == TT_EINVALID || r == TT_ETOOLARGE);
         return tt_arena_printf(fixture->arena, "%s", tt_err_cause(&err));
     }
     for (uint32_t i = 0; i < graph.part_count; i++) {
@@ -69,6 +69,7 @@ static const char *reading(struct fixture *fixture, const char *spec)
     "\"spec\":{" spec ",\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{" \
     "\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}}"
 #define ALL(resources) "{\"resources\":[" resources "]}"
+#define OUTPUT(of)     "{\"resources\":[],\"outputs\":{\"x\":\"${" of "}\"}}"
 #define AT(index)      "spec.resources[" index "].object"
 
 static const struct {
@@ -115,6 +116,16 @@ static const struct {
              "(and 1 more)"},
     {"nor into outputs", "{\"resources\":[],\"outputs\":{\"x\":\"${secret/s:data.k}\"}}",
      "spec.outputs.x: ${secret/s:data.k}: what a Secret holds can only go into another Secret"},
+    {"nor by way of what was applied",
+     OUTPUT("secret/s:metadata.annotations[kubectl.kubernetes.io/last-applied-configuration]"),
+     "spec.outputs.x: ${secret/s:metadata.annotations[kubectl.kubernetes.io/"
+     "last-applied-configuration]}: what a Secret holds can only go into another Secret"},
+    {"nor with all its annotations", OUTPUT("secret/s:metadata.annotations"),
+     "spec.outputs.x: ${secret/s:metadata.annotations}: what a Secret holds can only go into "
+     "another Secret"},
+    {"nor with the metadata of a stack", OUTPUT("stack/s:metadata"),
+     "spec.outputs.x: ${stack/s:metadata}: of a Stack only status can be used"},
+    {"one annotation is no secret", OUTPUT("secret/s:metadata.annotations[example.com/x]"), ""},
     {"pods are made by others",
      ALL("{\"name\":\"p\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}}"),
      "spec.resources[0].object.kind: \"Pod\": a Deployment makes them"},
@@ -141,6 +152,25 @@ static void each_stack_is_read_or_its_fault_is_named(void **state)
     assert_int_equal(failed, 0);
 }
 
+/* So many ConfigMaps, each with a parameter of half a megabyte. */
+static const char *reading_of_copies(struct fixture *fixture, unsigned count)
+{
+    TT_AUTO_BUF struct tt_buf spec;
+    tt_buf_init(&spec, 1 << 20);
+    tt_buf_printf(&spec, "{\"parameters\":{\"p\":\"%500000s\"},\"resources\":[", "");
+    for (unsigned i = 0; i < count; i++) {
+        tt_buf_printf(&spec, "%s" MAP("r%u", "\"x\":\"${parameters.p}\""), i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&spec, "]}");
+    return reading(fixture, spec.ptr);
+}
+
+static void parameters_make_only_so_much_of_a_stack(void **state)
+{
+    assert_string_equal(reading_of_copies(*state, 3), "r0 r1 r2");
+    assert_non_null(strstr(reading_of_copies(*state, 1000), "more than 256 MiB"));
+}
+
 static void paths_lead_to_values(void **state)
 {
     struct fixture *fixture = *state;
@@ -162,6 +192,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_stack_is_read_or_its_fault_is_named, setup, teardown),
+        cmocka_unit_test_setup_teardown(parameters_make_only_so_much_of_a_stack, setup, teardown),
         cmocka_unit_test_setup_teardown(paths_lead_to_values, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
