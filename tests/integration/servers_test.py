@@ -213,6 +213,21 @@ class Servers(unittest.TestCase):
         self.assertEqual(self.get(wish)["status"]["address"], "192.0.2.7")
         self.remove(wish)
 
+    def test_the_provider_that_the_guide_teaches_hands_out_each_machine_once(self):
+        with open(f"{ROOT}/docs/infrastructure.md", encoding="utf-8") as guide:
+            self.install("rack", guide.read().split("```python\n")[1].split("```")[0])
+        os.mkdir(f"{self.dir}/rack.d")
+        os.mknod(f"{self.dir}/rack.d/192.0.2.9")
+        first, second = server("rack-1", "rack"), server("rack-2", "rack")
+        self.make(first)
+        wait_for("the first has it", lambda: self.ready(first)[0] == "True")
+        self.make(second)
+        wait_for("none is left", lambda: "no machine of the rack is free" in self.ready(second)[2])
+        self.remove(first)
+        wait_for("the second has it", lambda: self.ready(second)[0] == "True")
+        self.assertEqual(self.get(second)["status"]["address"], "192.0.2.9")
+        self.remove(second)
+
     def test_a_provider_that_hangs_is_ended_and_its_machine_is_found_again(self):
         """It has made the machine, and nobody hears of that."""
         hung = server("hung", settings={"hangs": "yes"}, timeoutSeconds=2)
