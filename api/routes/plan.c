@@ -4,7 +4,8 @@
  * Anybody may ask, and is told what he could see and do himself: an object that he may not read and
  * write is refused in the plan as it would be when it is applied. Nothing is stored. What stands
  * for things elsewhere is asked for there (api/admission/forecast.h) before the plan is answered.
- * Failure: 400 for a body that is no wish, 404 for a stack that is not there. */
+ * Failure: 400 for a body that is no wish, 403 for a stack that he may not read, 404 for one
+ * that is not there. */
 #include "api/routes/features.h"
 
 #include "api/admission/forecast.h"
@@ -36,24 +37,27 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
            TT_OK;
 }
 
-static int ask(struct planning *planning, const struct tt_object *object, const char *verb,
+static int ask(struct planning *planning, const struct tt_object_ref *ref, const char *verb,
                struct tt_err *err)
 {
-    const struct tt_kind *kind = object->kind;
-    struct tt_str ns = kind->namespaced ? tt_object_namespace(object) : TT_STR("");
     bool is_create = strcmp(verb, "create") == 0;
     const struct tt_rbac_request question = {.verb = tt_str_c(verb),
-                                             .group = kind->group,
-                                             .resource = kind->plural,
+                                             .group = ref->group,
+                                             .resource = ref->resource,
                                              .subresource = TT_STR(""),
-                                             .ns = ns,
-                                             .name =
-                                                 is_create ? TT_STR("") : tt_object_name(object)};
+                                             .ns = ref->ns,
+                                             .name = is_create ? TT_STR("") : ref->name};
+    planning->admission.compare_count = 0; /* nothing is written that would rely on them */
     return tt_admission_may(&planning->admission, &question)
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN, "you need the right to %s %.*s%s%.*s", verb,
-                         TT_STR_ARG(kind->plural), kind->group.len > 0 ? "." : "",
-                         TT_STR_ARG(kind->group));
+                         TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "",
+                         TT_STR_ARG(ref->group));
+}
+
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    return ask(ctx, ref, "get", err);
 }
 
 /* Roles give rights away, and stacks make objects: what their writer needs for that. */
@@ -73,9 +77,11 @@ static int admit(void *ctx, const struct tt_object *object, const struct tt_obje
                  struct tt_err *err)
 {
     struct planning *planning = ctx;
-    planning->admission.compare_count = 0;
-    int r = ask(planning, object, "get", err);
-    r = r ? r : ask(planning, object, old ? "update" : "create", err);
+    const struct tt_kind *kind = object->kind;
+    const struct tt_object_ref ref = {kind->group, kind->plural,
+                                      kind->namespaced ? tt_object_namespace(object) : TT_STR(""),
+                                      tt_object_name(object)};
+    int r = ask(planning, &ref, old ? "update" : "create", err);
     r = r ? r : judge(planning, object, NULL, err);
     return r || !old ? r : judge(planning, object, old, err);
 }
@@ -253,6 +259,7 @@ static int answer(struct api_request *rq, struct tt_version *version, struct tt_
                                           .stacks = yyjson_obj_get(body, "stacks"),
                                           .is_whole = yyjson_is_true(yyjson_obj_get(body, "whole")),
                                           .text = text_of,
+                                          .may_read = may_read,
                                           .admit = admit,
                                           .foresee = foresee,
                                           .ctx = &planning};

@@ -106,6 +106,18 @@ static int tell(struct planner *planner, const struct line *line, struct tt_err 
 
 /* ---- one object ---- */
 
+/* Of objects that are no stack's; a stack adds its own. */
+static struct tt_stack_world world_of(const struct planner *planner, const struct tt_graph *graph)
+{
+    const struct tt_plan_source *source = planner->source;
+    return (struct tt_stack_world){.version = source->version,
+                                   .arena = planner->scratch,
+                                   .graph = graph,
+                                   .text = source->text,
+                                   .may_read = source->may_read,
+                                   .ctx = source->ctx};
+}
+
 /* A copy of a Stack without the objects in it: those are lines of their own. */
 static yyjson_mut_val *shell_of(const struct tt_kind *kind, yyjson_mut_doc *doc,
                                 yyjson_mut_val *root)
@@ -196,6 +208,20 @@ static void refuse(struct planner *planner, struct tt_step *step, const struct t
     const char *why = tt_err_cause(cause);
     step->kind = TT_STEP_REFUSED;
     step->why = tt_arena_strndup(planner->keep, why, strlen(why));
+}
+
+/* True: the step is a refusal, and the same one whatever is stored. */
+static bool refuse_unreadable(struct planner *planner, const struct tt_stack_world *world,
+                              const struct tt_part *part, struct tt_step *ret_step)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (tt_world_may_read(world, &part->ref, &cause) == TT_OK) {
+        return false;
+    }
+    *ret_step = (struct tt_step){.part = part};
+    refuse(planner, ret_step, &cause);
+    return true;
 }
 
 static enum action action_of(enum tt_step_kind kind)
@@ -381,12 +407,32 @@ static void forget_old(struct tt_step *step)
     }
 }
 
+/* The stack was admitted with all that it lists. But an inner one may be planned as it is stored,
+ * with other resources, and what is protected may lie under the name of a successor. */
+static bool is_admitted(const struct planner *planner, const struct tt_part *part)
+{
+    return planner->depth == 1 && !part->is_protected;
+}
+
+/* Who refers to it finds nothing there. */
+static int tell_unreadable(struct planner *planner, struct tt_stack_world *world,
+                           const struct tt_step *step, struct tt_err *err)
+{
+    yyjson_doc *empty = NULL;
+    int r = tt_json_read(planner->keep, TT_STR("{}"), &empty, err);
+    world->planned[step->part - world->graph->parts] = yyjson_doc_get_root(empty);
+    return r == TT_OK ? tell_step(planner, world, step, err) : r;
+}
+
 static int plan_part(struct planner *planner, struct tt_stack_world *world,
                      const struct tt_part *part, bool is_needed, struct tt_err *err)
 {
     const struct tt_stack_id inner = {part->ref.ns, part->ref.name};
     struct tt_step step;
     yyjson_val *wanted = NULL;
+    if (!is_admitted(planner, part) && refuse_unreadable(planner, world, part, &step)) {
+        return tell_unreadable(planner, world, &step, err);
+    }
     int r = tt_step_find(world, part, &step, err);
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     r = r == TT_OK ? tell_step(planner, world, &step, err) : r;
@@ -419,14 +465,9 @@ static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, 
         return r;
     }
     r = tt_inventory_place(planner->source->version, planner->keep, stack, &graph, err);
-    struct tt_stack_world world = {
-        .version = planner->source->version,
-        .arena = planner->scratch,
-        .graph = &graph,
-        .stack = *stack,
-        .text = planner->source->text,
-        .ctx = planner->source->ctx,
-        .planned = tt_arena_alloc(planner->keep, (graph.part_count + 1) * sizeof *world.planned)};
+    struct tt_stack_world world = world_of(planner, &graph);
+    world.stack = *stack;
+    world.planned = tt_arena_alloc(planner->keep, (graph.part_count + 1) * sizeof *world.planned);
     const bool *needed = find_needed(planner, &graph);
     if (world.planned == NULL || needed == NULL) {
         return no_room(err);
@@ -493,14 +534,13 @@ static int admit(struct planner *planner, struct tt_step *step, struct tt_err *e
 static int plan_object(struct planner *planner, const struct tt_part *part, struct tt_err *err)
 {
     const struct tt_graph nothing = {.kinds = planner->source->kinds, .ns = planner->source->ns};
-    const struct tt_stack_world world = {.version = planner->source->version,
-                                         .arena = planner->scratch,
-                                         .graph = &nothing,
-                                         .text = planner->source->text,
-                                         .ctx = planner->source->ctx};
+    const struct tt_stack_world world = world_of(planner, &nothing);
     const struct tt_stack_id stack = {part->ref.ns, part->ref.name};
     struct tt_step step;
     yyjson_val *wanted = NULL;
+    if (refuse_unreadable(planner, &world, part, &step)) {
+        return tell_step(planner, &world, &step, err);
+    }
     int r = tt_step_find(&world, part, &step, err);
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     if (r == TT_OK && step.kind != TT_STEP_REFUSED) {
@@ -520,11 +560,7 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
 {
     const struct tt_plan_source *source = planner->source;
     const struct tt_graph nothing = {.kinds = source->kinds, .ns = source->ns};
-    const struct tt_stack_world world = {.version = source->version,
-                                         .arena = planner->keep,
-                                         .graph = &nothing,
-                                         .text = source->text,
-                                         .ctx = source->ctx};
+    struct tt_stack_world world = world_of(planner, &nothing);
     const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), source->ns,
                                       name};
     const struct tt_stack_id id = {source->ns, name};
@@ -533,7 +569,9 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
         .arena = planner->scratch};
     const struct tt_item *item = NULL;
     yyjson_val *root = NULL;
-    int r = tt_world_get(&world, &ref, &item, &root, err);
+    world.arena = planner->keep;
+    int r = tt_world_may_read(&world, &ref, err);
+    r = r == TT_OK ? tt_world_get(&world, &ref, &item, &root, err) : r;
     if (r == TT_OK && item == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND, "stacks." TT_STACK_GROUP " \"%.*s\" not found",
                        TT_STR_ARG(tt_str_head(name, 64)));

@@ -29,7 +29,10 @@ struct tt_plan_source {
     /* As of tt_stack_world. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
-    /* May whoever asks see and do this? old: a copy of what is stored, NULL: nothing. */
+    /* As of tt_stack_world: asked before anything that is stored there is looked at. */
+    int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
+    /* May whoever asks see and do this? Of a Stack: all that it lists, too. old: a copy of what is
+     * stored, NULL: nothing. */
     int (*admit)(void *ctx, const struct tt_object *object, const struct tt_object *old,
                  struct tt_err *err);
     /* Each object that was looked at, whether or not it is there. NULL: nobody asks. */

@@ -14,6 +14,12 @@ static int no_room(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
+int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
+                      struct tt_err *err)
+{
+    return world->may_read != NULL ? world->may_read(world->ctx, ref, err) : TT_OK;
+}
+
 int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                  const struct tt_item **ret_item, yyjson_val **ret_root, struct tt_err *err)
 {
@@ -54,7 +60,8 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
         *ret_root = world->planned[part - world->graph->parts];
         return TT_OK;
     }
-    return tt_world_get(world, ref, &item, ret_root, err);
+    int r = part == NULL ? tt_world_may_read(world, ref, err) : TT_OK;
+    return r == TT_OK ? tt_world_get(world, ref, &item, ret_root, err) : r;
 }
 
 /* ---- the wish ---- */
@@ -350,7 +357,7 @@ static void refuse_foreign(const struct tt_stack_world *world, struct tt_step *s
 /* Something is wrong with what the stack says, and others are not concerned. */
 static bool is_bad_value(int r)
 {
-    return r == TT_EBADREQUEST || r == TT_EINVALID;
+    return r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
 }
 
 int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,

@@ -44,12 +44,17 @@ struct tt_stack_world {
     /* The JSON of an item, sealed or not, in the arena; false: it does not open. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
-    void *ctx; /* passed to text */
+    /* Of plans: may whoever asks know what lies there, or that nothing does? NULL: he may. */
+    int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
+    void *ctx; /* passed to these */
     /* Of plans: what parts will be, by their index; NULL: as they are. References lead there. */
     yyjson_val **planned;
 };
 int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
                  struct tt_step *ret_step, struct tt_err *err) TT_MUST_USE;
+/* TT_EFORBIDDEN: may_read says no. */
+int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
+                      struct tt_err *err) TT_MUST_USE;
 /* The stored object at a place: *ret_item and *ret_root are NULL when there is none. */
 int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                  const struct tt_item **ret_item, yyjson_val **ret_root,

@@ -16,6 +16,7 @@ from cluster import Cluster, Settings, run_tests, wait_for
 STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 MAPS = "/api/v1/namespaces/default/configmaps"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
+PLAN = "/tutti/v1/plan"
 LINKS = 400  # of the chain: several plans
 
 
@@ -214,7 +215,7 @@ class Stacks(unittest.TestCase):
             return self.cluster.call("PUT", path, {**now, "spec": wish["spec"]}, codes=codes)
 
         def revision():
-            return self.call("POST", "/tutti/v1/plan", {"objects": [wish]})["revision"]
+            return self.call("POST", PLAN, {"objects": [wish]})["revision"]
 
         planned = revision()
         moved_a = self.call("GET", f"{MAPS}/moved-a")
@@ -225,6 +226,24 @@ class Stacks(unittest.TestCase):
                  lambda: self.call("GET", f"{MAPS}/moved-a")["data"]["n"] == "2")  # fmt: skip
         self.call("DELETE", f"{STACKS}/moved")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
+
+    def test_a_plan_tells_nothing_of_what_its_asker_may_not_read(self):
+        self.cluster.issue("user", "eve")
+
+        def secret(word):
+            return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "vault"},
+                    "immutable": True, "stringData": {"word": word}}  # fmt: skip
+
+        def told(word):
+            return self.call("POST", PLAN, {"objects": [secret(word)]}, user="eve")["changes"]
+
+        of_nothing = told("right")
+        self.assertIn("you need the right to get secrets", of_nothing[0]["why"])
+        self.call("POST", "/api/v1/namespaces/default/secrets", secret("right"), code=201)
+        self.assertEqual(told("right"), of_nothing)
+        self.assertEqual(told("wrong"), of_nothing)
+        self.call("POST", PLAN, {"stacks": ["none"]}, user="eve", code=403)
+        self.call("POST", PLAN, {"stacks": ["none"]}, code=404)
 
     def drift_and_undo(self):
         self.ctl("drift", "shop")

@@ -46,7 +46,14 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     return true;
 }
 
-/* Nobody may anything with objects called "theirs". */
+/* Nobody may read objects called "hidden". */
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    (void)ctx;
+    return tt_str_eq_c(ref->name, "hidden") ? TT_FAIL(err, TT_EFORBIDDEN, "unseen") : TT_OK;
+}
+
+/* Nobody may write objects called "theirs". */
 static int admit(void *ctx, const struct tt_object *object, const struct tt_object *old,
                  struct tt_err *err)
 {
@@ -93,6 +100,7 @@ static const char *plan(struct fixture *fixture, const char *objects)
                                           .ns = TT_STR("default"),
                                           .objects = yyjson_doc_get_root(doc),
                                           .text = text_of,
+                                          .may_read = may_read,
                                           .admit = admit};
     int r = tt_plan_make(&source, answer, &root, &err);
     if (r != TT_OK) {
@@ -123,6 +131,13 @@ static const char *plan(struct fixture *fixture, const char *objects)
     "[{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(                            \
         "shop", "") ",\"spec\":{"                                                                  \
                     "\"resources\":[" resources "]}}]"
+#define STACK(name, spec)                                                                          \
+    "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(name, "") ",\"spec\":{" spec \
+                                                                                "}}"
+#define RESOURCES(resources) "\"resources\":[" resources "]"
+#define FIXED(name, data)                                                                          \
+    "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(                                         \
+        name, "") ",\"immutable\":true,\"data\":{" data "}}"
 #define MARK ",\"annotations\":{\"infra.tutti.dev/stack\":\"default/shop\"}"
 #define WEB                                                                                        \
     "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"spec\":{\"selector\":{\"matchLabels\":" \
@@ -293,6 +308,33 @@ static void a_replacement_that_is_made_first_has_another_name(void **state)
                                  "  data[of] after=\"fixed-4\"\n"));
 }
 
+static void what_may_not_be_read_is_refused_whatever_is_stored(void **state)
+{
+    static const char refusal[] = "refuse - - ConfigMap hidden unseen -\n";
+    struct fixture *fixture = *state;
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"right\"") "]", refusal);
+    put(fixture, "o/core/configmaps/default/hidden", FIXED("hidden", "\"a\":\"right\""));
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"right\"") "]", refusal);
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"wrong\"") "]", refusal);
+}
+
+static void what_may_not_be_read_is_not_told_by_way_of_a_stack(void **state)
+{
+    static const char hidden[] = PART_MAP("hidden", "");
+    static const char user[] = PART_MAP("user", "\"a\":\"${hidden.data.a}\"");
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/hidden", MAP("hidden", "\"a\":\"hunter2\""));
+    const char *text =
+        plan(fixture, SHOP(PART_MAP("user", "\"a\":\"${configmap/hidden:data.a}\"")));
+    assert_non_null(strstr(text, "refuse default/shop user ConfigMap user unseen -\n"));
+    assert_null(strstr(text, "hunter2"));
+    text = plan(fixture,
+                tt_arena_printf(fixture->arena, SHOP(PART("in", STACK("in", RESOURCES("%s,%s")))),
+                                hidden, user));
+    assert_non_null(strstr(text, "refuse default/in hidden ConfigMap hidden unseen -\n"));
+    assert_null(strstr(text, "hunter2"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +347,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(who_uses_what_is_replaced_changes_too, setup, teardown),
         cmocka_unit_test_setup_teardown(a_replacement_that_is_made_first_has_another_name, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_refused_whatever_is_stored, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_not_told_by_way_of_a_stack, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
