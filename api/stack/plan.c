@@ -26,6 +26,8 @@ struct planner {
     int64_t counts[ACTION_COUNT];        /* changes by action */
     unsigned depth;                      /* of stacks in stacks */
     size_t object;                       /* of the wish, that is being planned */
+    struct tt_future future;             /* owned; what the wish has changed so far */
+    bool is_wish; /* its objects are planned, not stacks as they are stored */
 };
 /* One line of the plan. */
 struct line {
@@ -115,7 +117,8 @@ static struct tt_stack_world world_of(const struct planner *planner, const struc
                                    .graph = graph,
                                    .text = source->text,
                                    .may_read = source->may_read,
-                                   .ctx = source->ctx};
+                                   .ctx = source->ctx,
+                                   .future = planner->is_wish ? &planner->future : NULL};
 }
 
 /* A copy of a Stack without the objects in it: those are lines of their own. */
@@ -379,8 +382,8 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
 
 /* ---- a stack ---- */
 
-static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, yyjson_val *spec,
-                      struct tt_err *err);
+static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
+                      yyjson_val **ret_seen, struct tt_err *err);
 
 /* Which parts others refer to. */
 static bool *find_needed(struct planner *planner, const struct tt_graph *graph)
@@ -407,6 +410,17 @@ static void forget_old(struct tt_step *step)
     }
 }
 
+/* For those that are planned later and refer to it. */
+static int note_future(struct planner *planner, struct tt_step *step, struct tt_err *err)
+{
+    struct tt_object_ref ref = step->part->ref;
+    ref.name = step->successor.len > 0 ? step->successor : ref.name;
+    forget_old(step);
+    return planner->is_wish && is_changing(step)
+               ? tt_future_put(&planner->future, &ref, step->wanted.root, err)
+               : TT_OK;
+}
+
 /* The stack was admitted with all that it lists. But an inner one may be planned as it is stored,
  * with other resources, and what is protected may lie under the name of a successor. */
 static bool is_admitted(const struct planner *planner, const struct tt_part *part)
@@ -427,7 +441,7 @@ static int tell_unreadable(struct planner *planner, struct tt_stack_world *world
 static int plan_part(struct planner *planner, struct tt_stack_world *world,
                      const struct tt_part *part, bool is_needed, struct tt_err *err)
 {
-    const struct tt_stack_id inner = {part->ref.ns, part->ref.name};
+    yyjson_val **planned = &world->planned[part - world->graph->parts];
     struct tt_step step;
     yyjson_val *wanted = NULL;
     if (!is_admitted(planner, part) && refuse_unreadable(planner, world, part, &step)) {
@@ -436,22 +450,60 @@ static int plan_part(struct planner *planner, struct tt_stack_world *world,
     int r = tt_step_find(world, part, &step, err);
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     r = r == TT_OK ? tell_step(planner, world, &step, err) : r;
+    r = r == TT_OK ? note_future(planner, &step, err) : r;
     bool is_stack = tt_kind_is_stack(part->kind) && step.kind != TT_STEP_REFUSED;
     if (r != TT_OK || !(is_stack || (is_needed && is_changing(&step)))) {
         return r;
     }
-    forget_old(&step);
     r = read_wanted(planner, &step, &wanted, err);
-    world->planned[part - world->graph->parts] = is_changing(&step) ? wanted : NULL;
-    return r == TT_OK && is_stack ? plan_stack(planner, &inner, yyjson_obj_get(wanted, "spec"), err)
-                                  : r;
+    *planned = is_changing(&step) ? wanted : NULL;
+    return r == TT_OK && is_stack ? plan_stack(planner, &part->ref, wanted, planned, err) : r;
 }
 
-static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, yyjson_val *spec,
-                      struct tt_err *err)
+/* Its outputs follow from its resources as they are going to be; those that are not known yet are
+ * left out. Others can refer to nothing of a stack but its metadata and status. */
+static int plan_outputs(struct planner *planner, const struct tt_stack_world *world,
+                        yyjson_val *root, yyjson_val **ret_seen, struct tt_err *err)
 {
+    const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
+                                      world->stack.ns, world->stack.name};
+    yyjson_val *status = yyjson_obj_get(root, "status");
+    yyjson_mut_doc *doc = tt_json_new(planner->scratch);
+    yyjson_mut_val *outputs = NULL;
+    const char *why = NULL;
+    if (doc == NULL) {
+        return no_room(err);
+    }
+    int r = tt_stack_outputs(world, tt_json_get(root, "spec.outputs"), doc, &outputs, &why, err);
+    yyjson_mut_val *before = yyjson_val_mut_copy(doc, yyjson_obj_get(status, "outputs"));
+    if (r != TT_OK || outputs == before ||
+        (outputs != NULL && before != NULL && tt_json_equal(outputs, before))) {
+        return r;
+    }
+    yyjson_mut_val *seen = yyjson_mut_obj(doc);
+    if (!tt_json_put(doc, seen, TT_STR("metadata"),
+                     yyjson_val_mut_copy(doc, yyjson_obj_get(root, "metadata"))) ||
+        (status != NULL &&
+         !tt_json_put(doc, seen, TT_STR("status"), yyjson_val_mut_copy(doc, status))) ||
+        !tt_json_set(doc, seen, "status.outputs",
+                     outputs != NULL ? outputs : yyjson_mut_obj(doc))) {
+        return no_room(err);
+    }
+    r = tt_future_put(&planner->future, &ref, seen, err);
+    return r == TT_OK && ret_seen != NULL
+               ? tt_future_get(&planner->future, &ref, planner->keep, ret_seen, err)
+               : r;
+}
+
+/* root: the stack as it is going to be. ret_seen: what those find that refer to it, untouched where
+ * its outputs stay; may be NULL. */
+static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
+                      yyjson_val **ret_seen, struct tt_err *err)
+{
+    const struct tt_stack_id stack = {ref->ns, ref->name};
+    yyjson_val *spec = yyjson_obj_get(root, "spec");
     const struct tt_graph_source source = {
-        .arena = planner->keep, .kinds = planner->source->kinds, .ns = stack->ns, .spec = spec};
+        .arena = planner->keep, .kinds = planner->source->kinds, .ns = stack.ns, .spec = spec};
     struct tt_graph graph = {0};
     struct tt_issues issues;
     tt_issues_init(&issues, planner->keep);
@@ -464,9 +516,9 @@ static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, 
     if (r != TT_OK) {
         return r;
     }
-    r = tt_inventory_place(planner->source->version, planner->keep, stack, &graph, err);
+    r = tt_inventory_place(planner->source->version, planner->keep, &stack, &graph, err);
     struct tt_stack_world world = world_of(planner, &graph);
-    world.stack = *stack;
+    world.stack = stack;
     world.planned = tt_arena_alloc(planner->keep, (graph.part_count + 1) * sizeof *world.planned);
     const bool *needed = find_needed(planner, &graph);
     if (world.planned == NULL || needed == NULL) {
@@ -480,7 +532,8 @@ static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, 
         tt_arena_reset(planner->scratch);
     }
     planner->depth--;
-    return r == TT_OK ? tell_leaving(planner, stack, &graph, err) : r;
+    r = r == TT_OK ? plan_outputs(planner, &world, root, ret_seen, err) : r;
+    return r == TT_OK ? tell_leaving(planner, &stack, &graph, err) : r;
 }
 
 /* ---- an object of the wish ---- */
@@ -535,7 +588,7 @@ static int plan_object(struct planner *planner, const struct tt_part *part, stru
 {
     const struct tt_graph nothing = {.kinds = planner->source->kinds, .ns = planner->source->ns};
     const struct tt_stack_world world = world_of(planner, &nothing);
-    const struct tt_stack_id stack = {part->ref.ns, part->ref.name};
+    bool is_last = planner->object + 1 == yyjson_arr_size(planner->source->objects);
     struct tt_step step;
     yyjson_val *wanted = NULL;
     if (refuse_unreadable(planner, &world, part, &step)) {
@@ -547,12 +600,13 @@ static int plan_object(struct planner *planner, const struct tt_part *part, stru
         r = admit(planner, &step, err);
     }
     r = r == TT_OK ? tell_step(planner, &world, &step, err) : r;
+    r = r == TT_OK && !is_last ? note_future(planner, &step, err) : r;
     if (r != TT_OK || !tt_kind_is_stack(part->kind) || step.kind == TT_STEP_REFUSED) {
         return r;
     }
     r = read_wanted(planner, &step, &wanted, err);
     tt_arena_reset(planner->scratch); /* of a large stack all of this is several times there */
-    return r == TT_OK ? plan_stack(planner, &stack, yyjson_obj_get(wanted, "spec"), err) : r;
+    return r == TT_OK ? plan_stack(planner, &part->ref, wanted, NULL, err) : r;
 }
 
 /* A stack as it is stored: what it would do next. */
@@ -563,7 +617,6 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
     struct tt_stack_world world = world_of(planner, &nothing);
     const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), source->ns,
                                       name};
-    const struct tt_stack_id id = {source->ns, name};
     struct tt_object object = {
         .kind = tt_kinds_kind(source->kinds, TT_STR(TT_STACK_VERSION), TT_STR("Stack")),
         .arena = planner->scratch};
@@ -580,7 +633,7 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
     object.root = r == TT_OK ? yyjson_mut_doc_get_root(object.doc) : NULL;
     r = r == TT_OK ? source->admit(source->ctx, &object, NULL, err) : r;
     tt_arena_reset(planner->scratch);
-    return r == TT_OK ? plan_stack(planner, &id, yyjson_obj_get(root, "spec"), err) : r;
+    return r == TT_OK ? plan_stack(planner, &ref, root, NULL, err) : r;
 }
 
 static int finish(struct planner *planner, yyjson_mut_val **ret_plan, struct tt_err *err)
@@ -604,7 +657,8 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
                               .doc = doc,
                               .changes = yyjson_mut_arr(doc),
                               .keep = keep,
-                              .scratch = scratch};
+                              .scratch = scratch,
+                              .future = {.arena = keep}};
     yyjson_val *object;
     size_t i, n;
     int r = planner.changes != NULL ? TT_OK : no_room(err);
@@ -618,6 +672,8 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         struct tt_str name = tt_json_str_of(object);
         r = r == TT_OK ? plan_stored(&planner, name.len > 0 ? name : TT_STR("-"), err) : r;
     }
+    tt_future_fini(&planner.future); /* what stored stacks would do is no part of the wish */
+    planner.is_wish = true;
     yyjson_arr_foreach(source->objects, i, n, object)
     {
         struct tt_part part;
@@ -626,5 +682,6 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         r = r == TT_OK ? plan_object(&planner, &part, err) : r;
         tt_arena_reset(scratch);
     }
+    tt_future_fini(&planner.future);
     return r == TT_OK ? finish(&planner, ret_plan, err) : r;
 }

@@ -60,8 +60,12 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
         *ret_root = world->planned[part - world->graph->parts];
         return TT_OK;
     }
-    int r = part == NULL ? tt_world_may_read(world, ref, err) : TT_OK;
-    return r == TT_OK ? tt_world_get(world, ref, &item, ret_root, err) : r;
+    if (part != NULL) {
+        return tt_world_get(world, ref, &item, ret_root, err);
+    }
+    int r = tt_world_may_read(world, ref, err);
+    r = r == TT_OK ? tt_future_get(world->future, ref, world->arena, ret_root, err) : r;
+    return r == TT_OK && *ret_root == NULL ? tt_world_get(world, ref, &item, ret_root, err) : r;
 }
 
 /* ---- the wish ---- */

@@ -11,6 +11,7 @@
 #define API_STACK_STEP_H
 
 #include "api/stack/fill.h"
+#include "api/stack/future.h"
 #include "api/stack/inventory.h"
 
 enum tt_step_kind {
@@ -49,6 +50,8 @@ struct tt_stack_world {
     void *ctx; /* passed to these */
     /* Of plans: what parts will be, by their index; NULL: as they are. References lead there. */
     yyjson_val **planned;
+    const struct tt_future
+        *future; /* the same of objects beside the stack; borrowed; may be NULL */
 };
 int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
                  struct tt_step *ret_step, struct tt_err *err) TT_MUST_USE;

@@ -5,7 +5,8 @@
  *   deleted: take everything down in reverse → let go of the finalizer
  *
  * Objects carry a mark that wakes the stack when they change. What it waits for beside them (an
- * object that is another's, a value outside of the stack) is looked at again after AGAIN_MS.
+ * object that is another's, a value outside of the stack) is looked at again after AGAIN_MS;
+ * once all is ready, a value outside that has changed is found after KEPT_AGAIN_MS.
  * Failure: a pass that is full commits what it has and goes on; whoever leads next finds the rest
  * undone and does it, for each object commits together with the row that remembers it. */
 #include <stdarg.h>

@@ -157,6 +157,25 @@ static void put_row(struct fixture *fixture, const char *key, const char *json)
     (void)store_fixture_op(&fixture->store, &op);
 }
 
+/* A Stack that has come up: its spec and status, and more of its metadata. */
+static void put_stack(struct fixture *fixture, const char *name, const char *more, const char *spec,
+                      const char *status)
+{
+    put(fixture, tt_arena_printf(fixture->arena, "o/infra.tutti.dev/stacks/default/%s", name),
+        tt_arena_printf(fixture->arena,
+                        "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(
+                            "%s", ",\"generation\":1%s") ",\"spec\":{%s},\"status\":{%s}}",
+                        name, more, spec, status));
+}
+
+/* It cannot be changed, is the shop's, and says "a": "1". */
+static void put_fixed(struct fixture *fixture)
+{
+    put(fixture, "o/core/configmaps/default/fixed",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
+            "fixed", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\"}}");
+}
+
 static void assert_plan(struct fixture *fixture, const char *objects, const char *wanted)
 {
     assert_string_equal(plan(fixture, objects), wanted);
@@ -335,6 +354,44 @@ static void what_may_not_be_read_is_not_told_by_way_of_a_stack(void **state)
     assert_null(strstr(text, "hunter2"));
 }
 
+static void outputs_of_an_inner_stack_follow_from_its_plan(void **state)
+{
+#define GIVING(value)                                                                              \
+    "\"parameters\":{\"p\":\"" value "\"},\"outputs\":{\"v\":\"${parameters.p}\"}," RESOURCES("")
+    static const char fixed[] = PART("fixed", FIXED("fixed", "\"a\":\"${in.status.outputs.v}\""));
+    struct fixture *fixture = *state;
+    put_stack(fixture, "in", MARK, GIVING("1"), "\"outputs\":{\"v\":\"1\"}");
+    put_fixed(fixture);
+    const char *text = plan(fixture, tt_arena_printf(fixture->arena, SHOP("%s,%s"),
+                                                     PART("in", STACK("in", GIVING("2"))), fixed));
+    assert_non_null(strstr(text, "replace default/shop fixed ConfigMap fixed data 2\n"
+                                 "  data[a] before=\"1\" after=\"2\"\n"));
+    text = plan(fixture, tt_arena_printf(fixture->arena, SHOP("%s,%s"),
+                                         PART("in", STACK("in", GIVING("1"))), fixed));
+    assert_null(strstr(text, "replace"));
+#undef GIVING
+}
+
+static void a_stack_sees_what_earlier_objects_of_the_wish_become(void **state)
+{
+    static const char *const earlier[][2] = {
+        {MAP("src", "\"k\":\"2\""), "configmap/src:data.k"},
+        {STACK("base", RESOURCES(PART_MAP("made", "\"k\":\"2\""))), "configmap/made:data.k"},
+        {STACK("base", "\"outputs\":{\"k\":\"2\"}," RESOURCES("")), "stack/base:status.outputs.k"}};
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/src", MAP("src", "\"k\":\"1\""));
+    put_fixed(fixture);
+    for (size_t i = 0; i < sizeof earlier / sizeof earlier[0]; i++) {
+        const char *wish = tt_arena_printf(
+            fixture->arena,
+            "[%s," STACK("shop", RESOURCES(PART("fixed", FIXED("fixed", "\"a\":\"${%s}\"")))) "]",
+            earlier[i][0], earlier[i][1]);
+        assert_non_null(strstr(plan(fixture, wish),
+                               "replace default/shop fixed ConfigMap fixed data 2\n"
+                               "  data[a] before=\"1\" after=\"2\"\n"));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -351,6 +408,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_may_not_be_read_is_refused_whatever_is_stored, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(what_may_not_be_read_is_not_told_by_way_of_a_stack, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(outputs_of_an_inner_stack_follow_from_its_plan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_stack_sees_what_earlier_objects_of_the_wish_become, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
