@@ -344,7 +344,7 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
                               struct tt_err *err);
 
 static int tell_leaving(struct planner *planner, const struct tt_stack_id *stack,
-                        const struct tt_graph *graph, struct tt_err *err)
+                        const struct tt_graph *graph, bool is_leaving_all, struct tt_err *err)
 {
     struct tt_inventory inventory;
     int r = tt_inventory_read(planner->source->version, planner->keep, stack, &inventory, err);
@@ -353,29 +353,39 @@ static int tell_leaving(struct planner *planner, const struct tt_stack_id *stack
         if (tt_graph_part_of(graph, &holding->ref) != NULL) {
             continue;
         }
-        const struct line line = {.action = holding->is_retained ? RELEASE : DELETE,
+        bool stays = is_leaving_all || holding->is_retained;
+        const struct line line = {.action = stays ? RELEASE : DELETE,
                                   .stack = stack,
                                   .resource = holding->name,
                                   .kind = holding->kind,
                                   .ref = &holding->ref};
         r = tell(planner, &line, err);
-        if (r == TT_OK && !holding->is_retained) {
+        if (r == TT_OK && !stays) {
             r = tell_inner_leaving(planner, holding, err);
         }
     }
     return r;
 }
 
+/* A stack that is deleted takes along what it has made, or leaves all of it in place. */
 static int tell_inner_leaving(struct planner *planner, const struct tt_holding *holding,
                               struct tt_err *err)
 {
     static const struct tt_graph nothing;
+    const struct tt_stack_world world = world_of(planner, &nothing);
     const struct tt_stack_id inner = {holding->ref.ns, holding->ref.name};
-    if (!tt_str_eq_c(holding->ref.group, TT_STACK_GROUP) || planner->depth == DEPTH_MAX) {
+    const struct tt_item *item = NULL;
+    yyjson_val *root = NULL;
+    if (!tt_str_eq_c(holding->ref.group, TT_STACK_GROUP) ||
+        !tt_str_eq_c(holding->ref.resource, TT_STACK_PLURAL) || planner->depth == DEPTH_MAX ||
+        tt_world_may_read(&world, &holding->ref, NULL) != TT_OK) {
         return TT_OK;
     }
+    int r = tt_world_get(&world, &holding->ref, &item, &root, err);
+    bool is_leaving_all = tt_str_eq_c(tt_json_get_str(root, "spec.deletionPolicy"), "Retain");
+    tt_arena_reset(planner->scratch);
     planner->depth++;
-    int r = tell_leaving(planner, &inner, &nothing, err);
+    r = r == TT_OK ? tell_leaving(planner, &inner, &nothing, is_leaving_all, err) : r;
     planner->depth--;
     return r;
 }
@@ -533,7 +543,7 @@ static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, 
     }
     planner->depth--;
     r = r == TT_OK ? plan_outputs(planner, &world, root, ret_seen, err) : r;
-    return r == TT_OK ? tell_leaving(planner, &stack, &graph, err) : r;
+    return r == TT_OK ? tell_leaving(planner, &stack, &graph, false, err) : r;
 }
 
 /* ---- an object of the wish ---- */

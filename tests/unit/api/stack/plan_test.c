@@ -392,6 +392,37 @@ static void a_stack_sees_what_earlier_objects_of_the_wish_become(void **state)
     }
 }
 
+static void an_inner_stack_that_retains_lets_go_of_its_objects(void **state)
+{
+    struct fixture *fixture = *state;
+    put_row(
+        fixture, "t/stack-resources/default.shop.in",
+        "{\"kind\":\"Stack\",\"group\":\"infra.tutti.dev\",\"resource\":\"stacks\",\"namespace\":"
+        "\"default\",\"name\":\"in\"}");
+    put_row(fixture, "t/stack-resources/default.in.old",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"old\"}");
+    put_stack(fixture, "in", MARK, "", "");
+    assert_non_null(strstr(plan(fixture, SHOP("")), "delete default/in old ConfigMap old"));
+    put_stack(fixture, "in", MARK, "\"deletionPolicy\":\"Retain\"", "");
+    assert_non_null(strstr(plan(fixture, SHOP("")), "delete default/shop in Stack in - -\n"
+                                                    "release default/in old ConfigMap old - -\n"));
+}
+
+/* Servers are of the same group as Stacks. */
+static void a_server_that_goes_takes_nothing_from_a_stack_of_its_name(void **state)
+{
+    struct fixture *fixture = *state;
+    put_row(
+        fixture, "t/stack-resources/default.shop.web",
+        "{\"kind\":\"Server\",\"group\":\"infra.tutti.dev\",\"resource\":\"servers\",\"namespace\":"
+        "\"default\",\"name\":\"web\"}");
+    put_row(fixture, "t/stack-resources/default.web.old",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"old\"}");
+    assert_null(strstr(plan(fixture, SHOP("")), "ConfigMap old"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -413,6 +444,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_stack_sees_what_earlier_objects_of_the_wish_become, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(an_inner_stack_that_retains_lets_go_of_its_objects, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_server_that_goes_takes_nothing_from_a_stack_of_its_name,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
