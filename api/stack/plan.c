@@ -448,7 +448,44 @@ static int tell_unreadable(struct planner *planner, struct tt_stack_world *world
     return r == TT_OK ? tell_step(planner, world, step, err) : r;
 }
 
-static int plan_part(struct planner *planner, struct tt_stack_world *world,
+/* Somebody else has deleted it, as the stack's controller sees it: the stack was ready with it, has
+ * not taken it away itself, and is not about to change. */
+static int find_deletion(const struct tt_stack_world *world, yyjson_val *stack,
+                         struct tt_step *step, struct tt_err *err)
+{
+    struct tt_holding holding;
+    int r = tt_holding_get(world->version, world->arena, &world->stack, step->part->name, &holding,
+                           err);
+    step->is_drift = r == TT_OK && holding.item != NULL &&
+                     tt_is_same_object(&holding.ref, &step->part->ref) &&
+                     !(holding.past & TT_HOLDING_REPLACED) &&
+                     tt_json_get_i64(stack, "status.goodGeneration", 0) ==
+                         tt_json_get_i64(stack, "metadata.generation", -1);
+    return r;
+}
+
+/* Applying the wish does nothing about drift that the stack does not repair. Who asks about the
+ * stored stack is told of it. */
+static int leave_drift(const struct planner *planner, const struct tt_stack_world *world,
+                       yyjson_val *stack, struct tt_step *step, struct tt_err *err)
+{
+    if (!planner->is_wish || !is_changing(step)) {
+        return TT_OK;
+    }
+    struct tt_str policy = tt_json_get_str(stack, "spec.driftPolicy");
+    if (!tt_str_eq_c(policy, "report") && !tt_str_eq_c(policy, "ignore")) {
+        return TT_OK;
+    }
+    int r = step->kind == TT_STEP_CREATE ? find_deletion(world, stack, step, err) : TT_OK;
+    if (step->is_drift) {
+        *step = (struct tt_step){
+            .part = step->part, .kind = TT_STEP_NONE, .item = step->item, .stored = step->stored};
+    }
+    return r;
+}
+
+/* stack: the one that it is part of, as it is going to be. */
+static int plan_part(struct planner *planner, struct tt_stack_world *world, yyjson_val *stack,
                      const struct tt_part *part, bool is_needed, struct tt_err *err)
 {
     yyjson_val **planned = &world->planned[part - world->graph->parts];
@@ -458,10 +495,12 @@ static int plan_part(struct planner *planner, struct tt_stack_world *world,
         return tell_unreadable(planner, world, &step, err);
     }
     int r = tt_step_find(world, part, &step, err);
+    r = r == TT_OK ? leave_drift(planner, world, stack, &step, err) : r;
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     r = r == TT_OK ? tell_step(planner, world, &step, err) : r;
     r = r == TT_OK ? note_future(planner, &step, err) : r;
-    bool is_stack = tt_kind_is_stack(part->kind) && step.kind != TT_STEP_REFUSED;
+    bool will_be = is_changing(&step) || step.item != NULL;
+    bool is_stack = tt_kind_is_stack(part->kind) && step.kind != TT_STEP_REFUSED && will_be;
     if (r != TT_OK || !(is_stack || (is_needed && is_changing(&step)))) {
         return r;
     }
@@ -538,7 +577,7 @@ static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, 
     planner->depth++;
     for (uint32_t i = 0; r == TT_OK && i < graph.part_count; i++) {
         uint32_t at = graph.order[i];
-        r = plan_part(planner, &world, &graph.parts[at], needed[at], err);
+        r = plan_part(planner, &world, root, &graph.parts[at], needed[at], err);
         tt_arena_reset(planner->scratch);
     }
     planner->depth--;

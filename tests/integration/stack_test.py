@@ -245,6 +245,23 @@ class Stacks(unittest.TestCase):
         self.call("POST", PLAN, {"stacks": ["none"]}, user="eve", code=403)
         self.call("POST", PLAN, {"stacks": ["none"]}, code=404)
 
+    def test_drift_that_stays_is_no_change_in_the_plan(self):
+        for policy in ("report", "ignore"):
+            changed, gone = f"{policy}-changed", f"{policy}-gone"
+            parts = [config_map(name, {"n": "1"}) for name in (changed, gone)]
+            path = self.write("stays.json", stack("stays", *parts, driftPolicy=policy))
+            self.ctl("apply", "-f", path, "--wait")
+            self.call("PUT", f"{MAPS}/{changed}",
+                      {**self.call("GET", f"{MAPS}/{changed}"), "data": {"n": "2"}})  # fmt: skip
+            self.call("DELETE", f"{MAPS}/{gone}")
+            self.assertIn("Nothing to do", self.ctl("plan", "-f", path))
+            self.assertIn("1 to create, 1 to change", self.ctl("drift", "stays", code=2))
+            self.write("stays.json", stack("stays", *parts, driftPolicy=policy, driftLimit=3))
+            self.assertIn("1 to create, 1 to change, 1 unchanged",
+                          self.ctl("plan", "-f", path, code=2))  # fmt: skip
+            self.call("DELETE", f"{STACKS}/stays")
+            wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
+
     def drift_and_undo(self):
         self.ctl("drift", "shop")
         shop_a = self.call("GET", f"{MAPS}/shop-a")
