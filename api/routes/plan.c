@@ -124,6 +124,50 @@ static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_er
     return r;
 }
 
+/* A field that is misspelt would be answered with "nothing to do". */
+static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
+{
+    static const struct {
+        const char *name; /* of the field */
+        yyjson_type type; /* of its value */
+        const char *what; /* that type, for people */
+    } fields[] = {{"namespace", YYJSON_TYPE_STR, "a text"},
+                  {"objects", YYJSON_TYPE_ARR, "a list of objects"},
+                  {"stacks", YYJSON_TYPE_ARR, "a list of names"},
+                  {"whole", YYJSON_TYPE_BOOL, "true or false"}};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        if (tt_str_eq_c(name, fields[i].name)) {
+            return yyjson_is_null(val) || yyjson_get_type(val) == fields[i].type
+                       ? TT_OK
+                       : TT_FAIL(err, TT_EBADREQUEST, "%s must be %s", fields[i].name,
+                                 fields[i].what);
+        }
+    }
+    return TT_FAIL(err, TT_EBADREQUEST,
+                   "unknown field \"%.*s\": there are objects, stacks, namespace and whole",
+                   TT_STR_ARG(tt_utf8_head(name, 64)));
+}
+
+static int check_body(yyjson_val *body, struct tt_err *err)
+{
+    yyjson_val *key, *val;
+    size_t i, n;
+    int r = yyjson_is_obj(body)
+                ? TT_OK
+                : TT_FAIL(err, TT_EBADREQUEST, "the body must be {\"objects\": […]}");
+    yyjson_obj_foreach(body, i, n, key, val)
+    {
+        r = r ? r : check_field(tt_json_str_of(key), val, err);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(body, "stacks"), i, n, val)
+    {
+        if (!r && !yyjson_is_str(val)) {
+            r = TT_FAIL(err, TT_EBADREQUEST, "stacks[%zu] must be a name", i);
+        }
+    }
+    return r;
+}
+
 static int respond(struct api_request *rq, yyjson_mut_val *plan, struct tt_err *err)
 {
     struct tt_buf *text = &rq->worker->text;
@@ -251,6 +295,7 @@ static int answer(struct api_request *rq, struct tt_version *version, struct tt_
     yyjson_mut_val *plan = NULL;
     yyjson_mut_doc *doc = tt_json_new(forecast->arena);
     int r = doc ? read_body(rq, &body, err) : api_no_memory(err);
+    r = r ? r : check_body(body, err);
     struct tt_str ns = tt_json_get_str(body, "namespace");
     const struct tt_plan_source source = {.version = version,
                                           .kinds = rq->kinds,

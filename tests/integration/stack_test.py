@@ -262,6 +262,13 @@ class Stacks(unittest.TestCase):
             self.call("DELETE", f"{STACKS}/stays")
             wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
+    def test_a_request_for_a_plan_that_is_misspelt_is_refused(self):
+        for body, said in (({"object": []}, 'unknown field "object"'),
+                           ({"objects": {}}, "objects must be a list"),
+                           ({"stacks": "shop"}, "stacks must be a list"),
+                           ({"stacks": [1]}, "stacks[0] must be a name")):  # fmt: skip
+            self.assertIn(said, self.call("POST", PLAN, body, code=400)["message"])
+
     def drift_and_undo(self):
         self.ctl("drift", "shop")
         shop_a = self.call("GET", f"{MAPS}/shop-a")
