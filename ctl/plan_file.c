@@ -1,7 +1,8 @@
 /* A saved plan is JSON: which files, their hash, and what the server said. It holds as long as the
  * files are the same and the server would say the same again, up to the moment of each write: that
  * names the revision of the last look (api/routes/planned.c). A Secret's values are not in it, so
- * there the object's version must be the same. */
+ * there the object's version must be the same. Of the fields that a large change does not list,
+ * their hash must be. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -150,6 +151,7 @@ static bool is_same_change(yyjson_val *a, yyjson_val *b)
         tt_str_eq(tt_json_get_str(a, "resourceVersion"), tt_json_get_str(b, "resourceVersion"));
     yyjson_val *fields = yyjson_obj_get(a, "fields");
     return tt_str_eq(tt_json_get_str(a, "action"), tt_json_get_str(b, "action")) &&
+           tt_str_eq(tt_json_get_str(a, "moreHash"), tt_json_get_str(b, "moreHash")) &&
            (fields == NULL ? yyjson_obj_get(b, "fields") == NULL
                            : yyjson_equals(fields, yyjson_obj_get(b, "fields"))) &&
            (is_same_version || !has_secrets(a));

@@ -1,6 +1,8 @@
 /* Recursion follows both objects and is bounded by the depth of documents. */
 #include "api/stack/diff.h"
 
+#include <openssl/sha.h>
+
 #include "api/kinds/applied.h"
 #include "api/stack/fill.h"
 #include "api/stack/stay.h"
@@ -13,6 +15,8 @@ struct walk {
     bool is_secret;          /* values are not shown */
     yyjson_mut_val *secrets; /* as of tt_diff */
     bool is_full;            /* the document */
+    uint64_t revision;       /* as of tt_diff */
+    struct tt_buf *more;     /* borrowed; the fields that are not listed, to be hashed */
 };
 /* A value on both sides; NULL where there is none. */
 struct both {
@@ -68,13 +72,32 @@ static bool add_values(struct walk *walk, yyjson_mut_val *item, struct both vals
                                     tt_str_skip(text, (size_t)at + sizeof TT_UNKNOWN - 1));
 }
 
+/* A secret does not go into the hash, against which guesses could be tried. */
+static void add_more(struct walk *walk, struct both vals, const struct tt_field_path *path)
+{
+    yyjson_mut_val *const sides[] = {vals.before, vals.after};
+    tt_buf_str(walk->more, tt_field_path_format(path, walk->arena));
+    if (is_hidden(walk, path)) {
+        tt_buf_printf(walk->more, "\n@%llu\n", (unsigned long long)walk->revision);
+        return;
+    }
+    for (size_t i = 0; i < sizeof sides / sizeof sides[0]; i++) {
+        tt_buf_char(walk->more, '\n');
+        if (sides[i] != NULL) {
+            tt_json_mut_write(walk->more, sides[i]);
+        }
+    }
+    tt_buf_char(walk->more, '\n');
+}
+
 static void tell(struct walk *walk, struct both vals, const struct tt_field_path *path)
 {
+    tt_arena_reset(walk->arena);
     if (walk->count++ >= TT_DIFF_FIELDS_MAX) {
+        add_more(walk, vals, path);
         return;
     }
     yyjson_mut_val *item = yyjson_mut_obj(walk->doc);
-    tt_arena_reset(walk->arena);
     if (!tt_json_put_str(walk->doc, item, TT_STR("path"),
                          tt_field_path_format(path, walk->arena)) ||
         !add_values(walk, item, vals, is_hidden(walk, path)) ||
@@ -257,18 +280,35 @@ static void compare(struct walk *walk, const struct tt_type *type, struct both v
     }
 }
 
+static bool hash_more(const struct tt_buf *more, char ret_text[TT_DIFF_HASH_TEXT_SIZE])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1, "two digits a byte");
+    if (!tt_buf_ok(more) || SHA256((const uint8_t *)more->ptr, more->len, hash) == NULL) {
+        return false;
+    }
+    (void)tt_hex_encode(hash, sizeof hash, ret_text); /* fixed size */
+    return true;
+}
+
 int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list, struct tt_err *err)
 {
-    enum { PATHS_CHUNK = 16 << 10, PATHS_MAX = 1 << 20 };
+    enum { PATHS_CHUNK = 16 << 10, PATHS_MAX = 1 << 20, MORE_MAX = 64 << 20 };
     const struct tt_kind *kind = diff->kind;
     TT_ASSERT(kind != NULL);
     TT_AUTO(tt_arena) arena = tt_arena_new(PATHS_CHUNK, PATHS_MAX);
+    TT_AUTO_BUF struct tt_buf more;
+    tt_buf_init(&more, MORE_MAX);
     struct walk walk = {.doc = doc,
                         .list = list,
                         .arena = arena,
                         .is_secret = tt_kind_holds_secrets(kind),
-                        .secrets = diff->secrets};
+                        .secrets = diff->secrets,
+                        .revision = diff->revision,
+                        .more = &more};
     compare_objects(&walk, kind->type, (struct both){diff->before, diff->after}, NULL);
     diff->count = walk.count;
+    diff->more_hash[0] = '\0';
+    walk.is_full |= walk.count > TT_DIFF_FIELDS_MAX && !hash_more(&more, diff->more_hash);
     return walk.is_full ? TT_FAIL(err, TT_ETOOLARGE, "the plan is too large") : TT_OK;
 }

@@ -41,6 +41,7 @@ struct line {
     struct tt_str successor;         /* may be empty */
     yyjson_mut_val *fields;          /* may be NULL */
     size_t more_fields;              /* that are not listed */
+    const char *more_hash;           /* of those; may be NULL */
     yyjson_mut_val *needs;           /* may be NULL */
 };
 
@@ -59,7 +60,7 @@ static bool put_names(struct planner *planner, yyjson_mut_val *item, const struc
     }
     static const char *const names[] = {"action", "stack",     "resource", "apiVersion",
                                         "kind",   "namespace", "name",     "resourceVersion",
-                                        "why",    "successor"};
+                                        "why",    "successor", "moreHash"};
     const struct tt_str texts[] = {tt_str_c(action_names[line->action]),
                                    tt_str_c(stack),
                                    line->resource,
@@ -69,7 +70,8 @@ static bool put_names(struct planner *planner, yyjson_mut_val *item, const struc
                                    line->ref->name,
                                    tt_str(number, digits),
                                    tt_str_c(line->why),
-                                   line->successor};
+                                   line->successor,
+                                   tt_str_c(line->more_hash)};
     bool ok = true;
     for (size_t i = 0; ok && i < sizeof texts / sizeof texts[0]; i++) {
         ok = texts[i].len == 0 || tt_json_put_str(planner->doc, item, tt_str_c(names[i]), texts[i]);
@@ -193,10 +195,17 @@ static int add_fields(struct planner *planner, const struct tt_step *step, struc
     if (line->fields == NULL || after == NULL || secrets.names == NULL || secrets.is_full) {
         return no_room(err);
     }
-    struct tt_diff diff = {
-        .kind = kind, .before = before, .after = after, .secrets = secrets.names};
+    struct tt_diff diff = {.kind = kind,
+                           .before = before,
+                           .after = after,
+                           .secrets = secrets.names,
+                           .revision = step->item != NULL ? step->item->mod_revision : 0};
     int r = tt_diff(&diff, planner->doc, line->fields, err);
     line->more_fields = diff.count - yyjson_mut_arr_size(line->fields);
+    if (r == TT_OK && line->more_fields > 0) {
+        line->more_hash = tt_arena_printf(planner->scratch, "%s", diff.more_hash);
+        r = line->more_hash != NULL ? TT_OK : no_room(err);
+    }
     return r;
 }
 

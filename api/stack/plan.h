@@ -8,7 +8,8 @@
  *    "resource": "web", "apiVersion", "kind", "namespace", "name", "resourceVersion", "why",
  *    "successor": "web-2" (a replacement of this name is made before the object goes),
  *    "object": 0 (of the wish: which one it belongs to),
- *    "fields": […diff.h], "moreFields": 0, "needs": […]}]}
+ *    "fields": […diff.h], "moreFields": 0 (that are not listed), "moreHash" (of those),
+ *    "needs": […]}]}
  * Ownership: the result lies in the document given. Thread: that of the document. Errors:
  * TT_EBADREQUEST for objects without kind or name, TT_ETOOLARGE; what is wrong with one object is a
  * change "refuse" that says why. */

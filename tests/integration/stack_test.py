@@ -269,6 +269,21 @@ class Stacks(unittest.TestCase):
                            ({"stacks": [1]}, "stacks[0] must be a name")):  # fmt: skip
             self.assertIn(said, self.call("POST", PLAN, body, code=400)["message"])
 
+    def test_a_saved_plan_holds_for_the_fields_that_it_does_not_list_too(self):
+        def wide(value, **more):
+            data = {f"k{i:04}": value for i in range(2100)}
+            return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "many"},
+                    "data": {**data, **more}}  # fmt: skip
+
+        self.call("POST", MAPS, wide("1"), code=201)
+        path, saved = self.write("many.json", wide("2")), f"{self.cluster.dir}/many.plan"
+        self.assertIn("and 100 more fields", self.ctl("plan", "-f", path, "--out", saved, code=2))
+        self.call("PUT", f"{MAPS}/many", wide("1", k2099="theirs"))
+        self.assertIn("ConfigMap many has changed", self.ctl("apply", saved, code=6))
+        self.call("PUT", f"{MAPS}/many", wide("1"))
+        self.ctl("apply", saved)
+        self.call("DELETE", f"{MAPS}/many")
+
     def drift_and_undo(self):
         self.ctl("drift", "shop")
         shop_a = self.call("GET", f"{MAPS}/shop-a")
