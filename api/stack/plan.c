@@ -493,6 +493,13 @@ static int leave_drift(const struct planner *planner, const struct tt_stack_worl
     return r;
 }
 
+/* Not one that is refused, nor one that somebody has deleted and that stays away. */
+static bool is_stack_to_plan(const struct tt_step *step)
+{
+    return tt_kind_is_stack(step->part->kind) && step->kind != TT_STEP_REFUSED &&
+           (is_changing(step) || step->item != NULL);
+}
+
 /* stack: the one that it is part of, as it is going to be. */
 static int plan_part(struct planner *planner, struct tt_stack_world *world, yyjson_val *stack,
                      const struct tt_part *part, bool is_needed, struct tt_err *err)
@@ -508,8 +515,7 @@ static int plan_part(struct planner *planner, struct tt_stack_world *world, yyjs
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     r = r == TT_OK ? tell_step(planner, world, &step, err) : r;
     r = r == TT_OK ? note_future(planner, &step, err) : r;
-    bool will_be = is_changing(&step) || step.item != NULL;
-    bool is_stack = tt_kind_is_stack(part->kind) && step.kind != TT_STEP_REFUSED && will_be;
+    bool is_stack = is_stack_to_plan(&step);
     if (r != TT_OK || !(is_stack || (is_needed && is_changing(&step)))) {
         return r;
     }
@@ -659,7 +665,7 @@ static int plan_object(struct planner *planner, const struct tt_part *part, stru
     }
     r = r == TT_OK ? tell_step(planner, &world, &step, err) : r;
     r = r == TT_OK && !is_last ? note_future(planner, &step, err) : r;
-    if (r != TT_OK || !tt_kind_is_stack(part->kind) || step.kind == TT_STEP_REFUSED) {
+    if (r != TT_OK || !is_stack_to_plan(&step)) {
         return r;
     }
     r = read_wanted(planner, &step, &wanted, err);
