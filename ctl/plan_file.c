@@ -181,6 +181,11 @@ static void tell(struct tt_buf *text, yyjson_val *change, const char *what)
                   TT_STR_ARG(tt_json_get_str(change, "name")), what);
 }
 
+static bool belongs_to(yyjson_val *change, int64_t object)
+{
+    return object < 0 || tt_json_get_i64(change, "object", 0) == object;
+}
+
 /* Of the changes that belong to one object of the files, or, with -1, of all. */
 static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct tt_buf *text)
 {
@@ -188,7 +193,7 @@ static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct
     size_t i, n, count = 0;
     yyjson_arr_foreach(saved, i, n, change)
     {
-        if (object >= 0 && tt_json_get_i64(change, "object", 0) != object) {
+        if (!belongs_to(change, object)) {
             continue;
         }
         yyjson_val *is = find(now, change, i);
@@ -199,7 +204,7 @@ static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct
     }
     yyjson_arr_foreach(now, i, n, change)
     {
-        if (find(saved, change, i) == NULL) {
+        if (belongs_to(change, object) && find(saved, change, i) == NULL) {
             tell(text, change, "would change, too");
             count++;
         }
@@ -246,8 +251,9 @@ int ctl_plan_check_object(const struct ctl_saved_plan *saved, const struct ctl_m
                           const struct ctl_object *object, struct ctl_session *session,
                           uint64_t *ret_revision, struct tt_err *err)
 {
-    struct ctl_object copy = *object;
-    const struct ctl_manifest alone = {.items = &copy, .count = 1};
-    const struct ctl_plan_request request = {.manifest = &alone};
+    /* With those before it: it may refer to what their stacks have not made yet. */
+    const struct ctl_manifest so_far = {.items = manifest->items,
+                                        .count = (size_t)(object - manifest->items) + 1};
+    const struct ctl_plan_request request = {.manifest = &so_far};
     return ask_again(saved, object - manifest->items, &request, session, ret_revision, err);
 }
