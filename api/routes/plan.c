@@ -4,7 +4,8 @@
  * Anybody may ask, and is told what he could see and do himself: an object that he may not read and
  * write is refused in the plan as it would be when it is applied. Nothing is stored. What stands
  * for things elsewhere is asked for there (api/admission/forecast.h) before the plan is answered.
- * Failure: 400 for a body that is no wish, 404 for a stack that is not there. */
+ * Failure: 400 for a body that is no wish, 403 for a stack that he may not read, 404 for one
+ * that is not there. */
 #include "api/routes/features.h"
 
 #include "api/admission/forecast.h"
@@ -36,24 +37,27 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
            TT_OK;
 }
 
-static int ask(struct planning *planning, const struct tt_object *object, const char *verb,
+static int ask(struct planning *planning, const struct tt_object_ref *ref, const char *verb,
                struct tt_err *err)
 {
-    const struct tt_kind *kind = object->kind;
-    struct tt_str ns = kind->namespaced ? tt_object_namespace(object) : TT_STR("");
     bool is_create = strcmp(verb, "create") == 0;
     const struct tt_rbac_request question = {.verb = tt_str_c(verb),
-                                             .group = kind->group,
-                                             .resource = kind->plural,
+                                             .group = ref->group,
+                                             .resource = ref->resource,
                                              .subresource = TT_STR(""),
-                                             .ns = ns,
-                                             .name =
-                                                 is_create ? TT_STR("") : tt_object_name(object)};
+                                             .ns = ref->ns,
+                                             .name = is_create ? TT_STR("") : ref->name};
+    planning->admission.compare_count = 0; /* nothing is written that would rely on them */
     return tt_admission_may(&planning->admission, &question)
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN, "you need the right to %s %.*s%s%.*s", verb,
-                         TT_STR_ARG(kind->plural), kind->group.len > 0 ? "." : "",
-                         TT_STR_ARG(kind->group));
+                         TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "",
+                         TT_STR_ARG(ref->group));
+}
+
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    return ask(ctx, ref, "get", err);
 }
 
 /* Roles give rights away, and stacks make objects: what their writer needs for that. */
@@ -73,9 +77,11 @@ static int admit(void *ctx, const struct tt_object *object, const struct tt_obje
                  struct tt_err *err)
 {
     struct planning *planning = ctx;
-    planning->admission.compare_count = 0;
-    int r = ask(planning, object, "get", err);
-    r = r ? r : ask(planning, object, old ? "update" : "create", err);
+    const struct tt_kind *kind = object->kind;
+    const struct tt_object_ref ref = {kind->group, kind->plural,
+                                      kind->namespaced ? tt_object_namespace(object) : TT_STR(""),
+                                      tt_object_name(object)};
+    int r = ask(planning, &ref, old ? "update" : "create", err);
     r = r ? r : judge(planning, object, NULL, err);
     return r || !old ? r : judge(planning, object, old, err);
 }
@@ -115,6 +121,50 @@ static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_er
     r = tt_buf_ok(text) ? tt_json_read(rq->worker->scratch, tt_buf_view(text), &value, err)
                         : api_no_memory(err);
     *ret_root = r ? NULL : yyjson_doc_get_root(value);
+    return r;
+}
+
+/* A field that is misspelt would be answered with "nothing to do". */
+static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
+{
+    static const struct {
+        const char *name; /* of the field */
+        yyjson_type type; /* of its value */
+        const char *what; /* that type, for people */
+    } fields[] = {{"namespace", YYJSON_TYPE_STR, "a text"},
+                  {"objects", YYJSON_TYPE_ARR, "a list of objects"},
+                  {"stacks", YYJSON_TYPE_ARR, "a list of names"},
+                  {"whole", YYJSON_TYPE_BOOL, "true or false"}};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        if (tt_str_eq_c(name, fields[i].name)) {
+            return yyjson_is_null(val) || yyjson_get_type(val) == fields[i].type
+                       ? TT_OK
+                       : TT_FAIL(err, TT_EBADREQUEST, "%s must be %s", fields[i].name,
+                                 fields[i].what);
+        }
+    }
+    return TT_FAIL(err, TT_EBADREQUEST,
+                   "unknown field \"%.*s\": there are objects, stacks, namespace and whole",
+                   TT_STR_ARG(tt_utf8_head(name, 64)));
+}
+
+static int check_body(yyjson_val *body, struct tt_err *err)
+{
+    yyjson_val *key, *val;
+    size_t i, n;
+    int r = yyjson_is_obj(body)
+                ? TT_OK
+                : TT_FAIL(err, TT_EBADREQUEST, "the body must be {\"objects\": […]}");
+    yyjson_obj_foreach(body, i, n, key, val)
+    {
+        r = r ? r : check_field(tt_json_str_of(key), val, err);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(body, "stacks"), i, n, val)
+    {
+        if (!r && !yyjson_is_str(val)) {
+            r = TT_FAIL(err, TT_EBADREQUEST, "stacks[%zu] must be a name", i);
+        }
+    }
     return r;
 }
 
@@ -245,6 +295,7 @@ static int answer(struct api_request *rq, struct tt_version *version, struct tt_
     yyjson_mut_val *plan = NULL;
     yyjson_mut_doc *doc = tt_json_new(forecast->arena);
     int r = doc ? read_body(rq, &body, err) : api_no_memory(err);
+    r = r ? r : check_body(body, err);
     struct tt_str ns = tt_json_get_str(body, "namespace");
     const struct tt_plan_source source = {.version = version,
                                           .kinds = rq->kinds,
@@ -253,6 +304,7 @@ static int answer(struct api_request *rq, struct tt_version *version, struct tt_
                                           .stacks = yyjson_obj_get(body, "stacks"),
                                           .is_whole = yyjson_is_true(yyjson_obj_get(body, "whole")),
                                           .text = text_of,
+                                          .may_read = may_read,
                                           .admit = admit,
                                           .foresee = foresee,
                                           .ctx = &planning};

@@ -26,6 +26,8 @@ struct planner {
     int64_t counts[ACTION_COUNT];        /* changes by action */
     unsigned depth;                      /* of stacks in stacks */
     size_t object;                       /* of the wish, that is being planned */
+    struct tt_future future;             /* owned; what the wish has changed so far */
+    bool is_wish; /* its objects are planned, not stacks as they are stored */
 };
 /* One line of the plan. */
 struct line {
@@ -39,6 +41,7 @@ struct line {
     struct tt_str successor;         /* may be empty */
     yyjson_mut_val *fields;          /* may be NULL */
     size_t more_fields;              /* that are not listed */
+    const char *more_hash;           /* of those; may be NULL */
     yyjson_mut_val *needs;           /* may be NULL */
 };
 
@@ -57,7 +60,7 @@ static bool put_names(struct planner *planner, yyjson_mut_val *item, const struc
     }
     static const char *const names[] = {"action", "stack",     "resource", "apiVersion",
                                         "kind",   "namespace", "name",     "resourceVersion",
-                                        "why",    "successor"};
+                                        "why",    "successor", "moreHash"};
     const struct tt_str texts[] = {tt_str_c(action_names[line->action]),
                                    tt_str_c(stack),
                                    line->resource,
@@ -67,7 +70,8 @@ static bool put_names(struct planner *planner, yyjson_mut_val *item, const struc
                                    line->ref->name,
                                    tt_str(number, digits),
                                    tt_str_c(line->why),
-                                   line->successor};
+                                   line->successor,
+                                   tt_str_c(line->more_hash)};
     bool ok = true;
     for (size_t i = 0; ok && i < sizeof texts / sizeof texts[0]; i++) {
         ok = texts[i].len == 0 || tt_json_put_str(planner->doc, item, tt_str_c(names[i]), texts[i]);
@@ -105,6 +109,19 @@ static int tell(struct planner *planner, const struct line *line, struct tt_err 
 }
 
 /* ---- one object ---- */
+
+/* Of objects that are no stack's; a stack adds its own. */
+static struct tt_stack_world world_of(const struct planner *planner, const struct tt_graph *graph)
+{
+    const struct tt_plan_source *source = planner->source;
+    return (struct tt_stack_world){.version = source->version,
+                                   .arena = planner->scratch,
+                                   .graph = graph,
+                                   .text = source->text,
+                                   .may_read = source->may_read,
+                                   .ctx = source->ctx,
+                                   .future = planner->is_wish ? &planner->future : NULL};
+}
 
 /* A copy of a Stack without the objects in it: those are lines of their own. */
 static yyjson_mut_val *shell_of(const struct tt_kind *kind, yyjson_mut_doc *doc,
@@ -178,10 +195,17 @@ static int add_fields(struct planner *planner, const struct tt_step *step, struc
     if (line->fields == NULL || after == NULL || secrets.names == NULL || secrets.is_full) {
         return no_room(err);
     }
-    struct tt_diff diff = {
-        .kind = kind, .before = before, .after = after, .secrets = secrets.names};
+    struct tt_diff diff = {.kind = kind,
+                           .before = before,
+                           .after = after,
+                           .secrets = secrets.names,
+                           .revision = step->item != NULL ? step->item->mod_revision : 0};
     int r = tt_diff(&diff, planner->doc, line->fields, err);
     line->more_fields = diff.count - yyjson_mut_arr_size(line->fields);
+    if (r == TT_OK && line->more_fields > 0) {
+        line->more_hash = tt_arena_printf(planner->scratch, "%s", diff.more_hash);
+        r = line->more_hash != NULL ? TT_OK : no_room(err);
+    }
     return r;
 }
 
@@ -196,6 +220,20 @@ static void refuse(struct planner *planner, struct tt_step *step, const struct t
     const char *why = tt_err_cause(cause);
     step->kind = TT_STEP_REFUSED;
     step->why = tt_arena_strndup(planner->keep, why, strlen(why));
+}
+
+/* True: the step is a refusal, and the same one whatever is stored. */
+static bool refuse_unreadable(struct planner *planner, const struct tt_stack_world *world,
+                              const struct tt_part *part, struct tt_step *ret_step)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (tt_world_may_read(world, &part->ref, &cause) == TT_OK) {
+        return false;
+    }
+    *ret_step = (struct tt_step){.part = part};
+    refuse(planner, ret_step, &cause);
+    return true;
 }
 
 static enum action action_of(enum tt_step_kind kind)
@@ -315,7 +353,7 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
                               struct tt_err *err);
 
 static int tell_leaving(struct planner *planner, const struct tt_stack_id *stack,
-                        const struct tt_graph *graph, struct tt_err *err)
+                        const struct tt_graph *graph, bool is_leaving_all, struct tt_err *err)
 {
     struct tt_inventory inventory;
     int r = tt_inventory_read(planner->source->version, planner->keep, stack, &inventory, err);
@@ -324,37 +362,47 @@ static int tell_leaving(struct planner *planner, const struct tt_stack_id *stack
         if (tt_graph_part_of(graph, &holding->ref) != NULL) {
             continue;
         }
-        const struct line line = {.action = holding->is_retained ? RELEASE : DELETE,
+        bool stays = is_leaving_all || holding->is_retained;
+        const struct line line = {.action = stays ? RELEASE : DELETE,
                                   .stack = stack,
                                   .resource = holding->name,
                                   .kind = holding->kind,
                                   .ref = &holding->ref};
         r = tell(planner, &line, err);
-        if (r == TT_OK && !holding->is_retained) {
+        if (r == TT_OK && !stays) {
             r = tell_inner_leaving(planner, holding, err);
         }
     }
     return r;
 }
 
+/* A stack that is deleted takes along what it has made, or leaves all of it in place. */
 static int tell_inner_leaving(struct planner *planner, const struct tt_holding *holding,
                               struct tt_err *err)
 {
     static const struct tt_graph nothing;
+    const struct tt_stack_world world = world_of(planner, &nothing);
     const struct tt_stack_id inner = {holding->ref.ns, holding->ref.name};
-    if (!tt_str_eq_c(holding->ref.group, TT_STACK_GROUP) || planner->depth == DEPTH_MAX) {
+    const struct tt_item *item = NULL;
+    yyjson_val *root = NULL;
+    if (!tt_str_eq_c(holding->ref.group, TT_STACK_GROUP) ||
+        !tt_str_eq_c(holding->ref.resource, TT_STACK_PLURAL) || planner->depth == DEPTH_MAX ||
+        tt_world_may_read(&world, &holding->ref, NULL) != TT_OK) {
         return TT_OK;
     }
+    int r = tt_world_get(&world, &holding->ref, &item, &root, err);
+    bool is_leaving_all = tt_str_eq_c(tt_json_get_str(root, "spec.deletionPolicy"), "Retain");
+    tt_arena_reset(planner->scratch);
     planner->depth++;
-    int r = tell_leaving(planner, &inner, &nothing, err);
+    r = r == TT_OK ? tell_leaving(planner, &inner, &nothing, is_leaving_all, err) : r;
     planner->depth--;
     return r;
 }
 
 /* ---- a stack ---- */
 
-static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, yyjson_val *spec,
-                      struct tt_err *err);
+static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
+                      yyjson_val **ret_seen, struct tt_err *err);
 
 /* Which parts others refer to. */
 static bool *find_needed(struct planner *planner, const struct tt_graph *graph)
@@ -381,31 +429,145 @@ static void forget_old(struct tt_step *step)
     }
 }
 
-static int plan_part(struct planner *planner, struct tt_stack_world *world,
+/* For those that are planned later and refer to it. */
+static int note_future(struct planner *planner, struct tt_step *step, struct tt_err *err)
+{
+    struct tt_object_ref ref = step->part->ref;
+    ref.name = step->successor.len > 0 ? step->successor : ref.name;
+    forget_old(step);
+    return planner->is_wish && is_changing(step)
+               ? tt_future_put(&planner->future, &ref, step->wanted.root, err)
+               : TT_OK;
+}
+
+/* The stack was admitted with all that it lists. But an inner one may be planned as it is stored,
+ * with other resources, and what is protected may lie under the name of a successor. */
+static bool is_admitted(const struct planner *planner, const struct tt_part *part)
+{
+    return planner->depth == 1 && !part->is_protected;
+}
+
+/* Who refers to it finds nothing there. */
+static int tell_unreadable(struct planner *planner, struct tt_stack_world *world,
+                           const struct tt_step *step, struct tt_err *err)
+{
+    yyjson_doc *empty = NULL;
+    int r = tt_json_read(planner->keep, TT_STR("{}"), &empty, err);
+    world->planned[step->part - world->graph->parts] = yyjson_doc_get_root(empty);
+    return r == TT_OK ? tell_step(planner, world, step, err) : r;
+}
+
+/* Somebody else has deleted it, as the stack's controller sees it: the stack was ready with it, has
+ * not taken it away itself, and is not about to change. */
+static int find_deletion(const struct tt_stack_world *world, yyjson_val *stack,
+                         struct tt_step *step, struct tt_err *err)
+{
+    struct tt_holding holding;
+    int r = tt_holding_get(world->version, world->arena, &world->stack, step->part->name, &holding,
+                           err);
+    step->is_drift = r == TT_OK && holding.item != NULL &&
+                     tt_is_same_object(&holding.ref, &step->part->ref) &&
+                     !(holding.past & TT_HOLDING_REPLACED) &&
+                     tt_json_get_i64(stack, "status.goodGeneration", 0) ==
+                         tt_json_get_i64(stack, "metadata.generation", -1);
+    return r;
+}
+
+/* Applying the wish does nothing about drift that the stack does not repair. Who asks about the
+ * stored stack is told of it. */
+static int leave_drift(const struct planner *planner, const struct tt_stack_world *world,
+                       yyjson_val *stack, struct tt_step *step, struct tt_err *err)
+{
+    if (!planner->is_wish || !is_changing(step)) {
+        return TT_OK;
+    }
+    struct tt_str policy = tt_json_get_str(stack, "spec.driftPolicy");
+    if (!tt_str_eq_c(policy, "report") && !tt_str_eq_c(policy, "ignore")) {
+        return TT_OK;
+    }
+    int r = step->kind == TT_STEP_CREATE ? find_deletion(world, stack, step, err) : TT_OK;
+    if (step->is_drift) {
+        *step = (struct tt_step){
+            .part = step->part, .kind = TT_STEP_NONE, .item = step->item, .stored = step->stored};
+    }
+    return r;
+}
+
+/* Not one that is refused, nor one that somebody has deleted and that stays away. */
+static bool is_stack_to_plan(const struct tt_step *step)
+{
+    return tt_kind_is_stack(step->part->kind) && step->kind != TT_STEP_REFUSED &&
+           (is_changing(step) || step->item != NULL);
+}
+
+/* stack: the one that it is part of, as it is going to be. */
+static int plan_part(struct planner *planner, struct tt_stack_world *world, yyjson_val *stack,
                      const struct tt_part *part, bool is_needed, struct tt_err *err)
 {
-    const struct tt_stack_id inner = {part->ref.ns, part->ref.name};
+    yyjson_val **planned = &world->planned[part - world->graph->parts];
     struct tt_step step;
     yyjson_val *wanted = NULL;
+    if (!is_admitted(planner, part) && refuse_unreadable(planner, world, part, &step)) {
+        return tell_unreadable(planner, world, &step, err);
+    }
     int r = tt_step_find(world, part, &step, err);
+    r = r == TT_OK ? leave_drift(planner, world, stack, &step, err) : r;
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     r = r == TT_OK ? tell_step(planner, world, &step, err) : r;
-    bool is_stack = tt_kind_is_stack(part->kind) && step.kind != TT_STEP_REFUSED;
+    r = r == TT_OK ? note_future(planner, &step, err) : r;
+    bool is_stack = is_stack_to_plan(&step);
     if (r != TT_OK || !(is_stack || (is_needed && is_changing(&step)))) {
         return r;
     }
-    forget_old(&step);
     r = read_wanted(planner, &step, &wanted, err);
-    world->planned[part - world->graph->parts] = is_changing(&step) ? wanted : NULL;
-    return r == TT_OK && is_stack ? plan_stack(planner, &inner, yyjson_obj_get(wanted, "spec"), err)
-                                  : r;
+    *planned = is_changing(&step) ? wanted : NULL;
+    return r == TT_OK && is_stack ? plan_stack(planner, &part->ref, wanted, planned, err) : r;
 }
 
-static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, yyjson_val *spec,
-                      struct tt_err *err)
+/* Its outputs follow from its resources as they are going to be; those that are not known yet are
+ * left out. Others can refer to nothing of a stack but its metadata and status. */
+static int plan_outputs(struct planner *planner, const struct tt_stack_world *world,
+                        yyjson_val *root, yyjson_val **ret_seen, struct tt_err *err)
 {
+    const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
+                                      world->stack.ns, world->stack.name};
+    yyjson_val *status = yyjson_obj_get(root, "status");
+    yyjson_mut_doc *doc = tt_json_new(planner->scratch);
+    yyjson_mut_val *outputs = NULL;
+    const char *why = NULL;
+    if (doc == NULL) {
+        return no_room(err);
+    }
+    int r = tt_stack_outputs(world, tt_json_get(root, "spec.outputs"), doc, &outputs, &why, err);
+    yyjson_mut_val *before = yyjson_val_mut_copy(doc, yyjson_obj_get(status, "outputs"));
+    if (r != TT_OK || outputs == before ||
+        (outputs != NULL && before != NULL && tt_json_equal(outputs, before))) {
+        return r;
+    }
+    yyjson_mut_val *seen = yyjson_mut_obj(doc);
+    if (!tt_json_put(doc, seen, TT_STR("metadata"),
+                     yyjson_val_mut_copy(doc, yyjson_obj_get(root, "metadata"))) ||
+        (status != NULL &&
+         !tt_json_put(doc, seen, TT_STR("status"), yyjson_val_mut_copy(doc, status))) ||
+        !tt_json_set(doc, seen, "status.outputs",
+                     outputs != NULL ? outputs : yyjson_mut_obj(doc))) {
+        return no_room(err);
+    }
+    r = tt_future_put(&planner->future, &ref, seen, err);
+    return r == TT_OK && ret_seen != NULL
+               ? tt_future_get(&planner->future, &ref, planner->keep, ret_seen, err)
+               : r;
+}
+
+/* root: the stack as it is going to be. ret_seen: what those find that refer to it, untouched where
+ * its outputs stay; may be NULL. */
+static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
+                      yyjson_val **ret_seen, struct tt_err *err)
+{
+    const struct tt_stack_id stack = {ref->ns, ref->name};
+    yyjson_val *spec = yyjson_obj_get(root, "spec");
     const struct tt_graph_source source = {
-        .arena = planner->keep, .kinds = planner->source->kinds, .ns = stack->ns, .spec = spec};
+        .arena = planner->keep, .kinds = planner->source->kinds, .ns = stack.ns, .spec = spec};
     struct tt_graph graph = {0};
     struct tt_issues issues;
     tt_issues_init(&issues, planner->keep);
@@ -418,15 +580,10 @@ static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, 
     if (r != TT_OK) {
         return r;
     }
-    r = tt_inventory_place(planner->source->version, planner->keep, stack, &graph, err);
-    struct tt_stack_world world = {
-        .version = planner->source->version,
-        .arena = planner->scratch,
-        .graph = &graph,
-        .stack = *stack,
-        .text = planner->source->text,
-        .ctx = planner->source->ctx,
-        .planned = tt_arena_alloc(planner->keep, (graph.part_count + 1) * sizeof *world.planned)};
+    r = tt_inventory_place(planner->source->version, planner->keep, &stack, &graph, err);
+    struct tt_stack_world world = world_of(planner, &graph);
+    world.stack = stack;
+    world.planned = tt_arena_alloc(planner->keep, (graph.part_count + 1) * sizeof *world.planned);
     const bool *needed = find_needed(planner, &graph);
     if (world.planned == NULL || needed == NULL) {
         return no_room(err);
@@ -435,11 +592,12 @@ static int plan_stack(struct planner *planner, const struct tt_stack_id *stack, 
     planner->depth++;
     for (uint32_t i = 0; r == TT_OK && i < graph.part_count; i++) {
         uint32_t at = graph.order[i];
-        r = plan_part(planner, &world, &graph.parts[at], needed[at], err);
+        r = plan_part(planner, &world, root, &graph.parts[at], needed[at], err);
         tt_arena_reset(planner->scratch);
     }
     planner->depth--;
-    return r == TT_OK ? tell_leaving(planner, stack, &graph, err) : r;
+    r = r == TT_OK ? plan_outputs(planner, &world, root, ret_seen, err) : r;
+    return r == TT_OK ? tell_leaving(planner, &stack, &graph, false, err) : r;
 }
 
 /* ---- an object of the wish ---- */
@@ -493,26 +651,26 @@ static int admit(struct planner *planner, struct tt_step *step, struct tt_err *e
 static int plan_object(struct planner *planner, const struct tt_part *part, struct tt_err *err)
 {
     const struct tt_graph nothing = {.kinds = planner->source->kinds, .ns = planner->source->ns};
-    const struct tt_stack_world world = {.version = planner->source->version,
-                                         .arena = planner->scratch,
-                                         .graph = &nothing,
-                                         .text = planner->source->text,
-                                         .ctx = planner->source->ctx};
-    const struct tt_stack_id stack = {part->ref.ns, part->ref.name};
+    const struct tt_stack_world world = world_of(planner, &nothing);
+    bool is_last = planner->object + 1 == yyjson_arr_size(planner->source->objects);
     struct tt_step step;
     yyjson_val *wanted = NULL;
+    if (refuse_unreadable(planner, &world, part, &step)) {
+        return tell_step(planner, &world, &step, err);
+    }
     int r = tt_step_find(&world, part, &step, err);
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     if (r == TT_OK && step.kind != TT_STEP_REFUSED) {
         r = admit(planner, &step, err);
     }
     r = r == TT_OK ? tell_step(planner, &world, &step, err) : r;
-    if (r != TT_OK || !tt_kind_is_stack(part->kind) || step.kind == TT_STEP_REFUSED) {
+    r = r == TT_OK && !is_last ? note_future(planner, &step, err) : r;
+    if (r != TT_OK || !is_stack_to_plan(&step)) {
         return r;
     }
     r = read_wanted(planner, &step, &wanted, err);
     tt_arena_reset(planner->scratch); /* of a large stack all of this is several times there */
-    return r == TT_OK ? plan_stack(planner, &stack, yyjson_obj_get(wanted, "spec"), err) : r;
+    return r == TT_OK ? plan_stack(planner, &part->ref, wanted, NULL, err) : r;
 }
 
 /* A stack as it is stored: what it would do next. */
@@ -520,20 +678,17 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
 {
     const struct tt_plan_source *source = planner->source;
     const struct tt_graph nothing = {.kinds = source->kinds, .ns = source->ns};
-    const struct tt_stack_world world = {.version = source->version,
-                                         .arena = planner->keep,
-                                         .graph = &nothing,
-                                         .text = source->text,
-                                         .ctx = source->ctx};
+    struct tt_stack_world world = world_of(planner, &nothing);
     const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), source->ns,
                                       name};
-    const struct tt_stack_id id = {source->ns, name};
     struct tt_object object = {
         .kind = tt_kinds_kind(source->kinds, TT_STR(TT_STACK_VERSION), TT_STR("Stack")),
         .arena = planner->scratch};
     const struct tt_item *item = NULL;
     yyjson_val *root = NULL;
-    int r = tt_world_get(&world, &ref, &item, &root, err);
+    world.arena = planner->keep;
+    int r = tt_world_may_read(&world, &ref, err);
+    r = r == TT_OK ? tt_world_get(&world, &ref, &item, &root, err) : r;
     if (r == TT_OK && item == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND, "stacks." TT_STACK_GROUP " \"%.*s\" not found",
                        TT_STR_ARG(tt_str_head(name, 64)));
@@ -542,7 +697,7 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
     object.root = r == TT_OK ? yyjson_mut_doc_get_root(object.doc) : NULL;
     r = r == TT_OK ? source->admit(source->ctx, &object, NULL, err) : r;
     tt_arena_reset(planner->scratch);
-    return r == TT_OK ? plan_stack(planner, &id, yyjson_obj_get(root, "spec"), err) : r;
+    return r == TT_OK ? plan_stack(planner, &ref, root, NULL, err) : r;
 }
 
 static int finish(struct planner *planner, yyjson_mut_val **ret_plan, struct tt_err *err)
@@ -566,7 +721,8 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
                               .doc = doc,
                               .changes = yyjson_mut_arr(doc),
                               .keep = keep,
-                              .scratch = scratch};
+                              .scratch = scratch,
+                              .future = {.arena = keep}};
     yyjson_val *object;
     size_t i, n;
     int r = planner.changes != NULL ? TT_OK : no_room(err);
@@ -580,6 +736,8 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         struct tt_str name = tt_json_str_of(object);
         r = r == TT_OK ? plan_stored(&planner, name.len > 0 ? name : TT_STR("-"), err) : r;
     }
+    tt_future_fini(&planner.future); /* what stored stacks would do is no part of the wish */
+    planner.is_wish = true;
     yyjson_arr_foreach(source->objects, i, n, object)
     {
         struct tt_part part;
@@ -588,5 +746,6 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         r = r == TT_OK ? plan_object(&planner, &part, err) : r;
         tt_arena_reset(scratch);
     }
+    tt_future_fini(&planner.future);
     return r == TT_OK ? finish(&planner, ret_plan, err) : r;
 }

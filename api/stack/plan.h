@@ -8,7 +8,8 @@
  *    "resource": "web", "apiVersion", "kind", "namespace", "name", "resourceVersion", "why",
  *    "successor": "web-2" (a replacement of this name is made before the object goes),
  *    "object": 0 (of the wish: which one it belongs to),
- *    "fields": […diff.h], "moreFields": 0, "needs": […]}]}
+ *    "fields": […diff.h], "moreFields": 0 (that are not listed), "moreHash" (of those),
+ *    "needs": […]}]}
  * Ownership: the result lies in the document given. Thread: that of the document. Errors:
  * TT_EBADREQUEST for objects without kind or name, TT_ETOOLARGE; what is wrong with one object is a
  * change "refuse" that says why. */
@@ -29,7 +30,10 @@ struct tt_plan_source {
     /* As of tt_stack_world. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
-    /* May whoever asks see and do this? old: a copy of what is stored, NULL: nothing. */
+    /* As of tt_stack_world: asked before anything that is stored there is looked at. */
+    int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
+    /* May whoever asks see and do this? Of a Stack: all that it lists, too. old: a copy of what is
+     * stored, NULL: nothing. */
     int (*admit)(void *ctx, const struct tt_object *object, const struct tt_object *old,
                  struct tt_err *err);
     /* Each object that was looked at, whether or not it is there. NULL: nobody asks. */

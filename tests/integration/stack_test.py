@@ -16,6 +16,7 @@ from cluster import Cluster, Settings, run_tests, wait_for
 STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 MAPS = "/api/v1/namespaces/default/configmaps"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
+PLAN = "/tutti/v1/plan"
 LINKS = 400  # of the chain: several plans
 
 
@@ -214,7 +215,7 @@ class Stacks(unittest.TestCase):
             return self.cluster.call("PUT", path, {**now, "spec": wish["spec"]}, codes=codes)
 
         def revision():
-            return self.call("POST", "/tutti/v1/plan", {"objects": [wish]})["revision"]
+            return self.call("POST", PLAN, {"objects": [wish]})["revision"]
 
         planned = revision()
         moved_a = self.call("GET", f"{MAPS}/moved-a")
@@ -225,6 +226,63 @@ class Stacks(unittest.TestCase):
                  lambda: self.call("GET", f"{MAPS}/moved-a")["data"]["n"] == "2")  # fmt: skip
         self.call("DELETE", f"{STACKS}/moved")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
+
+    def test_a_plan_tells_nothing_of_what_its_asker_may_not_read(self):
+        self.cluster.issue("user", "eve")
+
+        def secret(word):
+            return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "vault"},
+                    "immutable": True, "stringData": {"word": word}}  # fmt: skip
+
+        def told(word):
+            return self.call("POST", PLAN, {"objects": [secret(word)]}, user="eve")["changes"]
+
+        of_nothing = told("right")
+        self.assertIn("you need the right to get secrets", of_nothing[0]["why"])
+        self.call("POST", "/api/v1/namespaces/default/secrets", secret("right"), code=201)
+        self.assertEqual(told("right"), of_nothing)
+        self.assertEqual(told("wrong"), of_nothing)
+        self.call("POST", PLAN, {"stacks": ["none"]}, user="eve", code=403)
+        self.call("POST", PLAN, {"stacks": ["none"]}, code=404)
+
+    def test_drift_that_stays_is_no_change_in_the_plan(self):
+        for policy in ("report", "ignore"):
+            changed, gone = f"{policy}-changed", f"{policy}-gone"
+            parts = [config_map(name, {"n": "1"}) for name in (changed, gone)]
+            path = self.write("stays.json", stack("stays", *parts, driftPolicy=policy))
+            self.ctl("apply", "-f", path, "--wait")
+            self.call("PUT", f"{MAPS}/{changed}",
+                      {**self.call("GET", f"{MAPS}/{changed}"), "data": {"n": "2"}})  # fmt: skip
+            self.call("DELETE", f"{MAPS}/{gone}")
+            self.assertIn("Nothing to do", self.ctl("plan", "-f", path))
+            self.assertIn("1 to create, 1 to change", self.ctl("drift", "stays", code=2))
+            self.write("stays.json", stack("stays", *parts, driftPolicy=policy, driftLimit=3))
+            self.assertIn("1 to create, 1 to change, 1 unchanged",
+                          self.ctl("plan", "-f", path, code=2))  # fmt: skip
+            self.call("DELETE", f"{STACKS}/stays")
+            wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
+
+    def test_a_request_for_a_plan_that_is_misspelt_is_refused(self):
+        for body, said in (({"object": []}, 'unknown field "object"'),
+                           ({"objects": {}}, "objects must be a list"),
+                           ({"stacks": "shop"}, "stacks must be a list"),
+                           ({"stacks": [1]}, "stacks[0] must be a name")):  # fmt: skip
+            self.assertIn(said, self.call("POST", PLAN, body, code=400)["message"])
+
+    def test_a_saved_plan_holds_for_the_fields_that_it_does_not_list_too(self):
+        def wide(value, **more):
+            data = {f"k{i:04}": value for i in range(2100)}
+            return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "many"},
+                    "data": {**data, **more}}  # fmt: skip
+
+        self.call("POST", MAPS, wide("1"), code=201)
+        path, saved = self.write("many.json", wide("2")), f"{self.cluster.dir}/many.plan"
+        self.assertIn("and 100 more fields", self.ctl("plan", "-f", path, "--out", saved, code=2))
+        self.call("PUT", f"{MAPS}/many", wide("1", k2099="theirs"))
+        self.assertIn("ConfigMap many has changed", self.ctl("apply", saved, code=6))
+        self.call("PUT", f"{MAPS}/many", wide("1"))
+        self.ctl("apply", saved)
+        self.call("DELETE", f"{MAPS}/many")
 
     def drift_and_undo(self):
         self.ctl("drift", "shop")

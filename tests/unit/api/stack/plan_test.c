@@ -46,7 +46,14 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     return true;
 }
 
-/* Nobody may anything with objects called "theirs". */
+/* Nobody may read objects called "hidden". */
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    (void)ctx;
+    return tt_str_eq_c(ref->name, "hidden") ? TT_FAIL(err, TT_EFORBIDDEN, "unseen") : TT_OK;
+}
+
+/* Nobody may write objects called "theirs". */
 static int admit(void *ctx, const struct tt_object *object, const struct tt_object *old,
                  struct tt_err *err)
 {
@@ -93,6 +100,7 @@ static const char *plan(struct fixture *fixture, const char *objects)
                                           .ns = TT_STR("default"),
                                           .objects = yyjson_doc_get_root(doc),
                                           .text = text_of,
+                                          .may_read = may_read,
                                           .admit = admit};
     int r = tt_plan_make(&source, answer, &root, &err);
     if (r != TT_OK) {
@@ -123,6 +131,13 @@ static const char *plan(struct fixture *fixture, const char *objects)
     "[{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(                            \
         "shop", "") ",\"spec\":{"                                                                  \
                     "\"resources\":[" resources "]}}]"
+#define STACK(name, spec)                                                                          \
+    "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(name, "") ",\"spec\":{" spec \
+                                                                                "}}"
+#define RESOURCES(resources) "\"resources\":[" resources "]"
+#define FIXED(name, data)                                                                          \
+    "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(                                         \
+        name, "") ",\"immutable\":true,\"data\":{" data "}}"
 #define MARK ",\"annotations\":{\"infra.tutti.dev/stack\":\"default/shop\"}"
 #define WEB                                                                                        \
     "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"spec\":{\"selector\":{\"matchLabels\":" \
@@ -140,6 +155,25 @@ static void put_row(struct fixture *fixture, const char *key, const char *json)
                                  .key = tt_str_c(key),
                                  .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(json)}};
     (void)store_fixture_op(&fixture->store, &op);
+}
+
+/* A Stack that has come up: its spec and status, and more of its metadata. */
+static void put_stack(struct fixture *fixture, const char *name, const char *more, const char *spec,
+                      const char *status)
+{
+    put(fixture, tt_arena_printf(fixture->arena, "o/infra.tutti.dev/stacks/default/%s", name),
+        tt_arena_printf(fixture->arena,
+                        "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(
+                            "%s", ",\"generation\":1%s") ",\"spec\":{%s},\"status\":{%s}}",
+                        name, more, spec, status));
+}
+
+/* It cannot be changed, is the shop's, and says "a": "1". */
+static void put_fixed(struct fixture *fixture)
+{
+    put(fixture, "o/core/configmaps/default/fixed",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
+            "fixed", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\"}}");
 }
 
 static void assert_plan(struct fixture *fixture, const char *objects, const char *wanted)
@@ -293,6 +327,102 @@ static void a_replacement_that_is_made_first_has_another_name(void **state)
                                  "  data[of] after=\"fixed-4\"\n"));
 }
 
+static void what_may_not_be_read_is_refused_whatever_is_stored(void **state)
+{
+    static const char refusal[] = "refuse - - ConfigMap hidden unseen -\n";
+    struct fixture *fixture = *state;
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"right\"") "]", refusal);
+    put(fixture, "o/core/configmaps/default/hidden", FIXED("hidden", "\"a\":\"right\""));
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"right\"") "]", refusal);
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"wrong\"") "]", refusal);
+}
+
+static void what_may_not_be_read_is_not_told_by_way_of_a_stack(void **state)
+{
+    static const char hidden[] = PART_MAP("hidden", "");
+    static const char user[] = PART_MAP("user", "\"a\":\"${hidden.data.a}\"");
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/hidden", MAP("hidden", "\"a\":\"hunter2\""));
+    const char *text =
+        plan(fixture, SHOP(PART_MAP("user", "\"a\":\"${configmap/hidden:data.a}\"")));
+    assert_non_null(strstr(text, "refuse default/shop user ConfigMap user unseen -\n"));
+    assert_null(strstr(text, "hunter2"));
+    text = plan(fixture,
+                tt_arena_printf(fixture->arena, SHOP(PART("in", STACK("in", RESOURCES("%s,%s")))),
+                                hidden, user));
+    assert_non_null(strstr(text, "refuse default/in hidden ConfigMap hidden unseen -\n"));
+    assert_null(strstr(text, "hunter2"));
+}
+
+static void outputs_of_an_inner_stack_follow_from_its_plan(void **state)
+{
+#define GIVING(value)                                                                              \
+    "\"parameters\":{\"p\":\"" value "\"},\"outputs\":{\"v\":\"${parameters.p}\"}," RESOURCES("")
+    static const char fixed[] = PART("fixed", FIXED("fixed", "\"a\":\"${in.status.outputs.v}\""));
+    struct fixture *fixture = *state;
+    put_stack(fixture, "in", MARK, GIVING("1"), "\"outputs\":{\"v\":\"1\"}");
+    put_fixed(fixture);
+    const char *text = plan(fixture, tt_arena_printf(fixture->arena, SHOP("%s,%s"),
+                                                     PART("in", STACK("in", GIVING("2"))), fixed));
+    assert_non_null(strstr(text, "replace default/shop fixed ConfigMap fixed data 2\n"
+                                 "  data[a] before=\"1\" after=\"2\"\n"));
+    text = plan(fixture, tt_arena_printf(fixture->arena, SHOP("%s,%s"),
+                                         PART("in", STACK("in", GIVING("1"))), fixed));
+    assert_null(strstr(text, "replace"));
+#undef GIVING
+}
+
+static void a_stack_sees_what_earlier_objects_of_the_wish_become(void **state)
+{
+    static const char *const earlier[][2] = {
+        {MAP("src", "\"k\":\"2\""), "configmap/src:data.k"},
+        {STACK("base", RESOURCES(PART_MAP("made", "\"k\":\"2\""))), "configmap/made:data.k"},
+        {STACK("base", "\"outputs\":{\"k\":\"2\"}," RESOURCES("")), "stack/base:status.outputs.k"}};
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/src", MAP("src", "\"k\":\"1\""));
+    put_fixed(fixture);
+    for (size_t i = 0; i < sizeof earlier / sizeof earlier[0]; i++) {
+        const char *wish = tt_arena_printf(
+            fixture->arena,
+            "[%s," STACK("shop", RESOURCES(PART("fixed", FIXED("fixed", "\"a\":\"${%s}\"")))) "]",
+            earlier[i][0], earlier[i][1]);
+        assert_non_null(strstr(plan(fixture, wish),
+                               "replace default/shop fixed ConfigMap fixed data 2\n"
+                               "  data[a] before=\"1\" after=\"2\"\n"));
+    }
+}
+
+static void an_inner_stack_that_retains_lets_go_of_its_objects(void **state)
+{
+    struct fixture *fixture = *state;
+    put_row(
+        fixture, "t/stack-resources/default.shop.in",
+        "{\"kind\":\"Stack\",\"group\":\"infra.tutti.dev\",\"resource\":\"stacks\",\"namespace\":"
+        "\"default\",\"name\":\"in\"}");
+    put_row(fixture, "t/stack-resources/default.in.old",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"old\"}");
+    put_stack(fixture, "in", MARK, "", "");
+    assert_non_null(strstr(plan(fixture, SHOP("")), "delete default/in old ConfigMap old"));
+    put_stack(fixture, "in", MARK, "\"deletionPolicy\":\"Retain\"", "");
+    assert_non_null(strstr(plan(fixture, SHOP("")), "delete default/shop in Stack in - -\n"
+                                                    "release default/in old ConfigMap old - -\n"));
+}
+
+/* Servers are of the same group as Stacks. */
+static void a_server_that_goes_takes_nothing_from_a_stack_of_its_name(void **state)
+{
+    struct fixture *fixture = *state;
+    put_row(
+        fixture, "t/stack-resources/default.shop.web",
+        "{\"kind\":\"Server\",\"group\":\"infra.tutti.dev\",\"resource\":\"servers\",\"namespace\":"
+        "\"default\",\"name\":\"web\"}");
+    put_row(fixture, "t/stack-resources/default.web.old",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"old\"}");
+    assert_null(strstr(plan(fixture, SHOP("")), "ConfigMap old"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +436,18 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_uses_what_is_replaced_changes_too, setup, teardown),
         cmocka_unit_test_setup_teardown(a_replacement_that_is_made_first_has_another_name, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_refused_whatever_is_stored, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_not_told_by_way_of_a_stack, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(outputs_of_an_inner_stack_follow_from_its_plan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_stack_sees_what_earlier_objects_of_the_wish_become, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_inner_stack_that_retains_lets_go_of_its_objects, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_server_that_goes_takes_nothing_from_a_stack_of_its_name,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
