@@ -12,6 +12,7 @@
  * Failure: a step that fails is told by the object that it waits for, which tries again; the pool
  * repeats its words. Nobody leaves meanwhile. */
 #include "api/json/build.h"
+#include "api/kinds/deletion.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/pool.h"
@@ -201,6 +202,10 @@ static int move_on(struct pool *pool, struct tt_err *err)
 static int plan_pool(struct pool *pool, struct tt_err *err)
 {
     bool is_going = tt_view_is_deleting(&pool->view);
+    if (is_going && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
+        return TT_OK; /* all is to stay: once the garbage collector is done, the pool owns nothing
+                       */
+    }
     if (!is_going && !tt_object_has_finalizer(&pool->object, TT_STR(FINALIZER))) {
         return tt_object_add_finalizer(&pool->object, TT_STR(FINALIZER))
                    ? tt_pass_update(pool->pass, &pool->view, &pool->object, TT_PART_MAIN, err)
