@@ -140,10 +140,9 @@ int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err 
     if (r != TT_OK) {
         return r;
     }
-    bool may_install = member->is.step >= POOL_INSTALLING && member->is.step < POOL_LEAVING;
     bool may_join = member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING;
-    if (may_install && member->software.item == NULL &&
-        yyjson_obj_get(pool->spec, "software") != NULL) {
+    /* Never on one that has served: that would change all of them at once. */
+    if (member->is.step == POOL_INSTALLING && member->software.item == NULL) {
         return make_software(pool, member, err);
     }
     if (!may_join || yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !pool_has_ip(member)) {

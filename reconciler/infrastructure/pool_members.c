@@ -162,8 +162,10 @@ static struct pool_sight look_at(const struct pool *pool, const struct member *m
 {
     bool has_balancer = yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
     bool is_server_ready = is_ready(&member->server);
-    bool is_installed =
-        yyjson_obj_get(pool->spec, "software") == NULL || is_ready(&member->software);
+    bool has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
+    bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
+                        is_ready(&member->software) ||
+                        (has_served && member->software.item == NULL); /* its successor gets it */
     return (struct pool_sight){
         .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
         .is_server_ready = is_server_ready,
@@ -173,7 +175,7 @@ static struct pool_sight look_at(const struct pool *pool, const struct member *m
         .is_known = member->is_health_known && !is_in_doubt(member, has_balancer),
         .was_failing = was_at(known, POOL_FAILING),
         .had_failed = was_at(known, POOL_FAILED),
-        .has_served = yyjson_is_true(yyjson_obj_get(known, "served"))};
+        .has_served = has_served};
 }
 
 bool pool_has_ip(const struct member *member)
