@@ -13,23 +13,30 @@ enum { POOL_MEMBERS_MAX = 256, POOL_MANNERS = 2 };
 /* Fields that say how a server is looked after: a pool changes them without replacing it. */
 extern const char *const pool_manners[POOL_MANNERS];
 
+/* What is asked of a member, to know whether it works. */
+struct member_check {
+    int64_t port;       /* 0: none */
+    struct tt_str path; /* at that port; may be empty */
+    bool has_agent;     /* its node must be ready */
+};
 /* A server of the pool with what belongs to it, all of one name. */
 struct member {
-    struct tt_view server;   /* the Server: there is one */
-    struct tt_view software; /* the Software; its item is NULL when there is none */
-    struct tt_view backend;  /* the LoadBalancerBackend; likewise */
-    struct tt_str name;      /* of all three */
-    struct tt_str address;   /* "": not known yet */
-    struct tt_str message;   /* what it waits for, or what is wrong; may be empty */
-    struct tt_str since;     /* when its step began: a time as text */
-    struct tt_str health;    /* of its port, as found last: Healthy, Unhealthy; may be empty */
-    struct tt_str failure;   /* why its health check fails; may be empty */
-    bool is_well;            /* it answers its health checks, if it has any */
-    bool is_health_known;    /* the last is certain */
-    bool is_new_step;        /* it was at another one before */
-    uint64_t unnamed_ms;     /* since when no record names it, as it is to leave; 0: one may */
-    int64_t place;           /* which of the pool's templates it is made from; POOL_NOWHERE */
-    struct pool_member is;   /* what is decided by */
+    struct tt_view server;     /* the Server: there is one */
+    struct tt_view software;   /* the Software; its item is NULL when there is none */
+    struct tt_view backend;    /* the LoadBalancerBackend; likewise */
+    struct tt_str name;        /* of all three */
+    struct tt_str address;     /* "": not known yet */
+    struct tt_str message;     /* what it waits for, or what is wrong; may be empty */
+    struct tt_str since;       /* when its step began: a time as text */
+    struct tt_str health;      /* of its port, as found last: Healthy, Unhealthy; may be empty */
+    struct tt_str failure;     /* why its health check fails; may be empty */
+    bool is_well;              /* it answers its health checks, if it has any */
+    bool is_health_known;      /* the last is certain */
+    bool is_new_step;          /* it was at another one before */
+    uint64_t unnamed_ms;       /* since when no record names it, as it is to leave; 0: one may */
+    int64_t place;             /* which of the pool's templates it is made from; POOL_NOWHERE */
+    struct member_check check; /* the pool's; of one that is outdated, the one that it had */
+    struct pool_member is;     /* what is decided by */
 };
 struct pool {
     struct tt_pass *pass;    /* borrowed */

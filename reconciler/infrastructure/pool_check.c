@@ -59,11 +59,30 @@ static int see_agent(struct pool *pool, const struct member *member, bool *ret_i
     return r;
 }
 
+/* One that is outdated is asked what it was before, since what is new may take the new software.
+ * But a port or an agent that the pool does not ask for any more is asked of nobody. */
+static struct member_check check_of(const struct pool *pool, const struct member *member,
+                                    yyjson_val *known)
+{
+    struct member_check check = {.port = tt_json_get_i64(wish_of(pool), "port", 0),
+                                 .path = tt_json_get_str(wish_of(pool), "path"),
+                                 .has_agent =
+                                     yyjson_is_true(yyjson_obj_get(wish_of(pool), "agent"))};
+    if (member->is.is_outdated && check.port > 0) {
+        check.port = tt_json_get_i64(known, "checkPort", 0);
+        check.path = tt_json_get_str(known, "checkPath");
+    }
+    if (member->is.is_outdated && check.has_agent) {
+        check.has_agent = yyjson_is_true(yyjson_obj_get(known, "checkAgent"));
+    }
+    return check;
+}
+
 int pool_see_health(struct pool *pool, struct member *member, yyjson_val *known, struct tt_err *err)
 {
-    bool has_port = tt_json_get_i64(wish_of(pool), "port", 0) > 0, is_good = true;
-    bool has_agent = yyjson_is_true(yyjson_obj_get(wish_of(pool), "agent"));
-    int r = has_agent ? see_agent(pool, member, &is_good, err) : TT_OK;
+    member->check = check_of(pool, member, known);
+    bool has_port = member->check.port > 0, is_good = true;
+    int r = member->check.has_agent ? see_agent(pool, member, &is_good, err) : TT_OK;
     if (has_port) {
         take_answer(pool, member, known);
     }
@@ -80,7 +99,7 @@ int pool_see_health(struct pool *pool, struct member *member, yyjson_val *known,
 static bool is_asked(const struct member *member)
 {
     return member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING &&
-           member->address.len > 0;
+           member->address.len > 0 && member->check.port > 0;
 }
 
 static yyjson_mut_val *servers_of(const struct pool *pool, yyjson_mut_doc *doc)
@@ -88,9 +107,11 @@ static yyjson_mut_val *servers_of(const struct pool *pool, yyjson_mut_doc *doc)
     yyjson_mut_val *servers = yyjson_mut_arr(doc);
     for (size_t i = 0; i < pool->count; i++) {
         const struct member *member = &pool->members[i];
-        yyjson_mut_val *server =
-            TT_JSON_BUILD(doc, "{name: %, address: %, health: %?}", TT_IN(member->name),
-                          TT_IN(member->address), TT_IN(member->health));
+        const struct member_check own =
+            member->is.is_outdated ? member->check : (struct member_check){.port = 0};
+        yyjson_mut_val *server = TT_JSON_BUILD(
+            doc, "{name: %, address: %, health: %?, port: %?, path: %?}", TT_IN(member->name),
+            TT_IN(member->address), TT_IN(member->health), TT_IN(own.port), TT_IN(own.path));
         if (is_asked(member) && !yyjson_mut_arr_append(servers, server)) {
             return NULL;
         }
@@ -106,7 +127,7 @@ static int request_of(const struct pool *pool, yyjson_mut_val **ret, struct tt_e
     yyjson_mut_val *servers = servers_of(pool, doc);
     bool is_empty = servers != NULL && yyjson_mut_arr_size(servers) == 0;
     *ret = NULL;
-    if (is_empty || tt_json_get_i64(wish, "port", 0) == 0 || tt_view_is_deleting(&pool->view)) {
+    if (is_empty || tt_view_is_deleting(&pool->view)) {
         return TT_OK;
     }
     *ret = TT_JSON_BUILD(doc,

@@ -75,7 +75,8 @@ static int join(struct pool *pool, const struct member *member, struct tt_err *e
     return create(pool, POOL_GROUP, "loadbalancerbackends", doc, root, err);
 }
 
-/* A machine that was made anew may have another address, and the pool another port. */
+/* A machine that was made anew may have another address, and the pool another port. One that is
+ * outdated listens where it did: the new port is that of its successor. */
 static int stay_joined(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     struct tt_object object;
@@ -83,7 +84,8 @@ static int stay_joined(struct pool *pool, const struct member *member, struct tt
     if (r != TT_OK || tt_view_is_deleting(&member->backend)) {
         return r;
     }
-    int64_t port = tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
+    int64_t port = member->is.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
+                                          : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
     int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
     if (!tt_json_set_str(object.doc, object.root, "spec.address", member->address) ||
         !tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) ||

@@ -162,7 +162,7 @@ static struct pool_sight look_at(const struct pool *pool, const struct member *m
 {
     bool has_balancer = yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
     bool is_server_ready = is_ready(&member->server);
-    bool has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
+    bool has_served = member->is.has_served;
     bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
                         is_ready(&member->software) ||
                         (has_served && member->software.item == NULL); /* its successor gets it */
@@ -272,8 +272,6 @@ static void judge(struct pool *pool, struct member *member, yyjson_val *known)
     member->is.has_served = sight.has_served || member->is.step == POOL_SERVING;
     bool is_failing = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
     member->is.failed_ms = is_failing && !was_failing ? now : failed_ms;
-    member->place = place_of(pool, member);
-    member->is.is_outdated = is_outdated(pool, member);
     member->is.is_stuck = is_stuck(pool, member, patience_ms);
     if (member->is.step == POOL_FAILING && !sight.is_patience_over) {
         pool_look_again(pool, end_ms - now);
@@ -312,6 +310,9 @@ static int see_member(void *ctx, const struct tt_view *view, struct tt_err *err)
     yyjson_val *known = known_of(pool, member->server.ref.name);
     member->name = member->server.ref.name;
     member->address = tt_view_str(&member->server, "status.address");
+    member->place = place_of(pool, member);
+    member->is.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
+    member->is.is_outdated = is_outdated(pool, member);
     r = pool_see_health(pool, member, known, err);
     if (r != TT_OK) {
         return r;

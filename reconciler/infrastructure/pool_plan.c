@@ -73,12 +73,14 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
         list,
         TT_JSON_BUILD(pool->object.doc,
                       "{name: %, address: %?, step: %, since: %, message: %?, served: %?,"
-                      " failedTime: %?, unnamedTime: %?, health: %?, failure: %?}",
+                      " failedTime: %?, unnamedTime: %?, health: %?, failure: %?,"
+                      " checkPort: %?, checkPath: %?, checkAgent: %?}",
                       TT_IN(member->name), TT_IN(member->address), TT_IN(step),
                       TT_IN(member->since), TT_IN(member->message), TT_IN(member->is.has_served),
                       TT_IN(pool_time(pool, member->is.failed_ms)),
                       TT_IN(pool_time(pool, member->unnamed_ms)), TT_IN(member->health),
-                      TT_IN(member->failure)));
+                      TT_IN(member->failure), TT_IN(member->check.port), TT_IN(member->check.path),
+                      TT_IN(member->check.has_agent)));
 }
 
 /* The pool is ready when as many serve as should, and nobody else is left. */

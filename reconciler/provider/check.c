@@ -31,7 +31,7 @@ struct check_effector {
 struct work;
 struct target {
     struct work *work;      /* it belongs to */
-    yyjson_val *server;     /* of the request: name and address */
+    yyjson_val *server;     /* of the request: name, address, perhaps port and path */
     const char *health;     /* static; NULL: not known yet */
     uint32_t good, bad;     /* answers, and failures, in a row */
     struct tt_probe *probe; /* under way */
@@ -142,11 +142,13 @@ static void probe(struct target *target)
 {
     struct work *work = target->work;
     struct tt_err err;
+    yyjson_val *where =
+        yyjson_obj_get(target->server, "port") != NULL ? target->server : work->call->request;
     const struct tt_probe_request request = {.loop = work->effector->loop,
                                              .web = work->effector->web,
                                              .host = tt_json_get_str(target->server, "address"),
-                                             .port = (uint16_t)option(work, "port"),
-                                             .path = tt_json_get_str(work->call->request, "path"),
+                                             .port = (uint16_t)tt_json_get_i64(where, "port", 1),
+                                             .path = tt_json_get_str(where, "path"),
                                              .done = probed,
                                              .ctx = target};
     tt_err_init(&err);

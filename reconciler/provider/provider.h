@@ -27,8 +27,9 @@ struct tt_effector *tt_program_effector_new(const char *class, const char *dir);
 struct tt_effector *tt_haproxy_effector_new(const char *class);
 /* Class "check": asks servers whether they answer, until the health of one changes. Request:
  * servers, a list of {name, address, health: "Healthy", "Unhealthy" or none}; port; path, of an
- * HTTP request, or none; periodSeconds, failureThreshold, successThreshold. Result: servers, a list
- * of {name, health, failure} of those whose health is known. */
+ * HTTP request, or none; periodSeconds, failureThreshold, successThreshold. A server that has a
+ * port is asked there, with its own path or none. Result: servers, a list of {name, health,
+ * failure} of those whose health is known. */
 struct tt_effector *tt_check_effector_new(void);
 /* Class "http", and "function", where what takes long has room of its own: requests of workflows.
  * Request: namespace, input: ApiEndpoint, Method, Headers, QueryParameters, RequestBody,

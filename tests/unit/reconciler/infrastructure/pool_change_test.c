@@ -121,12 +121,137 @@ static void software_that_is_removed_goes_with_the_old_servers(void **state)
     assert_int_equal(count(world, "software"), 0);
 }
 
+static void set_number(struct tt_object *pool, const char *path, int64_t value)
+{
+    assert_true(tt_json_set(pool->doc, pool->root, path, yyjson_mut_sint(pool->doc, value)));
+}
+
+/* Objects of a resource that have this number there. */
+static size_t count_with(struct world *world, const char *resource, const char *path, int64_t value)
+{
+    const struct found found = find(world, INFRA, resource);
+    struct tt_pass *pass = world_pass(world);
+    size_t with = 0;
+    for (size_t i = 0; i < found.count; i++) {
+        const struct tt_object_ref ref = world_ref(INFRA, resource, "default", found.names[i]);
+        struct tt_view view;
+        assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+        with += tt_view_i64(&view, path, 0) == value;
+    }
+    tt_pass_free(pass);
+    return with;
+}
+
+static void move_port(struct tt_object *pool)
+{
+    set_number(pool, "spec.loadBalancer.port", 81);
+}
+
+static void move_port_with_software(struct tt_object *pool)
+{
+    move_port(pool);
+    name_software(pool);
+}
+
+static void old_servers_get_requests_at_the_port_they_served_with(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    update(world, move_port_with_software);
+    assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 80), 2);
+    replace_one(world);
+    assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 80), 1);
+    assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), 1);
+}
+
+static void check_port(struct tt_object *pool)
+{
+    set_number(pool, "spec.healthCheck.port", 80);
+    assert_true(tt_json_set_str(pool->doc, pool->root, "spec.healthCheck.path", TT_STR("/old")));
+}
+
+static void move_check(struct tt_object *pool)
+{
+    set_number(pool, "spec.healthCheck.port", 81);
+    assert_true(tt_json_set_str(pool->doc, pool->root, "spec.healthCheck.path", TT_STR("/new")));
+}
+
+static void move_check_with_software(struct tt_object *pool)
+{
+    move_check(pool);
+    name_software(pool);
+}
+
+/* Servers that are asked there, once the check of before has ended. */
+static size_t count_asked(struct world *world, int64_t port, const char *path)
+{
+    world_end_effect(world, WEB, "check", 0, "");
+    struct tt_pass *pass = world_pass(world);
+    yyjson_val *request = world_effect(pass, WEB, "check").request, *server;
+    size_t i, n, asked = 0;
+    yyjson_arr_foreach(yyjson_obj_get(request, "servers"), i, n, server)
+    {
+        yyjson_val *where = yyjson_obj_get(server, "port") != NULL ? server : request;
+        asked += tt_json_get_i64(where, "port", 0) == port &&
+                 tt_str_eq_c(tt_json_get_str(where, "path"), path);
+    }
+    tt_pass_free(pass);
+    return asked;
+}
+
+static void old_servers_are_checked_where_they_were(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    update(world, check_port);
+    update(world, move_check_with_software);
+    answers(world, "servers", "True", "");
+    answers(world, "software", "True", "");
+    assert_string_equal(steps(world), "Joining Serving Serving");
+    assert_int_equal(count_asked(world, 80, "/old"), 2);
+    assert_int_equal(count_asked(world, 81, "/new"), 1);
+}
+
+static void add_checks_with_software(struct tt_object *pool)
+{
+    move_check_with_software(pool);
+    assert_true(
+        tt_json_set(pool->doc, pool->root, "spec.healthCheck.agent", yyjson_mut_true(pool->doc)));
+}
+
+static void old_servers_are_spared_checks_that_come_with_new_software(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    update(world, add_checks_with_software);
+    answers(world, "servers", "True", "");
+    answers(world, "software", "True", "");
+    assert_string_equal(steps(world), "Joining Serving Serving");
+    assert_int_equal(count_asked(world, 81, "/new"), 1);
+}
+
+static void ports_that_change_alone_change_in_place(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    update(world, check_port);
+    update(world, move_check);
+    update(world, move_port);
+    assert_int_equal(count(world, "servers"), 2);
+    assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), 2);
+    assert_int_equal(count_asked(world, 81, "/new"), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_pool_that_is_deleted_alone_leaves_all_it_made),
         TEST(software_that_is_added_comes_with_new_servers),
         TEST(software_that_is_removed_goes_with_the_old_servers),
+        TEST(old_servers_get_requests_at_the_port_they_served_with),
+        TEST(old_servers_are_checked_where_they_were),
+        TEST(old_servers_are_spared_checks_that_come_with_new_software),
+        TEST(ports_that_change_alone_change_in_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
