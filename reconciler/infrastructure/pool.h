@@ -44,6 +44,7 @@ struct pool {
     struct tt_object object; /* its copy, for status and finalizers */
     yyjson_val *spec;        /* of view */
     struct tt_view records;  /* the DNSRecordSet of its name; its item is NULL when there is none */
+    bool are_records_stale;  /* this pass changes them, or was refused to */
     yyjson_val *checked;     /* what a health check has just found out; NULL: nothing new */
     struct member *members;  /* by name */
     size_t count;            /* of members */
@@ -77,6 +78,7 @@ int pool_keep_checking(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_make_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
 int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err) TT_MUST_USE;
+bool pool_wants_records(const struct pool *pool);
 /* The name server leads to all that serve, and not to the member that is to leave. */
 bool pool_names_others(const struct pool *pool, int64_t leaving);
 /* Others may still have its address from when it was named, and ask it. Told first when no record

@@ -240,16 +240,15 @@ static bool have_records_moved(const struct pool *pool)
     return have_moved;
 }
 
-/* There are to be none. */
-static bool are_records_over(const struct pool *pool)
+bool pool_wants_records(const struct pool *pool)
 {
-    return tt_view_is_deleting(&pool->view) || tt_json_get_i64(pool->spec, "replicas", 0) == 0 ||
-           yyjson_obj_get(pool->spec, "records") == NULL;
+    return !tt_view_is_deleting(&pool->view) && tt_json_get_i64(pool->spec, "replicas", 0) > 0 &&
+           yyjson_obj_get(pool->spec, "records") != NULL;
 }
 
 int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err)
 {
-    bool is_over = are_records_over(pool);
+    bool is_over = !pool_wants_records(pool);
     if (pool->records.item == NULL) {
         return is_over ? TT_OK : make_records(pool, but, err);
     }
@@ -301,7 +300,7 @@ bool pool_is_remembered(const struct pool *pool, struct member *member)
 {
     uint64_t now_ms = pool->pass->now_ms;
     uint64_t ttl_ms = (uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0) * 1000;
-    if (are_records_over(pool) || !has_v4(member) || !member->is.has_served ||
+    if (!pool_wants_records(pool) || !has_v4(member) || !member->is.has_served ||
         member->is.step == POOL_FAILED) {
         return false;
     }

@@ -83,7 +83,36 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
                       TT_IN(member->check.has_agent)));
 }
 
-/* The pool is ready when as many serve as should, and nobody else is left. */
+/* What their status says is not about what the pool wants of them now. */
+static bool are_records_behind(const struct pool *pool)
+{
+    const struct tt_view *records = &pool->records;
+    return pool->are_records_stale ||
+           (records->item != NULL &&
+            (tt_view_is_deleting(records) || tt_view_i64(records, "status.observedGeneration", 0) !=
+                                                 tt_view_i64(records, "metadata.generation", 0)));
+}
+
+/* All servers are as they should be, which `ready` says; but nobody may find them. */
+static void heed_records(const struct pool *pool, struct tt_condition *ready)
+{
+    const struct tt_view *records = &pool->records;
+    struct tt_str why = TT_STR("no server has an IPv4 address");
+    const char *reason = "RecordsNotReady";
+    if (are_records_behind(pool)) {
+        reason = "Changing";
+        why = TT_STR("they have yet to be written");
+    } else if (records->item != NULL && tt_view_condition_true(records, "Ready", NULL)) {
+        return;
+    } else if (records->item != NULL) {
+        why = tt_json_get_str(tt_view_condition(records, "Ready"), "message");
+    }
+    const char *text = tt_arena_printf(pool->pass->arena, "%.*s; its records: %.*s",
+                                       TT_STR_ARG(ready->message), TT_STR_ARG(why));
+    *ready = (struct tt_condition){"Ready", "False", reason, text != NULL ? tt_str_c(text) : why};
+}
+
+/* The pool is ready when as many serve as should, nobody else is left, and its records are. */
 static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
     int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
@@ -99,6 +128,8 @@ static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
     } else if (serving < replicas || pool->count != (size_t)replicas || outdated > 0) {
         ready.status = "False";
         ready.reason = "Changing";
+    } else if (pool_wants_records(pool)) {
+        heed_records(pool, &ready);
     }
     return tt_pass_tell(pool->pass, &pool->view, &pool->object, &ready);
 }
@@ -184,7 +215,10 @@ static int see_refusal(struct pool *pool, int r, struct tt_err *err)
 static int move_on(struct pool *pool, struct tt_err *err)
 {
     const struct pool_choice choice = choose(pool);
-    int r = see_refusal(pool, pool_keep_records(pool, choice.leaving, err), err);
+    size_t write_count = pool->pass->write_count;
+    int r = pool_keep_records(pool, choice.leaving, err);
+    pool->are_records_stale = r != TT_OK || pool->pass->write_count != write_count;
+    r = see_refusal(pool, r, err);
     let_leave(pool, choice.leaving);
     for (size_t i = 0; r == TT_OK && i < pool->count; i++) {
         const struct member *member = &pool->members[i];

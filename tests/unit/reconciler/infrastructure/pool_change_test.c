@@ -242,6 +242,61 @@ static void ports_that_change_alone_change_in_place(void **state)
     assert_int_equal(count_asked(world, 81, "/new"), 2);
 }
 
+/* "Status Reason: message" of the pool's condition Ready. */
+static const char *readiness(struct world *world)
+{
+    static char text[TEXT_SIZE];
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = WEB;
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    yyjson_val *ready = tt_view_condition(&view, "Ready");
+    (void)snprintf(text, sizeof text, "%.*s %.*s: %.*s",
+                   TT_STR_ARG(tt_json_get_str(ready, "status")),
+                   TT_STR_ARG(tt_json_get_str(ready, "reason")),
+                   TT_STR_ARG(tt_json_get_str(ready, "message")));
+    tt_pass_free(pass);
+    return text;
+}
+
+static void drop_records(struct tt_object *pool)
+{
+    assert_true(tt_json_remove_path(pool->root, "spec.records"));
+}
+
+static void a_pool_is_ready_only_when_its_records_are(void **state)
+{
+    struct world *world = *state;
+    answers(world, "servers", "True", "");
+    answers(world, "software", "True", "");
+    answers(world, "loadbalancerbackends", "True", "");
+    assert_string_equal(readiness(world),
+                        "False Changing: 2 of 2 serve; its records: they have yet to be written");
+    answers(world, "dnsrecordsets", "False", "");
+    assert_string_equal(readiness(world), "False RecordsNotReady: 2 of 2 serve; its records: so");
+    answers(world, "dnsrecordsets", "True", "");
+    assert_string_equal(readiness(world), "True Serving: 2 of 2 serve");
+    answers(world, "dnsrecordsets", "False", "");
+    update(world, drop_records);
+    assert_string_equal(readiness(world), "True Serving: 2 of 2 serve");
+}
+
+static void change_ttl(struct tt_object *pool)
+{
+    set_number(pool, "spec.records.ttl", 7);
+}
+
+/* A Stack would go on at once. */
+static void a_pool_is_not_ready_in_the_pass_that_changes_its_records(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    world_edit(world, WEB, change_ttl);
+    assert_true(world_step(world, 0));
+    assert_string_equal(readiness(world),
+                        "False Changing: 2 of 2 serve; its records: they have yet to be written");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -252,6 +307,8 @@ int main(void)
         TEST(old_servers_are_checked_where_they_were),
         TEST(old_servers_are_spared_checks_that_come_with_new_software),
         TEST(ports_that_change_alone_change_in_place),
+        TEST(a_pool_is_ready_only_when_its_records_are),
+        TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
