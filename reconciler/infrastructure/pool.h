@@ -10,7 +10,7 @@
 #define POOL_GROUP "infra.tutti.dev"
 #define POOL_LABEL "infra.tutti.dev/pool" /* of all that a pool makes: its name */
 enum { POOL_MEMBERS_MAX = 256, POOL_MANNERS = 2 };
-/* Fields that say how a server is looked after: a pool changes them without replacing it. */
+/* Fields that say how a server or its software is looked after: a pool changes them in place. */
 extern const char *const pool_manners[POOL_MANNERS];
 
 /* What is asked of a member, to know whether it works. */
@@ -54,6 +54,7 @@ enum { POOL_NOWHERE = -1 };
 /* pool_members.c: finds the members, and where each is. */
 int pool_see_members(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 bool pool_owns(const struct pool *pool, const struct tt_view *view);
+bool pool_is_behind(const struct tt_view *view);          /* its status is of an earlier spec */
 bool pool_has_ip(const struct member *member);            /* rather than a name, or nothing */
 struct tt_str pool_farewell(const struct member *member); /* what one that leaves waits for */
 /* As text, to the millisecond, since patience is counted from it; "": 0. */

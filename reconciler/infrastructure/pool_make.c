@@ -113,32 +113,38 @@ static bool put_manner(struct tt_object *object, yyjson_mut_val *spec, const cha
     return tt_json_put(object->doc, spec, tt_str_c(name), yyjson_val_mut_copy(object->doc, wanted));
 }
 
-static int keep_manners(struct pool *pool, const struct member *member, struct tt_err *err)
+/* Of a Server or a Software that is made from the template. */
+static int keep_manners(struct pool *pool, const struct tt_view *view, yyjson_val *template,
+                        struct tt_err *err)
 {
-    yyjson_val *place =
-        member->place != POOL_NOWHERE ? pool_place(pool, (size_t)member->place) : NULL;
-    yyjson_val *spec = yyjson_obj_get(member->server.root, "spec");
+    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_object object;
     bool is_changed = false, ok = true;
     for (size_t i = 0; i < POOL_MANNERS; i++) {
-        is_changed |= place != NULL && !is_same(yyjson_obj_get(place, pool_manners[i]),
-                                                yyjson_obj_get(spec, pool_manners[i]));
+        is_changed |= !is_same(yyjson_obj_get(template, pool_manners[i]),
+                               yyjson_obj_get(spec, pool_manners[i]));
     }
-    int r = is_changed ? tt_pass_edit(pool->pass, &member->server, &object, err) : TT_OK;
+    int r = is_changed ? tt_pass_edit(pool->pass, view, &object, err) : TT_OK;
     if (r != TT_OK || !is_changed) {
         return r;
     }
     yyjson_mut_val *changed = yyjson_mut_obj_get(object.root, "spec");
     for (size_t i = 0; ok && i < POOL_MANNERS; i++) {
-        ok = put_manner(&object, changed, pool_manners[i], yyjson_obj_get(place, pool_manners[i]));
+        ok = put_manner(&object, changed, pool_manners[i],
+                        yyjson_obj_get(template, pool_manners[i]));
     }
-    return ok ? tt_pass_update(pool->pass, &member->server, &object, TT_PART_MAIN, err)
-              : no_room(err);
+    return ok ? tt_pass_update(pool->pass, view, &object, TT_PART_MAIN, err) : no_room(err);
 }
 
 int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err)
 {
-    int r = keep_manners(pool, member, err);
+    int r = TT_OK;
+    if (member->place != POOL_NOWHERE) {
+        r = keep_manners(pool, &member->server, pool_place(pool, (size_t)member->place), err);
+    }
+    if (r == TT_OK && member->software.item != NULL && !member->is.is_outdated) {
+        r = keep_manners(pool, &member->software, yyjson_obj_get(pool->spec, "software"), err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -280,8 +286,7 @@ bool pool_names_others(const struct pool *pool, int64_t leaving)
         return true;
     }
     bool is_wanted = !tt_view_is_deleting(&pool->records); /* else it never names the new ones */
-    if (is_wanted && tt_view_i64(&pool->records, "status.observedGeneration", 0) !=
-                         tt_view_i64(&pool->records, "metadata.generation", 0)) {
+    if (is_wanted && pool_is_behind(&pool->records)) {
         return false; /* what is being written now may name it */
     }
     for (size_t i = 0; is_wanted && i < pool->count; i++) {

@@ -135,12 +135,17 @@ static bool is_outdated(const struct pool *pool, const struct member *member)
            (!has_software && software != NULL && member->is.has_served);
 }
 
+bool pool_is_behind(const struct tt_view *view)
+{
+    return view->item != NULL && tt_view_i64(view, "status.observedGeneration", 0) !=
+                                     tt_view_i64(view, "metadata.generation", 0);
+}
+
 /* Ready, for what it asks for now. */
 static bool is_ready(const struct tt_view *view)
 {
     return view->item != NULL && tt_view_condition_true(view, "Ready", NULL) &&
-           tt_view_i64(view, "status.observedGeneration", 0) ==
-               tt_view_i64(view, "metadata.generation", 0);
+           !pool_is_behind(view);
 }
 
 static struct tt_str said(const struct tt_view *view, const char *member)
@@ -149,12 +154,16 @@ static struct tt_str said(const struct tt_view *view, const char *member)
     return tt_json_get_str(condition, member);
 }
 
-/* Nobody can say whether it works: the load balancer does not answer; or there is none, its
- * provider cannot ask, and its own checks do not say that it fails. */
+/* Nobody can say whether it works: the load balancer does not answer. Or there is none, its own
+ * checks do not say that it fails, and its provider cannot ask, or its Software was changed and has
+ * yet to be looked at. */
 static bool is_in_doubt(const struct member *member, bool has_balancer)
 {
-    const struct tt_view *witness = has_balancer ? &member->backend : &member->server;
-    return (has_balancer || member->is_well) && tt_str_eq_c(said(witness, "status"), "Unknown");
+    if (has_balancer) {
+        return tt_str_eq_c(said(&member->backend, "status"), "Unknown");
+    }
+    return member->is_well && (tt_str_eq_c(said(&member->server, "status"), "Unknown") ||
+                               (is_ready(&member->server) && pool_is_behind(&member->software)));
 }
 
 static struct pool_sight look_at(const struct pool *pool, const struct member *member,

@@ -87,10 +87,8 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
 static bool are_records_behind(const struct pool *pool)
 {
     const struct tt_view *records = &pool->records;
-    return pool->are_records_stale ||
-           (records->item != NULL &&
-            (tt_view_is_deleting(records) || tt_view_i64(records, "status.observedGeneration", 0) !=
-                                                 tt_view_i64(records, "metadata.generation", 0)));
+    return pool->are_records_stale || pool_is_behind(records) ||
+           (records->item != NULL && tt_view_is_deleting(records));
 }
 
 /* All servers are as they should be, which `ready` says; but nobody may find them. */

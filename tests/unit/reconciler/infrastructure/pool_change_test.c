@@ -297,6 +297,35 @@ static void a_pool_is_not_ready_in_the_pass_that_changes_its_records(void **stat
                         "False Changing: 2 of 2 serve; its records: they have yet to be written");
 }
 
+static void allow_time(struct tt_object *pool)
+{
+    set_number(pool, "spec.software.timeoutSeconds", 7);
+}
+
+/* Changed software is looked at again. That fails nobody, even where no load balancer knows better.
+ */
+static void software_hears_how_long_it_may_take(void **state)
+{
+    struct world *world = *state;
+    update(world, drop_balancer);
+    bring_up(world);
+    update(world, allow_time);
+    assert_int_equal(count_with(world, "software", "spec.timeoutSeconds", 7), 2);
+    assert_string_equal(steps(world), "Serving Serving");
+    answers(world, "software", "False", "");
+    assert_string_equal(steps(world), "Failing Failing");
+}
+
+static void a_machine_can_fail_while_its_software_is_looked_at(void **state)
+{
+    struct world *world = *state;
+    update(world, drop_balancer);
+    bring_up(world);
+    update(world, allow_time);
+    answers(world, "servers", "False", "");
+    assert_string_equal(steps(world), "Failing Failing");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -309,6 +338,8 @@ int main(void)
         TEST(ports_that_change_alone_change_in_place),
         TEST(a_pool_is_ready_only_when_its_records_are),
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
+        TEST(software_hears_how_long_it_may_take),
+        TEST(a_machine_can_fail_while_its_software_is_looked_at),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
