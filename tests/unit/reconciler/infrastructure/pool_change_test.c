@@ -326,6 +326,31 @@ static void a_machine_can_fail_while_its_software_is_looked_at(void **state)
     assert_string_equal(steps(world), "Failing Failing");
 }
 
+/* It is the value of a label on all that the pool makes. */
+static void a_name_that_is_too_long_for_a_label_is_refused(void **state)
+{
+    for (int size = 63; size <= 64; size++) {
+        struct tt_pass *pass = world_pass(*state);
+        const struct tt_object_ref ref = WEB;
+        const char *text = tt_arena_printf(
+            pass->arena,
+            "{\"metadata\":{\"name\":\"%0*d\"},\"spec\":{\"server\":{\"provider\":\"p\"}}}", size,
+            0);
+        yyjson_mut_doc *doc;
+        struct tt_err err;
+        tt_err_init(&err);
+        assert_int_equal(
+            tt_json_parse(pass->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &err),
+            0);
+        assert_int_equal(tt_pass_create(pass, tt_pass_kind(pass, &ref), ref.ns, doc, &err),
+                         size == 63 ? TT_OK : TT_EINVALID);
+        assert_true(size == 63 || strstr(tt_err_cause(&err), "no more than 63") != NULL);
+        world_commit(*state, pass);
+    }
+    world_settle(*state);
+    assert_int_equal(count(*state, "servers"), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -340,6 +365,7 @@ int main(void)
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
         TEST(software_hears_how_long_it_may_take),
         TEST(a_machine_can_fail_while_its_software_is_looked_at),
+        TEST(a_name_that_is_too_long_for_a_label_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
