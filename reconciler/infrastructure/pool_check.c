@@ -64,10 +64,10 @@ static int see_agent(struct pool *pool, const struct member *member, bool *ret_i
 static struct member_check check_of(const struct pool *pool, const struct member *member,
                                     yyjson_val *known)
 {
-    struct member_check check = {.port = tt_json_get_i64(wish_of(pool), "port", 0),
-                                 .path = tt_json_get_str(wish_of(pool), "path"),
-                                 .has_agent =
-                                     yyjson_is_true(yyjson_obj_get(wish_of(pool), "agent"))};
+    yyjson_val *wish = wish_of(pool);
+    struct member_check check = {.port = tt_json_get_i64(wish, "port", 0),
+                                 .path = tt_json_get_str(wish, "path"),
+                                 .has_agent = yyjson_is_true(yyjson_obj_get(wish, "agent"))};
     if (member->is.is_outdated && check.port > 0) {
         check.port = tt_json_get_i64(known, "checkPort", 0);
         check.path = tt_json_get_str(known, "checkPath");

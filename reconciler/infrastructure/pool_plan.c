@@ -110,7 +110,7 @@ static void heed_records(const struct pool *pool, struct tt_condition *ready)
     *ready = (struct tt_condition){"Ready", "False", reason, text != NULL ? tt_str_c(text) : why};
 }
 
-/* The pool is ready when as many serve as should, nobody else is left, and its records are. */
+/* The pool is ready when as many serve as should, nobody else is left, and its records hold. */
 static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
     int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
@@ -237,8 +237,7 @@ static int plan_pool(struct pool *pool, struct tt_err *err)
 {
     bool is_going = tt_view_is_deleting(&pool->view);
     if (is_going && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
-        return TT_OK; /* all is to stay: once the garbage collector is done, the pool owns nothing
-                       */
+        return TT_OK; /* all stays; after the garbage collector the pool owns nothing, and goes */
     }
     if (!is_going && !tt_object_has_finalizer(&pool->object, TT_STR(FINALIZER))) {
         return tt_object_add_finalizer(&pool->object, TT_STR(FINALIZER))
