@@ -10,26 +10,33 @@
 #define POOL_GROUP "infra.tutti.dev"
 #define POOL_LABEL "infra.tutti.dev/pool" /* of all that a pool makes: its name */
 enum { POOL_MEMBERS_MAX = 256, POOL_MANNERS = 2 };
-/* Fields that say how a server is looked after: a pool changes them without replacing it. */
+/* Fields that say how a server or its software is looked after: a pool changes them in place. */
 extern const char *const pool_manners[POOL_MANNERS];
 
+/* What is asked of a member, to know whether it works. */
+struct member_check {
+    int64_t port;       /* 0: none */
+    struct tt_str path; /* at that port; may be empty */
+    bool has_agent;     /* its node must be ready */
+};
 /* A server of the pool with what belongs to it, all of one name. */
 struct member {
-    struct tt_view server;   /* the Server: there is one */
-    struct tt_view software; /* the Software; its item is NULL when there is none */
-    struct tt_view backend;  /* the LoadBalancerBackend; likewise */
-    struct tt_str name;      /* of all three */
-    struct tt_str address;   /* "": not known yet */
-    struct tt_str message;   /* what it waits for, or what is wrong; may be empty */
-    struct tt_str since;     /* when its step began: a time as text */
-    struct tt_str health;    /* of its port, as found last: Healthy, Unhealthy; may be empty */
-    struct tt_str failure;   /* why its health check fails; may be empty */
-    bool is_well;            /* it answers its health checks, if it has any */
-    bool is_health_known;    /* the last is certain */
-    bool is_new_step;        /* it was at another one before */
-    uint64_t unnamed_ms;     /* since when no record names it, as it is to leave; 0: one may */
-    int64_t place;           /* which of the pool's templates it is made from; POOL_NOWHERE */
-    struct pool_member is;   /* what is decided by */
+    struct tt_view server;     /* the Server: there is one */
+    struct tt_view software;   /* the Software; its item is NULL when there is none */
+    struct tt_view backend;    /* the LoadBalancerBackend; likewise */
+    struct tt_str name;        /* of all three */
+    struct tt_str address;     /* "": not known yet */
+    struct tt_str message;     /* what it waits for, or what is wrong; may be empty */
+    struct tt_str since;       /* when its step began: a time as text */
+    struct tt_str health;      /* of its port, as found last: Healthy, Unhealthy; may be empty */
+    struct tt_str failure;     /* why its health check fails; may be empty */
+    bool is_well;              /* it answers its health checks, if it has any */
+    bool is_health_known;      /* the last is certain */
+    bool is_new_step;          /* it was at another one before */
+    uint64_t unnamed_ms;       /* since when no record names it, as it is to leave; 0: one may */
+    int64_t place;             /* which of the pool's templates it is made from; POOL_NOWHERE */
+    struct member_check check; /* the pool's; of one that is outdated, the one that it had */
+    struct pool_member is;     /* what is decided by */
 };
 struct pool {
     struct tt_pass *pass;    /* borrowed */
@@ -37,6 +44,7 @@ struct pool {
     struct tt_object object; /* its copy, for status and finalizers */
     yyjson_val *spec;        /* of view */
     struct tt_view records;  /* the DNSRecordSet of its name; its item is NULL when there is none */
+    bool are_records_stale;  /* this pass changes them, or was refused to */
     yyjson_val *checked;     /* what a health check has just found out; NULL: nothing new */
     struct member *members;  /* by name */
     size_t count;            /* of members */
@@ -46,6 +54,7 @@ enum { POOL_NOWHERE = -1 };
 /* pool_members.c: finds the members, and where each is. */
 int pool_see_members(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 bool pool_owns(const struct pool *pool, const struct tt_view *view);
+bool pool_is_behind(const struct tt_view *view);          /* its status is of an earlier spec */
 bool pool_has_ip(const struct member *member);            /* rather than a name, or nothing */
 struct tt_str pool_farewell(const struct member *member); /* what one that leaves waits for */
 /* As text, to the millisecond, since patience is counted from it; "": 0. */
@@ -70,6 +79,7 @@ int pool_keep_checking(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_make_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
 int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err) TT_MUST_USE;
+bool pool_wants_records(const struct pool *pool);
 /* The name server leads to all that serve, and not to the member that is to leave. */
 bool pool_names_others(const struct pool *pool, int64_t leaving);
 /* Others may still have its address from when it was named, and ask it. Told first when no record

@@ -75,7 +75,8 @@ static int join(struct pool *pool, const struct member *member, struct tt_err *e
     return create(pool, POOL_GROUP, "loadbalancerbackends", doc, root, err);
 }
 
-/* A machine that was made anew may have another address, and the pool another port. */
+/* A machine that was made anew may have another address, and the pool another port. One that is
+ * outdated listens where it did: the new port is that of its successor. */
 static int stay_joined(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     struct tt_object object;
@@ -83,7 +84,8 @@ static int stay_joined(struct pool *pool, const struct member *member, struct tt
     if (r != TT_OK || tt_view_is_deleting(&member->backend)) {
         return r;
     }
-    int64_t port = tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
+    int64_t port = member->is.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
+                                          : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
     int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
     if (!tt_json_set_str(object.doc, object.root, "spec.address", member->address) ||
         !tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) ||
@@ -111,39 +113,44 @@ static bool put_manner(struct tt_object *object, yyjson_mut_val *spec, const cha
     return tt_json_put(object->doc, spec, tt_str_c(name), yyjson_val_mut_copy(object->doc, wanted));
 }
 
-static int keep_manners(struct pool *pool, const struct member *member, struct tt_err *err)
+/* Of a Server or a Software that is made from the template. */
+static int keep_manners(struct pool *pool, const struct tt_view *view, yyjson_val *template,
+                        struct tt_err *err)
 {
-    yyjson_val *place =
-        member->place != POOL_NOWHERE ? pool_place(pool, (size_t)member->place) : NULL;
-    yyjson_val *spec = yyjson_obj_get(member->server.root, "spec");
+    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_object object;
     bool is_changed = false, ok = true;
     for (size_t i = 0; i < POOL_MANNERS; i++) {
-        is_changed |= place != NULL && !is_same(yyjson_obj_get(place, pool_manners[i]),
-                                                yyjson_obj_get(spec, pool_manners[i]));
+        is_changed |= !is_same(yyjson_obj_get(template, pool_manners[i]),
+                               yyjson_obj_get(spec, pool_manners[i]));
     }
-    int r = is_changed ? tt_pass_edit(pool->pass, &member->server, &object, err) : TT_OK;
+    int r = is_changed ? tt_pass_edit(pool->pass, view, &object, err) : TT_OK;
     if (r != TT_OK || !is_changed) {
         return r;
     }
     yyjson_mut_val *changed = yyjson_mut_obj_get(object.root, "spec");
     for (size_t i = 0; ok && i < POOL_MANNERS; i++) {
-        ok = put_manner(&object, changed, pool_manners[i], yyjson_obj_get(place, pool_manners[i]));
+        ok = put_manner(&object, changed, pool_manners[i],
+                        yyjson_obj_get(template, pool_manners[i]));
     }
-    return ok ? tt_pass_update(pool->pass, &member->server, &object, TT_PART_MAIN, err)
-              : no_room(err);
+    return ok ? tt_pass_update(pool->pass, view, &object, TT_PART_MAIN, err) : no_room(err);
 }
 
 int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err)
 {
-    int r = keep_manners(pool, member, err);
+    int r = TT_OK;
+    if (member->place != POOL_NOWHERE) {
+        r = keep_manners(pool, &member->server, pool_place(pool, (size_t)member->place), err);
+    }
+    if (r == TT_OK && member->software.item != NULL && !member->is.is_outdated) {
+        r = keep_manners(pool, &member->software, yyjson_obj_get(pool->spec, "software"), err);
+    }
     if (r != TT_OK) {
         return r;
     }
-    bool may_install = member->is.step >= POOL_INSTALLING && member->is.step < POOL_LEAVING;
     bool may_join = member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING;
-    if (may_install && member->software.item == NULL &&
-        yyjson_obj_get(pool->spec, "software") != NULL) {
+    /* Never on one that has served: that would change all of them at once. */
+    if (member->is.step == POOL_INSTALLING && member->software.item == NULL) {
         return make_software(pool, member, err);
     }
     if (!may_join || yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !pool_has_ip(member)) {
@@ -239,16 +246,15 @@ static bool have_records_moved(const struct pool *pool)
     return have_moved;
 }
 
-/* There are to be none. */
-static bool are_records_over(const struct pool *pool)
+bool pool_wants_records(const struct pool *pool)
 {
-    return tt_view_is_deleting(&pool->view) || tt_json_get_i64(pool->spec, "replicas", 0) == 0 ||
-           yyjson_obj_get(pool->spec, "records") == NULL;
+    return !tt_view_is_deleting(&pool->view) && tt_json_get_i64(pool->spec, "replicas", 0) > 0 &&
+           yyjson_obj_get(pool->spec, "records") != NULL;
 }
 
 int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err)
 {
-    bool is_over = are_records_over(pool);
+    bool is_over = !pool_wants_records(pool);
     if (pool->records.item == NULL) {
         return is_over ? TT_OK : make_records(pool, but, err);
     }
@@ -280,8 +286,7 @@ bool pool_names_others(const struct pool *pool, int64_t leaving)
         return true;
     }
     bool is_wanted = !tt_view_is_deleting(&pool->records); /* else it never names the new ones */
-    if (is_wanted && tt_view_i64(&pool->records, "status.observedGeneration", 0) !=
-                         tt_view_i64(&pool->records, "metadata.generation", 0)) {
+    if (is_wanted && pool_is_behind(&pool->records)) {
         return false; /* what is being written now may name it */
     }
     for (size_t i = 0; is_wanted && i < pool->count; i++) {
@@ -300,7 +305,7 @@ bool pool_is_remembered(const struct pool *pool, struct member *member)
 {
     uint64_t now_ms = pool->pass->now_ms;
     uint64_t ttl_ms = (uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0) * 1000;
-    if (are_records_over(pool) || !has_v4(member) || !member->is.has_served ||
+    if (!pool_wants_records(pool) || !has_v4(member) || !member->is.has_served ||
         member->is.step == POOL_FAILED) {
         return false;
     }

@@ -135,12 +135,17 @@ static bool is_outdated(const struct pool *pool, const struct member *member)
            (!has_software && software != NULL && member->is.has_served);
 }
 
+bool pool_is_behind(const struct tt_view *view)
+{
+    return view->item != NULL && tt_view_i64(view, "status.observedGeneration", 0) !=
+                                     tt_view_i64(view, "metadata.generation", 0);
+}
+
 /* Ready, for what it asks for now. */
 static bool is_ready(const struct tt_view *view)
 {
     return view->item != NULL && tt_view_condition_true(view, "Ready", NULL) &&
-           tt_view_i64(view, "status.observedGeneration", 0) ==
-               tt_view_i64(view, "metadata.generation", 0);
+           !pool_is_behind(view);
 }
 
 static struct tt_str said(const struct tt_view *view, const char *member)
@@ -149,12 +154,16 @@ static struct tt_str said(const struct tt_view *view, const char *member)
     return tt_json_get_str(condition, member);
 }
 
-/* Nobody can say whether it works: the load balancer does not answer; or there is none, its
- * provider cannot ask, and its own checks do not say that it fails. */
+/* Nobody can say whether it works: the load balancer does not answer. Or there is none, its own
+ * checks do not say that it fails, and its provider cannot ask, or its Software was changed and has
+ * yet to be looked at. */
 static bool is_in_doubt(const struct member *member, bool has_balancer)
 {
-    const struct tt_view *witness = has_balancer ? &member->backend : &member->server;
-    return (has_balancer || member->is_well) && tt_str_eq_c(said(witness, "status"), "Unknown");
+    if (has_balancer) {
+        return tt_str_eq_c(said(&member->backend, "status"), "Unknown");
+    }
+    return member->is_well && (tt_str_eq_c(said(&member->server, "status"), "Unknown") ||
+                               (is_ready(&member->server) && pool_is_behind(&member->software)));
 }
 
 static struct pool_sight look_at(const struct pool *pool, const struct member *member,
@@ -162,8 +171,10 @@ static struct pool_sight look_at(const struct pool *pool, const struct member *m
 {
     bool has_balancer = yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
     bool is_server_ready = is_ready(&member->server);
-    bool is_installed =
-        yyjson_obj_get(pool->spec, "software") == NULL || is_ready(&member->software);
+    bool has_served = member->is.has_served;
+    bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
+                        is_ready(&member->software) ||
+                        (has_served && member->software.item == NULL); /* its successor gets it */
     return (struct pool_sight){
         .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
         .is_server_ready = is_server_ready,
@@ -173,7 +184,7 @@ static struct pool_sight look_at(const struct pool *pool, const struct member *m
         .is_known = member->is_health_known && !is_in_doubt(member, has_balancer),
         .was_failing = was_at(known, POOL_FAILING),
         .had_failed = was_at(known, POOL_FAILED),
-        .has_served = yyjson_is_true(yyjson_obj_get(known, "served"))};
+        .has_served = has_served};
 }
 
 bool pool_has_ip(const struct member *member)
@@ -270,8 +281,6 @@ static void judge(struct pool *pool, struct member *member, yyjson_val *known)
     member->is.has_served = sight.has_served || member->is.step == POOL_SERVING;
     bool is_failing = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
     member->is.failed_ms = is_failing && !was_failing ? now : failed_ms;
-    member->place = place_of(pool, member);
-    member->is.is_outdated = is_outdated(pool, member);
     member->is.is_stuck = is_stuck(pool, member, patience_ms);
     if (member->is.step == POOL_FAILING && !sight.is_patience_over) {
         pool_look_again(pool, end_ms - now);
@@ -310,6 +319,9 @@ static int see_member(void *ctx, const struct tt_view *view, struct tt_err *err)
     yyjson_val *known = known_of(pool, member->server.ref.name);
     member->name = member->server.ref.name;
     member->address = tt_view_str(&member->server, "status.address");
+    member->place = place_of(pool, member);
+    member->is.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
+    member->is.is_outdated = is_outdated(pool, member);
     r = pool_see_health(pool, member, known, err);
     if (r != TT_OK) {
         return r;

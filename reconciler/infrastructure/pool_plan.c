@@ -12,6 +12,7 @@
  * Failure: a step that fails is told by the object that it waits for, which tries again; the pool
  * repeats its words. Nobody leaves meanwhile. */
 #include "api/json/build.h"
+#include "api/kinds/deletion.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/pool.h"
@@ -72,15 +73,44 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
         list,
         TT_JSON_BUILD(pool->object.doc,
                       "{name: %, address: %?, step: %, since: %, message: %?, served: %?,"
-                      " failedTime: %?, unnamedTime: %?, health: %?, failure: %?}",
+                      " failedTime: %?, unnamedTime: %?, health: %?, failure: %?,"
+                      " checkPort: %?, checkPath: %?, checkAgent: %?}",
                       TT_IN(member->name), TT_IN(member->address), TT_IN(step),
                       TT_IN(member->since), TT_IN(member->message), TT_IN(member->is.has_served),
                       TT_IN(pool_time(pool, member->is.failed_ms)),
                       TT_IN(pool_time(pool, member->unnamed_ms)), TT_IN(member->health),
-                      TT_IN(member->failure)));
+                      TT_IN(member->failure), TT_IN(member->check.port), TT_IN(member->check.path),
+                      TT_IN(member->check.has_agent)));
 }
 
-/* The pool is ready when as many serve as should, and nobody else is left. */
+/* What their status says is not about what the pool wants of them now. */
+static bool are_records_behind(const struct pool *pool)
+{
+    const struct tt_view *records = &pool->records;
+    return pool->are_records_stale || pool_is_behind(records) ||
+           (records->item != NULL && tt_view_is_deleting(records));
+}
+
+/* All servers are as they should be, which `ready` says; but nobody may find them. */
+static void heed_records(const struct pool *pool, struct tt_condition *ready)
+{
+    const struct tt_view *records = &pool->records;
+    struct tt_str why = TT_STR("no server has an IPv4 address");
+    const char *reason = "RecordsNotReady";
+    if (are_records_behind(pool)) {
+        reason = "Changing";
+        why = TT_STR("they have yet to be written");
+    } else if (records->item != NULL && tt_view_condition_true(records, "Ready", NULL)) {
+        return;
+    } else if (records->item != NULL) {
+        why = tt_json_get_str(tt_view_condition(records, "Ready"), "message");
+    }
+    const char *text = tt_arena_printf(pool->pass->arena, "%.*s; its records: %.*s",
+                                       TT_STR_ARG(ready->message), TT_STR_ARG(why));
+    *ready = (struct tt_condition){"Ready", "False", reason, text != NULL ? tt_str_c(text) : why};
+}
+
+/* The pool is ready when as many serve as should, nobody else is left, and its records hold. */
 static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
     int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
@@ -96,6 +126,8 @@ static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
     } else if (serving < replicas || pool->count != (size_t)replicas || outdated > 0) {
         ready.status = "False";
         ready.reason = "Changing";
+    } else if (pool_wants_records(pool)) {
+        heed_records(pool, &ready);
     }
     return tt_pass_tell(pool->pass, &pool->view, &pool->object, &ready);
 }
@@ -181,7 +213,10 @@ static int see_refusal(struct pool *pool, int r, struct tt_err *err)
 static int move_on(struct pool *pool, struct tt_err *err)
 {
     const struct pool_choice choice = choose(pool);
-    int r = see_refusal(pool, pool_keep_records(pool, choice.leaving, err), err);
+    size_t write_count = pool->pass->write_count;
+    int r = pool_keep_records(pool, choice.leaving, err);
+    pool->are_records_stale = r != TT_OK || pool->pass->write_count != write_count;
+    r = see_refusal(pool, r, err);
     let_leave(pool, choice.leaving);
     for (size_t i = 0; r == TT_OK && i < pool->count; i++) {
         const struct member *member = &pool->members[i];
@@ -201,6 +236,9 @@ static int move_on(struct pool *pool, struct tt_err *err)
 static int plan_pool(struct pool *pool, struct tt_err *err)
 {
     bool is_going = tt_view_is_deleting(&pool->view);
+    if (is_going && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
+        return TT_OK; /* all stays; after the garbage collector the pool owns nothing, and goes */
+    }
     if (!is_going && !tt_object_has_finalizer(&pool->object, TT_STR(FINALIZER))) {
         return tt_object_add_finalizer(&pool->object, TT_STR(FINALIZER))
                    ? tt_pass_update(pool->pass, &pool->view, &pool->object, TT_PART_MAIN, err)
