@@ -463,6 +463,16 @@ static void set_rest(struct tt_api_worker *worker, bool rests)
     }
 }
 
+/* What a large object needed goes to whichever thread has the next one, and nothing of a Secret
+ * waits here for the next request. */
+static void clear_scratch(struct tt_api_worker *worker)
+{
+    tt_arena_reset(worker->scratch);
+    if (worker->text.cap > API_SCRATCH_CHUNK_SIZE) {
+        tt_buf_fini(&worker->text);
+    }
+}
+
 static void on_turn(uv_prepare_t *handle)
 {
     struct tt_api_worker *worker = handle->data;
@@ -473,6 +483,7 @@ static void on_turn(uv_prepare_t *handle)
         submit_barrier(worker);
     }
     note_interest(worker);
+    clear_scratch(worker);
     if (worker->requests_open > 0) {
         set_rest(worker, false);
     }
@@ -499,9 +510,6 @@ static void on_tick(uv_timer_t *handle)
     api_guards_tick(worker, version);
     api_bearers_tick(worker, version);
     tt_version_unref(version);
-    if (worker->text.cap > API_SCRATCH_CHUNK_SIZE) { /* a large object went through it */
-        tt_buf_fini(&worker->text);
-    }
     tt_http_server_expire(worker->server, tt_clock_wall_ms(worker->api->config.clock));
     set_rest(worker, worker->requests_open == 0);
 }

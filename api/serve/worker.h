@@ -100,7 +100,7 @@ struct tt_api_worker {
     struct tt_list corked;         /* struct api_proposal to submit at the turn's end */
     uv_idle_t uncork;              /* runs while there are some: the loop does not block */
     uint32_t ops_out;           /* batches, proposals, changes, gatherings: submitted, not done */
-    struct tt_arena *scratch;   /* for one object at a time; reset by its user */
+    struct tt_arena *scratch;   /* for one object at a time; reset by its user, and each turn */
     struct tt_buf key;          /* scratch for keys */
     struct tt_buf text;         /* scratch for encoded objects and small bodies */
     struct api_metrics metrics; /* of its thread, too: gathered by a message (health.c) */

@@ -298,7 +298,7 @@ static int compare(const struct tt_stack_world *world, struct tt_step *step, str
     const struct tt_kind *kind = step->part->kind;
     const struct tt_type *type = kind->has_strategic ? kind->type : NULL;
     struct tt_object wish = step->wanted;
-    struct tt_str text, before = applied_of(step->stored);
+    struct tt_str before = applied_of(step->stored);
     struct tt_str now = tt_json_mut_str_of(tt_json_member(
         tt_json_mut_get(wish.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
     yyjson_mut_val *last = NULL;
@@ -306,10 +306,7 @@ static int compare(const struct tt_stack_world *world, struct tt_step *step, str
     if (step->is_drift && step->unknown_count == 0 && is_within(wish.root, step->stored)) {
         return TT_OK;
     }
-    if (!world->text(world->ctx, step->item, world->arena, &text)) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s cannot be opened", TT_STR_ARG(step->item->key));
-    }
-    int r = tt_object_stored(kind, world->arena, text, 0, &step->old, err);
+    int r = tt_object_parsed(kind, world->arena, step->stored, 0, &step->old, err);
     if (r != TT_OK) {
         return r;
     }
