@@ -10,10 +10,8 @@ import json
 import os
 import re
 import shutil
-import signal
 import subprocess
 import tempfile
-import threading
 import time
 
 from clusters import ROOT, BenchError, Tutti
@@ -50,25 +48,21 @@ class Tool:
         """Seconds from the start of the command to its end.
 
         A program's peak counts what its process had before it became that program: time(1) has
-        little, we have more than some commands ever take.
+        little, we have more than some commands ever take. One that the limit ends counts with what
+        it had taken until then.
         """
-        with tempfile.TemporaryFile("w+", encoding="utf-8") as errors, \
-                tempfile.NamedTemporaryFile("r", encoding="ascii") as peak:
+        limited = ("timeout", "--foreground", "--signal", "KILL", str(self.limit_s), *words)
+        with tempfile.NamedTemporaryFile("r", encoding="ascii") as peak:
             begin = time.monotonic()
-            process = subprocess.Popen(("time", "-q", "-f", "%M", "-o", peak.name, *words),
-                                       stdout=subprocess.DEVNULL, stderr=errors,
-                                       start_new_session=True, **self.settings)
-            limit = threading.Timer(self.limit_s, os.killpg, (process.pid, signal.SIGKILL))
-            limit.start()
-            process.wait()
+            done = subprocess.run(("time", "-q", "-f", "%M", "-o", peak.name, *limited),
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
+                                  check=False, **self.settings)
             seconds = time.monotonic() - begin
-            limit.cancel()
-            if seconds >= self.limit_s:
-                raise TooSlow(f"{self.name}: not done after {self.limit_s} s")
-            if process.returncode not in codes:
-                errors.seek(0)
-                raise BenchError(f"{' '.join(words[:3])}: {errors.read().strip()[-1000:]}")
             self.memory_mib = max(self.memory_mib, int(peak.read()) / 1024)
+        if seconds >= self.limit_s:
+            raise TooSlow(f"{self.name}: not done after {self.limit_s} s")
+        if done.returncode not in codes:
+            raise BenchError(f"{' '.join(words[:3])}: {done.stderr.strip()[-1000:]}")
         return seconds
 
 
