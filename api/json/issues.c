@@ -104,6 +104,9 @@ struct tt_str tt_field_path_format(const struct tt_field_path *path, struct tt_a
     tt_buf_init(&buf, PATH_SIZE_MAX);
     while (count > 0) {
         const struct tt_field_path *frame = frames[--count];
+        if (frame->name.len > PATH_SIZE_MAX - buf.len) {
+            break; /* unread: below a name of half a megabyte may be thousands of fields */
+        }
         if (frame->is_key) {
             tt_buf_printf(&buf, "[%.*s]", TT_STR_ARG(frame->name));
         } else if (frame->name.len > 0) {

@@ -76,6 +76,9 @@ static bool add_values(struct walk *walk, yyjson_mut_val *item, struct both vals
 static void add_more(struct walk *walk, struct both vals, const struct tt_field_path *path)
 {
     yyjson_mut_val *const sides[] = {vals.before, vals.after};
+    if (!tt_buf_ok(walk->more)) {
+        return;
+    }
     tt_buf_str(walk->more, tt_field_path_format(path, walk->arena));
     if (is_hidden(walk, path)) {
         tt_buf_printf(walk->more, "\n@%llu\n", (unsigned long long)walk->revision);
