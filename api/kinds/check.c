@@ -24,13 +24,15 @@ static const char *name_problem(const struct tt_kind *kind, struct tt_str name)
     return format_dns1123_subdomain(name);
 }
 
-static void check_names(const struct tt_object *object, struct tt_issues *causes)
+/* old_name: a rule that came later does not lock what was named before it. */
+static void check_names(const struct tt_object *object, struct tt_str old_name,
+                        struct tt_issues *causes)
 {
     struct tt_str name = tt_object_name(object), ns = tt_object_namespace(object);
     if (name.len == 0) {
         tt_issues_add(causes, TT_ISSUE_REQUIRED, TT_STR("metadata.name"),
                       "Required value: name or generateName is required");
-    } else {
+    } else if (!tt_str_eq(name, old_name)) {
         const char *why = name_problem(object->kind, name);
         if (why != NULL) {
             tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.name"),
@@ -128,7 +130,7 @@ static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bo
 int tt_object_validate(const struct tt_object *object, struct tt_issues *ret_causes,
                        struct tt_err *err)
 {
-    check_names(object, ret_causes);
+    check_names(object, TT_STR(""), ret_causes);
     check_finalizer_names(object, NULL, ret_causes);
     check_schema(object, NULL, false, ret_causes);
     return verdict(object, ret_causes, err);
@@ -179,7 +181,7 @@ int tt_object_validate_update(const struct tt_object *object, const struct tt_ob
                               enum tt_object_part part, struct tt_issues *ret_causes,
                               struct tt_err *err)
 {
-    check_names(object, ret_causes);
+    check_names(object, tt_object_name(old), ret_causes);
     check_finalizer_names(object, tt_json_mut_get(old->root, "metadata.finalizers"), ret_causes);
     check_schema(object, old->root, part == TT_PART_STATUS, ret_causes);
     if (part == TT_PART_MAIN) {

@@ -563,6 +563,21 @@ static void a_placement_may_keep_the_spec_that_it_has(void **state)
     }
 }
 
+/* Names of pools could have dots once. */
+static void an_object_may_keep_the_name_that_it_has(void **state)
+{
+    static const char json[] =
+        "{\"metadata\":{\"name\":\"web.eu\"},\"spec\":{\"server\":{\"provider\":\"p\"}}}";
+    struct fixture *f = *state;
+    struct tt_object first = created(f, kind_of(f, "infra.tutti.dev/v1", "ServerPool"), json);
+    assert_int_equal(tt_object_validate(&first, &f->issues, &f->err), TT_EINVALID);
+    struct tt_object old = stored(f, &first);
+    struct tt_object next = updated(f, &old, json, TT_PART_MAIN);
+    tt_issues_init(&f->issues, f->arena);
+    assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
+                     TT_OK);
+}
+
 /* Versions of the language were not looked at once. */
 static void a_state_machine_may_keep_the_definition_that_it_has(void **state)
 {
@@ -700,6 +715,7 @@ int main(void)
         T(server_fields_survive_an_update),
         T(immutable_fields_stay),
         T(a_daemon_set_may_keep_the_bounds_that_it_has),
+        T(an_object_may_keep_the_name_that_it_has),
         T(a_placement_may_keep_the_spec_that_it_has),
         T(a_state_machine_may_keep_the_definition_that_it_has),
         T(lost_work_that_scales_itself_needs_a_count),
