@@ -102,6 +102,19 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
                                                : tt_fill(&fill, NULL, outputs, &path, &value, err);
 }
 
+/* What lies in the scratch arena is counted, and goes. */
+static int count_filled(struct check *check, struct tt_err *err)
+{
+    *check->filled += tt_arena_used(check->scratch);
+    tt_arena_reset(check->scratch);
+    return *check->filled <= FILLED_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "spec: with its parameters filled in, the stack takes more than %d MiB: "
+                         "make several stacks of it",
+                         FILLED_MAX >> 20);
+}
+
 static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
                        size_t *filled, struct tt_err *err)
 {
@@ -116,17 +129,10 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct
     for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
         item.index = i;
         r = check_part(&check, &graph->parts[i], &path, err);
-        *filled += tt_arena_used(scratch);
-        tt_arena_reset(scratch);
-        if (r == TT_OK && *filled > FILLED_MAX) {
-            r = TT_FAIL(
-                err, TT_ETOOLARGE,
-                "spec.resources[%u]: with parameters filled in, the objects up to here take "
-                "more than %d MiB: make several stacks of them",
-                i, FILLED_MAX >> 20);
-        }
+        r = r == TT_OK ? count_filled(&check, err) : r;
     }
     r = r == TT_OK ? check_outputs(&check, outputs, err) : r;
+    r = r == TT_OK ? count_filled(&check, err) : r;
     return r == TT_OK ? tt_issues_fail(issues, err) : r;
 }
 

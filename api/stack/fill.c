@@ -3,6 +3,7 @@
 #include "api/stack/fill.h"
 
 #include "api/kinds/applied.h"
+#include "api/kinds/behaviour.h"
 
 enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
 
@@ -150,7 +151,8 @@ static bool includes_wish(struct tt_str path)
 }
 
 /* What a Secret holds goes into Secrets only, and of a Stack, which may hold Secrets, nothing but
- * its metadata and what it says of itself. */
+ * its metadata and what it says of itself. Whatever else is stored sealed is so since it may hold
+ * either. */
 static const char *leak_of(const struct source *source, const struct place *place)
 {
     struct tt_str path = source->path, first = TT_STR("");
@@ -163,9 +165,13 @@ static const char *leak_of(const struct source *source, const struct place *plac
         return is_named && tt_str_eq_c(first, "status") ? NULL
                                                         : "of a Stack only status can be used";
     }
-    bool is_safe = !tt_kind_holds_secrets(source->kind) ||
-                   (place->kind != NULL && tt_kind_holds_secrets(place->kind));
-    return is_safe ? NULL : "what a Secret holds can only go into another Secret";
+    if (!tt_kind_behaviour(source->kind)->is_sealed ||
+        (place->kind != NULL && tt_kind_holds_secrets(place->kind))) {
+        return NULL;
+    }
+    return tt_kind_holds_secrets(source->kind)
+               ? "what a Secret holds can only go into another Secret"
+               : "it may hold Secrets, and so can only go into a Secret";
 }
 
 static int found_open(void *ctx, struct tt_str reference, const struct tt_field_path *path)

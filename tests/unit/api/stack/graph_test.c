@@ -125,6 +125,9 @@ static const struct {
      "another Secret"},
     {"nor with the metadata of a stack", OUTPUT("stack/s:metadata"),
      "spec.outputs.x: ${stack/s:metadata}: of a Stack only status can be used"},
+    {"nor out of what keeps a stack's spec", OUTPUT("stackrevision/s-1:spec.resources[0].object"),
+     "spec.outputs.x: ${stackrevision/s-1:spec.resources[0].object}: it may hold Secrets, and so "
+     "can only go into a Secret"},
     {"one annotation is no secret", OUTPUT("secret/s:metadata.annotations[example.com/x]"), ""},
     {"pods are made by others",
      ALL("{\"name\":\"p\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}}"),
