@@ -155,15 +155,17 @@ static struct tt_str said(const struct tt_view *view, const char *member)
 }
 
 /* Nobody can say whether it works: the load balancer does not answer. Or there is none, its own
- * checks do not say that it fails, and its provider cannot ask, or its Software was changed and has
- * yet to be looked at. */
+ * checks do not say that it fails, and its provider cannot ask, or its Server or Software was
+ * changed and has yet to be looked at. */
 static bool is_in_doubt(const struct member *member, bool has_balancer)
 {
     if (has_balancer) {
         return tt_str_eq_c(said(&member->backend, "status"), "Unknown");
     }
-    return member->is_well && (tt_str_eq_c(said(&member->server, "status"), "Unknown") ||
-                               (is_ready(&member->server) && pool_is_behind(&member->software)));
+    struct tt_str status = said(&member->server, "status");
+    bool is_changed = pool_is_behind(&member->server) || pool_is_behind(&member->software);
+    return member->is_well &&
+           (tt_str_eq_c(status, "Unknown") || (tt_str_eq_c(status, "True") && is_changed));
 }
 
 static struct pool_sight look_at(const struct pool *pool, const struct member *member,

@@ -316,6 +316,21 @@ static void software_hears_how_long_it_may_take(void **state)
     assert_string_equal(steps(world), "Failing Failing");
 }
 
+static void allow_server_time(struct tt_object *pool)
+{
+    set_number(pool, "spec.server.timeoutSeconds", 7);
+}
+
+static void a_server_that_is_changed_in_place_goes_on_serving(void **state)
+{
+    struct world *world = *state;
+    update(world, drop_balancer);
+    bring_up(world);
+    update(world, allow_server_time);
+    assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 2);
+    assert_string_equal(steps(world), "Serving Serving");
+}
+
 static void a_machine_can_fail_while_its_software_is_looked_at(void **state)
 {
     struct world *world = *state;
@@ -364,6 +379,7 @@ int main(void)
         TEST(a_pool_is_ready_only_when_its_records_are),
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
         TEST(software_hears_how_long_it_may_take),
+        TEST(a_server_that_is_changed_in_place_goes_on_serving),
         TEST(a_machine_can_fail_while_its_software_is_looked_at),
         TEST(a_name_that_is_too_long_for_a_label_is_refused),
     };
