@@ -10,6 +10,7 @@ static const struct {
 } books[] = {
     {"policies.json", "networking.k8s.io/v1", "NetworkPolicy"},
     {"placements.json", "site.tutti.dev/v1", "Placement"},
+    {"record_sets.json", "dns.tutti.dev/v1", "DNSRecordSet"},
 };
 
 static int check(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *golden)
@@ -76,10 +77,29 @@ static void each_spec_says_one_thing(void **state)
     }
 }
 
+static void records_that_fit_into_no_update_are_refused(void **state)
+{
+    struct fixture *f = *state;
+    yyjson_mut_doc *doc = NULL;
+    const char *text = tt_arena_printf(
+        f->arena,
+        "{\"spec\":{\"zone\":\"a.test\",\"name\":\"w\",\"type\":\"TXT\",\"server\":\"ns\","
+        "\"values\":[\"%4000d\",\"%4000d\",\"%4000d\",\"%4000d\",\"%4000d\"]},"
+        "\"field\":\"spec.values\",\"says\":\"bytes together\"}",
+        1, 2, 3, 4, 5);
+    assert_int_equal(
+        tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+        TT_OK);
+    check_case(f, tt_kinds_kind(f->kinds, TT_STR("dns.tutti.dev/v1"), TT_STR("DNSRecordSet")),
+               yyjson_mut_doc_get_root(doc));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_spec_says_one_thing, setup, teardown),
+        cmocka_unit_test_setup_teardown(records_that_fit_into_no_update_are_refused, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

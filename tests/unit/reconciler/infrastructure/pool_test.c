@@ -230,6 +230,7 @@ static void rent_a_zone(struct tt_object *pool)
 {
     assert_true(
         tt_json_remove_path(pool->root, "spec.records.server") &&
+        tt_json_remove_path(pool->root, "spec.records.tsigSecretRef") &&
         tt_json_set_str(pool->doc, pool->root, "spec.records.aws.hostedZoneId", TT_STR("Z1")) &&
         tt_json_set_str(pool->doc, pool->root, "spec.records." ACCOUNT, TT_STR("old")));
 }
