@@ -1,8 +1,13 @@
 #include "reconciler/infrastructure/record_decide.h"
 
+/* What others added to ours goes with them only where it would have been put back anyway. */
 static enum record_action decide_going(const struct record_situation *is)
 {
-    return !is->exists || !is->is_owned || is->keeps_records ? RECORD_LET_GO : RECORD_REMOVE;
+    if (!is->exists || !is->is_owned || is->keeps_records) {
+        return RECORD_LET_GO;
+    }
+    bool is_ours = is->is_intact || (is->has_ours && is->drift == TT_DRIFT_REPAIR);
+    return is_ours ? RECORD_REMOVE : RECORD_ABANDON;
 }
 
 static enum record_action decide_drift(const struct record_situation *is)

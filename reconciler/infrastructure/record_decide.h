@@ -12,6 +12,8 @@ struct record_situation {
     bool exists;        /* the server answers with records of this name and type */
     bool is_confirmed;  /* and refused a write that expected none: they are no wildcard's */
     bool matches;       /* they are exactly those that are wanted */
+    bool is_intact;     /* their values are those that were last applied */
+    bool has_ours;      /* one of those is among them, at least */
     bool is_changed;    /* the object asks for something else than it did when they last matched */
     bool is_going;      /* the object is being deleted */
     bool may_adopt;     /* spec.adopt */
@@ -26,6 +28,7 @@ enum record_action {
     RECORD_REMOVE,   /* take them out */
     RECORD_TELL,     /* somebody changed them, and we only say so */
     RECORD_REFUSE,   /* they are others', and adopt does not allow to take them over */
+    RECORD_ABANDON,  /* the object goes and leaves them: others have put theirs in place of ours */
     RECORD_LET_GO,   /* the object may go */
 };
 enum record_action record_decide(const struct record_situation *is);

@@ -107,12 +107,10 @@ static int read_there(struct aws_work *work, const struct xml_node *set, struct 
 
 static bool is_expected(struct aws_work *work, const struct dns_answer *there)
 {
-    struct dns_answer expected = {.value_count = 0};
-    bool is_same =
-        dns_values(&records_of(work)->expected, aws_call(work)->arena, &expected, NULL) == TT_OK &&
-        expected.value_count == there->value_count;
-    for (size_t i = 0; is_same && i < there->value_count; i++) {
-        is_same = tt_str_eq(expected.values[i], there->values[i]);
+    const struct dns_record_set *expected = &records_of(work)->expected;
+    bool is_same = expected->value_count == there->rdata_count;
+    for (size_t i = 0; is_same && i < there->rdata_count; i++) {
+        is_same = tt_str_eq(expected->values[i], there->rdata[i]);
     }
     return is_same;
 }

@@ -79,7 +79,8 @@ static void work_free(struct work *work)
 static void closed(uv_handle_t *handle)
 {
     struct work *work = handle->data;
-    say(work->call, work->code, tt_buf_view(&work->result), &work->err);
+    struct tt_str result = work->code == TT_OK ? tt_buf_view(&work->result) : TT_STR("");
+    say(work->call, work->code, result, &work->err);
     work_free(work);
 }
 
@@ -112,7 +113,9 @@ static void answered(struct work *work, const struct dns_answer *answer)
         finish(work, TT_OK);
     } else if (!work->wants_write) {
         record_set_tell(&work->set, answer, work->call->arena, &work->result);
-        finish(work, TT_OK);
+        finish(work, tt_buf_ok(&work->result)
+                         ? TT_OK
+                         : TT_FAIL(&work->err, TT_ETOOLARGE, "more records than we can hold"));
     } else if (record_set_fits(&work->set, answer, work->call->arena)) {
         finish(work, TT_OK); /* an earlier try has done it */
     } else {

@@ -1,6 +1,7 @@
 /* Records are made from the text of one zone-file line each, so that libldns checks them; what
  * comes back is written the same way, in lower case where DNS does not care. Texts of TXT records
- * are cut into strings of 255 bytes for the wire and joined again.
+ * are cut into strings of 255 bytes for the wire and joined again. As that loses something, what an
+ * update expects is never made from such a text, but from the bytes that were seen.
  *
  * An update's sections (RFC 2136): what must be there (class IN with data, or class NONE: no such
  * set), then the removal of the whole set (class ANY), then each new record. */
@@ -96,7 +97,7 @@ static ldns_rr *bare_record(const char *name, ldns_rr_type type, ldns_rr_class c
 }
 
 static int push_records(ldns_rr_list *list, const struct dns_record_set *set, const char *name,
-                        bool is_condition, struct tt_err *err)
+                        struct tt_err *err)
 {
     for (size_t i = 0; i < set->value_count; i++) {
         ldns_rr *rr = NULL;
@@ -104,9 +105,25 @@ static int push_records(ldns_rr_list *list, const struct dns_record_set *set, co
         if (r != TT_OK) {
             return r;
         }
-        if (is_condition) {
-            ldns_rr_set_ttl(rr, 0);
+        ldns_rr_list_push_rr(list, rr);
+    }
+    return TT_OK;
+}
+
+static int push_conditions(ldns_rr_list *list, const struct dns_record_set *expected,
+                           const char *name, ldns_rr_type type, struct tt_err *err)
+{
+    if (expected->value_count == 0) {
+        ldns_rr_list_push_rr(list, bare_record(name, type, LDNS_RR_CLASS_NONE));
+    }
+    for (size_t i = 0; i < expected->value_count; i++) {
+        TT_AUTO_FREE char *hex = tt_str_xdup(expected->values[i]);
+        ldns_rdf *rdata = ldns_rdf_new_frm_str(LDNS_RDF_TYPE_HEX, hex);
+        if (rdata == NULL) {
+            return TT_FAIL(err, TT_EINVALID, "what is expected is not written in hex");
         }
+        ldns_rr *rr = bare_record(name, type, LDNS_RR_CLASS_IN);
+        ldns_rr_push_rdf(rr, rdata);
         ldns_rr_list_push_rr(list, rr);
     }
     return TT_OK;
@@ -185,13 +202,10 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
         return r;
     }
     ldns_rr_list *conditions = ldns_rr_list_new(), *changes = ldns_rr_list_new();
-    if (expected->value_count == 0) {
-        ldns_rr_list_push_rr(conditions, bare_record(name, type, LDNS_RR_CLASS_NONE));
-    }
-    r = push_records(conditions, expected, name, true, err);
+    r = push_conditions(conditions, expected, name, type, err);
     ldns_rr_list_push_rr(changes, bare_record(name, type, LDNS_RR_CLASS_ANY));
     if (r == TT_OK) {
-        r = push_records(changes, set, name, false, err);
+        r = push_records(changes, set, name, err);
     }
     ldns_rdf *zone = r == TT_OK ? ldns_dname_new_frm_str(set->zone) : NULL;
     ldns_pkt *packet = zone != NULL
@@ -208,17 +222,27 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
 
 /* ---- reading ---- */
 
-/* "v=spf1" "-all" → v=spf1-all */
+/* "v=spf1" "-all" → v=spf1-all. No object can hold a NUL: it is shown as bytes that are not UTF-8
+ * are, by U+FFFD. */
 static void join_texts(const ldns_rr *rr, struct tt_buf *out)
 {
     for (size_t i = 0; i < ldns_rr_rd_count(rr); i++) {
         const ldns_rdf *part = ldns_rr_rdf(rr, i);
         const uint8_t *data = ldns_rdf_data(part); /* its size, then the bytes */
         size_t size = ldns_rdf_size(part) > 0 ? data[0] : 0;
-        if (size + 1 <= ldns_rdf_size(part)) {
-            tt_buf_str(out, tt_str((const char *)data + 1, size));
+        for (size_t k = 1; k <= size && k < ldns_rdf_size(part); k++) {
+            tt_buf_str(out,
+                       data[k] != 0 ? tt_str((const char *)data + k, 1) : TT_STR("\xef\xbf\xbd"));
         }
     }
+}
+
+static bool keep_text(const struct tt_buf *text, struct tt_arena *arena, struct tt_str *ret)
+{
+    char *copy =
+        tt_buf_ok(text) ? tt_arena_strndup(arena, text->ptr ? text->ptr : "", text->len) : NULL;
+    *ret = tt_str(copy, text->len);
+    return copy != NULL;
 }
 
 static bool write_value(const ldns_rr *rr, struct tt_arena *arena, struct tt_str *ret)
@@ -237,10 +261,20 @@ static bool write_value(const ldns_rr *rr, struct tt_arena *arena, struct tt_str
         }
         ldns_rr_free(plain);
     }
-    char *copy =
-        tt_buf_ok(&text) ? tt_arena_strndup(arena, text.ptr ? text.ptr : "", text.len) : NULL;
-    *ret = tt_str(copy, text.len);
-    return copy != NULL;
+    return keep_text(&text, arena, ret);
+}
+
+static bool write_rdata(const ldns_rr *rr, struct tt_arena *arena, struct tt_str *ret)
+{
+    TT_AUTO_BUF struct tt_buf hex;
+    tt_buf_init(&hex, 2 * (size_t)DNS_MESSAGE_SIZE_MAX);
+    for (size_t i = 0; i < ldns_rr_rd_count(rr); i++) {
+        const ldns_rdf *part = ldns_rr_rdf(rr, i);
+        for (size_t k = 0; k < ldns_rdf_size(part); k++) {
+            tt_buf_printf(&hex, "%02x", ldns_rdf_data(part)[k]);
+        }
+    }
+    return keep_text(&hex, arena, ret);
 }
 
 static int by_text(const void *a, const void *b)
@@ -249,17 +283,17 @@ static int by_text(const void *a, const void *b)
     return tt_str_cmp(*first, *second);
 }
 
-/* Sorted, each once: sets have no order, and wishes may say a value twice. */
-static void make_set(struct dns_answer *answer)
+/* Sorted, each once: sets have no order, and wishes may say a value twice. How many are left. */
+static size_t make_set(struct tt_str *texts, size_t count)
 {
     size_t kept = 0;
-    qsort(answer->values, answer->value_count, sizeof(struct tt_str), by_text);
-    for (size_t i = 0; i < answer->value_count; i++) {
-        if (i == 0 || !tt_str_eq(answer->values[i], answer->values[kept - 1])) {
-            answer->values[kept++] = answer->values[i];
+    qsort(texts, count, sizeof *texts, by_text);
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || !tt_str_eq(texts[i], texts[kept - 1])) {
+            texts[kept++] = texts[i];
         }
     }
-    answer->value_count = kept;
+    return kept;
 }
 
 /* The values of those records of a list that have this name and type. */
@@ -269,13 +303,15 @@ static int read_values(const ldns_rr_list *list, const char *name, ldns_rr_type 
     size_t count = list != NULL ? ldns_rr_list_rr_count(list) : 0;
     ldns_rdf *owner = ldns_dname_new_frm_str(name);
     answer->values = tt_arena_alloc(arena, (count + 1) * sizeof(struct tt_str));
-    bool fits = answer->values != NULL && owner != NULL;
+    answer->rdata = tt_arena_alloc(arena, (count + 1) * sizeof(struct tt_str));
+    bool fits = answer->values != NULL && answer->rdata != NULL && owner != NULL;
+    size_t found = 0;
     for (size_t i = 0; fits && i < count; i++) {
         const ldns_rr *rr = ldns_rr_list_rr(list, i);
         if (ldns_rr_get_type(rr) == type && ldns_dname_compare(ldns_rr_owner(rr), owner) == 0) {
-            fits = answer->value_count < DNS_VALUES_MAX &&
-                   write_value(rr, arena, &answer->values[answer->value_count]);
-            answer->value_count++;
+            fits = found < DNS_VALUES_MAX && write_value(rr, arena, &answer->values[found]) &&
+                   write_rdata(rr, arena, &answer->rdata[found]);
+            found++;
             answer->ttl = ldns_rr_ttl(rr);
         }
     }
@@ -283,7 +319,8 @@ static int read_values(const ldns_rr_list *list, const char *name, ldns_rr_type 
     if (!fits) {
         return TT_FAIL(err, TT_ETOOLARGE, "more records than we can hold");
     }
-    make_set(answer);
+    answer->value_count = make_set(answer->values, found);
+    answer->rdata_count = make_set(answer->rdata, found);
     return TT_OK;
 }
 
@@ -301,7 +338,7 @@ int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct 
         return r;
     }
     ldns_rr_list *list = ldns_rr_list_new();
-    r = push_records(list, set, name, false, err);
+    r = push_records(list, set, name, err);
     if (r == TT_OK) {
         r = read_values(list, name, type, arena, &answer, err);
     }
@@ -365,6 +402,17 @@ static int check_answer(const struct dns_message *asked, struct tt_str bytes, ld
     return TT_FAIL(err, TT_EPROTO, "the answer is not signed with the key %s", key->name);
 }
 
+/* Of a name that it has delegated a zone says nothing with authority, but refers to others: then
+ * its NS records stand in the authority section, and their addresses (glue) in the additional one
+ * (RFC 1034, 4.3.2). */
+static const ldns_rr_list *section_of(const ldns_pkt *packet, ldns_rr_type type)
+{
+    if (ldns_pkt_aa(packet) || ldns_pkt_ancount(packet) > 0) {
+        return ldns_pkt_answer(packet);
+    }
+    return type == LDNS_RR_TYPE_NS ? ldns_pkt_authority(packet) : ldns_pkt_additional(packet);
+}
+
 int dns_answer(const struct dns_message *asked, struct tt_str bytes, struct tt_arena *arena,
                struct dns_answer *ret_answer, struct tt_err *err)
 {
@@ -383,8 +431,8 @@ int dns_answer(const struct dns_message *asked, struct tt_str bytes, struct tt_a
         r = dns_full_name(about, name, err);
     }
     if (r == TT_OK) {
-        r = read_values(ldns_pkt_answer(packet), name, ldns_get_rr_type_by_name(about->type), arena,
-                        &answer, err);
+        ldns_rr_type type = ldns_get_rr_type_by_name(about->type);
+        r = read_values(section_of(packet, type), name, type, arena, &answer, err);
     }
     ldns_pkt_free(packet);
     *ret_answer = answer;

@@ -38,8 +38,9 @@ void dns_message_free(struct dns_message *message);
 
 int dns_query(const struct dns_record_set *about, const struct dns_key *key,
               struct dns_message *ret_message, struct tt_err *err) TT_MUST_USE;
-/* expected: what the server must have now, else it changes nothing; no values: none of this name
- * and type. Without values of its own the set is removed. */
+/* expected: what the server must have now, else it changes nothing. Its values are the `rdata` of
+ * an answer; none: no records of this name and type. Without values of its own the set is removed.
+ */
 int dns_update(const struct dns_record_set *set, const struct dns_record_set *expected,
                const struct dns_key *key, struct dns_message *ret_message,
                struct tt_err *err) TT_MUST_USE;
@@ -55,6 +56,10 @@ struct dns_answer {
     uint32_t ttl;             /* of a question */
     struct tt_str *values;    /* of a question: sorted, written as ours; in the arena */
     size_t value_count;       /* of values */
+    /* The same records byte for byte, in hex, sorted; in the arena. Values do not say where a text
+     * is cut or which letters are capitals, and servers compare that too. */
+    struct tt_str *rdata;
+    size_t rdata_count; /* of rdata; more than of values where two differ only so */
 };
 int dns_answer(const struct dns_message *asked, struct tt_str bytes, struct tt_arena *arena,
                struct dns_answer *ret_answer, struct tt_err *err) TT_MUST_USE;

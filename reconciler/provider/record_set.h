@@ -14,7 +14,9 @@ int record_set_read(struct tt_effect_call *call, const char *values, struct dns_
 /* What is there is as the set wants it. */
 bool record_set_fits(const struct dns_record_set *set, const struct dns_answer *there,
                      struct tt_arena *arena);
-/* The result of a look: {"values": […], "ttl": 300, "matches": true}. */
+/* The result of a look: {"values": […], "rdata": […], "ttl": 300, "wanted": […], "matches": true}.
+ * A write gives `rdata` back as `expected`. `wanted`: the set's values as `values` would have them,
+ * so that plans can compare the two; not there when they are none of their type. */
 void record_set_tell(const struct dns_record_set *set, const struct dns_answer *there,
                      struct tt_arena *arena, struct tt_buf *json);
 

@@ -49,6 +49,15 @@ class Bind:
         )  # fmt: skip
         return sorted(done.stdout.split("\n")[:-1])
 
+    def referral(self, name):
+        """The data of the records with which it refers to others, glue included."""
+        done = subprocess.run(
+            ["dig", "@127.0.0.1", "-p", str(self.port), "+norecurse", "+noall", "+authority",
+             "+additional", "+time=2", name, "NS"], capture_output=True, text=True, timeout=30,
+        )  # fmt: skip
+        records = [line.split() for line in done.stdout.splitlines()]
+        return sorted(words[4] for words in records if words[3] != "SOA")
+
     def serial(self):
         """Counted up by each update that changes something."""
         return int(self.ask(ZONE, "SOA")[0].split()[2])
@@ -172,8 +181,9 @@ class RecordTest(unittest.TestCase):
     def call(self, method, path, body=None, headers=None, code=200):
         return self.cluster.call(method, path, body, headers, (code,))
 
-    def create(self, name, server, *values, is_signed=True):
+    def create(self, name, server, *values, is_signed=True, **more):
         spec = {"zone": ZONE, "name": name, "type": "A", "values": values, "server": server}
+        spec.update(more)
         if is_signed:
             spec["tsigSecretRef"] = {"name": "zone-key"}
         wish = {"apiVersion": "dns.tutti.dev/v1", "kind": "DNSRecordSet",

@@ -67,6 +67,33 @@ class RecordSets(RecordTest):
         self.is_gone("taken")
         self.assertEqual(self.bind.ask(f"taken.{ZONE}"), ["10.0.0.7"])
 
+    def test_texts_are_replaced_and_removed_however_they_are_cut_or_encoded(self):
+        theirs = {"cut": '"aa" "bb"', "bytes": r'"\255\000"', "same": '"ne" "w"'}
+        self.bind.update("\n".join(f"update add {name}.{ZONE} 300 TXT {text}"
+                                   for name, text in theirs.items()))  # fmt: skip
+        for name in theirs:
+            self.create(name, self.server, "new", type="TXT", adopt=True)
+        for name in theirs:
+            self.knows(name, "new")
+            self.call("DELETE", f"{PATH}/{name}")
+            self.is_gone(name)
+            self.assertEqual(self.bind.ask(f"{name}.{ZONE}", "TXT"), [])
+
+    def test_a_delegation_and_its_glue_are_made_changed_and_removed(self):
+        child = f"child.{ZONE}"
+        self.create("child", self.server, "NS.Other.test.", type="NS")
+        self.knows("child", "ns.other.test.")
+        self.change("child", values=["ns.child"])
+        self.create("ns.child", self.server, "10.0.0.53")
+        self.knows("child", f"ns.{child}.")
+        self.knows("ns.child", "10.0.0.53")
+        self.change("ns.child", values=["10.0.0.54"])
+        self.knows("ns.child", "10.0.0.54")
+        self.assertEqual(self.bind.referral(child), ["10.0.0.54", f"ns.{child}."])
+        for name, left in ("ns.child", [f"ns.{child}."]), ("child", []):
+            self.call("DELETE", f"{PATH}/{name}")
+            self.is_gone(name)
+            self.assertEqual(self.bind.referral(child), left)
 
     def test_the_example_runs_as_its_reader_plays_it(self):
         said, _ = self.example.communicate(timeout=240)
