@@ -183,6 +183,12 @@ static void answer(struct states_call *call, void (*found)(struct states_call *c
     }
 }
 
+/* It stays in every answer: the execution may not have seen yet that the Task was taken. */
+static struct tt_str worker_of(const struct states_call *call)
+{
+    return tt_json_get_str(call->out, "status.worker");
+}
+
 static void succeed_found(struct states_call *call)
 {
     yyjson_doc *doc = NULL;
@@ -191,8 +197,8 @@ static void succeed_found(struct states_call *call)
         return;
     }
     put_status(call,
-               TT_JSON_BUILD(call->doc, "{phase: %, output: %}", TT_IN("Succeeded"),
-                             TT_IN(yyjson_doc_get_root(doc))),
+               TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, output: %}", TT_IN("Succeeded"),
+                             TT_IN(worker_of(call)), TT_IN(yyjson_doc_get_root(doc))),
                put_heard);
 }
 
@@ -204,7 +210,8 @@ static void succeed(struct states_call *call)
 static void fail_found(struct states_call *call)
 {
     put_status(call,
-               TT_JSON_BUILD(call->doc, "{phase: %, error: %?, cause: %?}", TT_IN("Failed"),
+               TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, error: %?, cause: %?}",
+                             TT_IN("Failed"), TT_IN(worker_of(call)),
                              TT_IN(states_text(call, "error")), TT_IN(states_text(call, "cause"))),
                put_heard);
 }
@@ -220,8 +227,7 @@ static void beat_found(struct states_call *call)
     size_t size = tt_time_format(tt_clock_wall_ms(call->rq->worker->api->config.clock), now);
     put_status(call,
                TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, heartbeatTime: %}",
-                             TT_IN("Running"), TT_IN(tt_json_get_str(call->out, "status.worker")),
-                             TT_IN(tt_str(now, size))),
+                             TT_IN("Running"), TT_IN(worker_of(call)), TT_IN(tt_str(now, size))),
                put_heard);
 }
 

@@ -254,6 +254,21 @@ class StatesTest(StatesCase):
             self.states.error("GetActivityTask", activityArn=activity), "ActivityDoesNotExist"
         )
 
+    def test_an_answer_still_says_who_took_the_task(self):
+        """Of a fast worker the execution sees nothing else. These Tasks have none, and so stay."""
+        path = "/apis/workflow.tutti.dev/v1/namespaces/default/tasks"
+        activity = self.states.good("CreateActivity", name="Fast")["activityArn"]
+        for name, operation, said in (("good", "SendTaskSuccess", {"output": "1"}),
+                                      ("bad", "SendTaskFailure", {})):  # fmt: skip
+            spec = {"resource": activity, "execution": "none", "state": "T", "token": f"{name}.1"}
+            wish = {"metadata": {"name": name}, "spec": spec}
+            self.cluster.call("POST", path, wish, codes=(201,))
+            polled = self.states.good("GetActivityTask", activityArn=activity, workerName="me")
+            self.states.good(operation, taskToken=polled["taskToken"], **said)
+            found = self.cluster.call("GET", f"{path}/{name}")
+            self.assertEqual(found["status"].get("worker"), "me")
+            self.cluster.call("DELETE", f"{path}/{name}")
+
     def test_the_first_request_may_be_large(self):
         """Who knows an access key; others say little before they are known."""
         definition = json.dumps({"Comment": "x" * 900_000, **json.loads(PASS)})
