@@ -246,18 +246,25 @@ static int read_graph(struct judge *judge, struct tt_str ns, yyjson_val *spec, s
     return tt_graph_read(&source, &issues, &judge->graph, err);
 }
 
+/* judge: has the graph of this spec. */
+static int judge_graph(struct judge *judge, yyjson_val *spec, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (uint32_t i = 0; r == TT_OK && i < judge->graph.part_count; i++) {
+        r = judge_part(judge, &judge->graph.parts[i], err);
+    }
+    const struct tt_reference_visit visit = {judge_reference, judge};
+    judge->part = NULL;
+    return r == TT_OK ? tt_references_each(NULL, yyjson_obj_get(spec, "outputs"), NULL, &visit) : r;
+}
+
 /* Inner stacks lie in their outer one's text, so their depth is bounded by that of documents. */
 static int judge_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
                        yyjson_val *spec, struct tt_err *err)
 {
     struct judge judge = {.admission = admission, .scratch = scratch, .err = err};
     int r = read_graph(&judge, ns, spec, err);
-    for (uint32_t i = 0; r == TT_OK && i < judge.graph.part_count; i++) {
-        r = judge_part(&judge, &judge.graph.parts[i], err);
-    }
-    const struct tt_reference_visit visit = {judge_reference, &judge};
-    judge.part = NULL;
-    return r == TT_OK ? tt_references_each(NULL, yyjson_obj_get(spec, "outputs"), NULL, &visit) : r;
+    return r == TT_OK ? judge_graph(&judge, spec, err) : r;
 }
 
 static int judge_gone(struct judge *before, const struct tt_part *part, struct tt_err *err)
@@ -407,7 +414,7 @@ int admission_stack_update(struct tt_admission *admission, struct tt_object *obj
     r = r ? r : check(&now, wanted, err);
     if (!r && admission->subject) { /* else an inner stack: its outer one's writer was asked */
         r = mark_of(object).len == 0 ? check_parameters(&now) : TT_OK;
-        r = r ? r : judge_stack(admission, scratch, ns, wanted, err);
+        r = r ? r : judge_graph(&now, wanted, err);
     }
     return r || !old ? r : take_leave(&now, object, old, err);
 }

@@ -104,16 +104,17 @@ struct tt_str tt_field_path_format(const struct tt_field_path *path, struct tt_a
     tt_buf_init(&buf, PATH_SIZE_MAX);
     while (count > 0) {
         const struct tt_field_path *frame = frames[--count];
-        if (frame->name.len > PATH_SIZE_MAX - buf.len) {
+        bool is_member = !frame->is_key && frame->name.len > 0;
+        if (frame->name.len + 2 > PATH_SIZE_MAX - buf.len) {
             break; /* unread: below a name of half a megabyte may be thousands of fields */
         }
-        if (frame->is_key) {
-            tt_buf_printf(&buf, "[%.*s]", TT_STR_ARG(frame->name));
-        } else if (frame->name.len > 0) {
-            tt_buf_printf(&buf, "%s%.*s", buf.len > 0 ? "." : "", TT_STR_ARG(frame->name));
+        tt_buf_c(&buf, !is_member ? "[" : buf.len > 0 ? "." : "");
+        if (is_member || frame->is_key) {
+            tt_buf_str(&buf, frame->name);
         } else {
-            tt_buf_printf(&buf, "[%zu]", frame->index);
+            tt_buf_u64(&buf, frame->index);
         }
+        tt_buf_c(&buf, is_member ? "" : "]");
     }
     char *text = buf.len > 0 ? tt_arena_strndup(arena, buf.ptr, buf.len) : NULL;
     return text != NULL ? tt_str(text, buf.len) : TT_STR("");

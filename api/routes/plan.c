@@ -82,7 +82,10 @@ static int admit(void *ctx, const struct tt_object *object, const struct tt_obje
                                       kind->namespaced ? tt_object_namespace(object) : TT_STR(""),
                                       tt_object_name(object)};
     int r = ask(planning, &ref, old ? "update" : "create", err);
-    r = r ? r : judge(planning, object, NULL, err);
+    /* What stays as it is needs no rights to be written, but does to be looked into. */
+    bool is_changed = old && !tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
+                                            yyjson_mut_obj_get(old->root, "spec"));
+    r = r || is_changed ? r : judge(planning, object, NULL, err);
     return r || !old ? r : judge(planning, object, old, err);
 }
 
