@@ -3,12 +3,12 @@
 
 terraform_data there, ConfigMaps here, on three servers: flat, in ten layers, or each needing the
 one before. What is timed is the command as its user runs it, both in turn; an apply ends when all
-is ready. "in the server" is the CPU time of planning alone; memory is that of the largest process.
+is ready. "in the server" is one request for a plan; memory is that of the largest process.
 What stands on the PATH counts: terraform, else tofu; else micromamba installs terraform.
 """
+import http.client
 import json
 import os
-import re
 import shutil
 import subprocess
 import tempfile
@@ -20,6 +20,7 @@ from common import Results, options, progress, run, work_dir
 LAYERS = 10
 FORMS = ("flat", "layered", "chained")
 PLAN_BAR_MS = 50
+PLANS = 15
 
 
 def needed(form, count, i):
@@ -170,13 +171,29 @@ def find_terraform():
     return f"{place}/bin/terraform"
 
 
-def plan_in_server(results, count):
-    """CPU time of the planner alone; see tests/bench/plan_bench.c."""
-    done = subprocess.run([os.path.join(ROOT, "build", "tests", "bench", "plan_bench"), str(count)],
-                          check=True, capture_output=True, text=True, timeout=600)
-    for form, ms, changes in re.findall(r"(\w+) \d+: ([\d.]+) ms \((\d+) changes\)", done.stdout):
-        what = "one change" if changes != "0" else "no change"
-        results.add_bar(f"{form} {count}: {what}, in the server", [float(ms)], PLAN_BAR_MS, "ms")
+def plan_in_server(results, stack, form, count):
+    """Requests for plans to the leader, over a connection that is there, until they are answered."""
+    stack.write(form, count, "x")
+    stack.begin()
+    stack.apply()
+    cluster = stack.cluster
+    connection = http.client.HTTPSConnection(cluster.endpoints[cluster.leader()],
+                                             context=cluster.tls, timeout=stack.limit_s)
+    for what, last in (("no change", "x"), ("one change", "y")):
+        stack.write(form, count, last)
+        with open(stack.path, encoding="utf-8") as handle:
+            body = json.dumps({"objects": [json.load(handle)]}, separators=(",", ":")).encode()
+        took_ms = []
+        for _ in range(PLANS):
+            begin = time.monotonic()
+            connection.request("POST", "/tutti/v1/plan", body, {"Content-Type": "application/json"})
+            answer = connection.getresponse()
+            text = answer.read()
+            took_ms.append((time.monotonic() - begin) * 1000)
+            if answer.status != 200:
+                raise BenchError(f"plan: {text[:1000]}")
+        results.add_bar(f"{form} {count}: {what}, in the server", took_ms, PLAN_BAR_MS, "ms")
+    connection.close()
 
 
 def compare(results, form, count, rounds, tools):
@@ -211,8 +228,8 @@ def main():
         tools = (lambda: Stack(cluster, work, arguments.limit),
                  lambda: Terraform(terraform, work, arguments.limit))
         for count in map(int, arguments.sizes.split(",")):
-            plan_in_server(results, count)
             for form in arguments.forms.split(","):
+                plan_in_server(results, tools[0](), form, count)
                 compare(results, form, count, arguments.rounds, tools)
     results.table()
 

@@ -1,5 +1,5 @@
-/* CPU of planning a stack of N resources that are as wanted, and with one of them changed; flat, in
- * ten layers, and as a chain.
+/* CPU of the planner alone, without admission and without a stored Stack, for profiles: N resources
+ * that are as wanted, and with one of them changed; flat, in ten layers, and as a chain.
  *
  * plan_bench [resources]: prints a line per case, the median of 9 plans. */
 #include <stdio.h>
