@@ -172,7 +172,7 @@ def find_terraform():
 
 
 def plan_in_server(results, stack, form, count):
-    """Requests for plans to the leader, over a connection that is there, until they are answered."""
+    """Requests for plans, over an open connection to the leader, until they are answered."""
     stack.write(form, count, "x")
     stack.begin()
     stack.apply()
