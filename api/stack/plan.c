@@ -457,22 +457,6 @@ static int tell_unreadable(struct planner *planner, struct tt_stack_world *world
     return r == TT_OK ? tell_step(planner, world, step, err) : r;
 }
 
-/* Somebody else has deleted it, as the stack's controller sees it: the stack was ready with it, has
- * not taken it away itself, and is not about to change. */
-static int find_deletion(const struct tt_stack_world *world, yyjson_val *stack,
-                         struct tt_step *step, struct tt_err *err)
-{
-    struct tt_holding holding;
-    int r = tt_holding_get(world->version, world->arena, &world->stack, step->part->name, &holding,
-                           err);
-    step->is_drift = r == TT_OK && holding.item != NULL &&
-                     tt_is_same_object(&holding.ref, &step->part->ref) &&
-                     !(holding.past & TT_HOLDING_REPLACED) &&
-                     tt_json_get_i64(stack, "status.goodGeneration", 0) ==
-                         tt_json_get_i64(stack, "metadata.generation", -1);
-    return r;
-}
-
 /* Applying the wish does nothing about drift that the stack does not repair. Who asks about the
  * stored stack is told of it. */
 static int leave_drift(const struct planner *planner, const struct tt_stack_world *world,
@@ -485,7 +469,9 @@ static int leave_drift(const struct planner *planner, const struct tt_stack_worl
     if (!tt_str_eq_c(policy, "report") && !tt_str_eq_c(policy, "ignore")) {
         return TT_OK;
     }
-    int r = step->kind == TT_STEP_CREATE ? find_deletion(world, stack, step, err) : TT_OK;
+    bool is_good = tt_json_get_i64(stack, "status.goodGeneration", 0) ==
+                   tt_json_get_i64(stack, "metadata.generation", -1);
+    int r = step->kind == TT_STEP_CREATE ? tt_step_find_deletion(world, is_good, step, err) : TT_OK;
     if (step->is_drift) {
         *step = (struct tt_step){
             .part = step->part, .kind = TT_STEP_NONE, .item = step->item, .stored = step->stored};

@@ -397,6 +397,19 @@ int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
     return compare(world, step, err);
 }
 
+int tt_step_find_deletion(const struct tt_stack_world *world, bool is_good, struct tt_step *step,
+                          struct tt_err *err)
+{
+    struct tt_holding holding;
+    TT_ASSERT(step->kind == TT_STEP_CREATE);
+    int r = tt_holding_get(world->version, world->arena, &world->stack, step->part->name, &holding,
+                           err);
+    step->is_drift = r == TT_OK && is_good && holding.item != NULL &&
+                     tt_is_same_object(&holding.ref, &step->part->ref) &&
+                     !(holding.past & TT_HOLDING_REPLACED);
+    return r;
+}
+
 int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yyjson_mut_doc *doc,
                      yyjson_mut_val **ret_outputs, const char **ret_why, struct tt_err *err)
 {

@@ -55,6 +55,11 @@ struct tt_stack_world {
 };
 int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
                  struct tt_step *ret_step, struct tt_err *err) TT_MUST_USE;
+/* Of a CREATE: sets is_drift if somebody else has deleted the object, and not the stack itself.
+ * is_good: the stack was ready with this spec; while a new one comes up, or an earlier one again,
+ * all is made that is missing. */
+int tt_step_find_deletion(const struct tt_stack_world *world, bool is_good, struct tt_step *step,
+                          struct tt_err *err) TT_MUST_USE;
 /* TT_EFORBIDDEN: may_read says no. */
 int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                       struct tt_err *err) TT_MUST_USE;

@@ -461,18 +461,6 @@ static int act(struct stack_pass *plan, struct tt_step *step, struct stack_state
                                         : replace(plan, step, state, err);
 }
 
-/* The whole stack was ready with it, and the stack itself has not taken it away. While a new spec
- * comes up, or an earlier one again, all is made that is missing. */
-static int find_deletion(const struct stack_pass *plan, struct tt_step *step, struct tt_err *err)
-{
-    struct tt_holding holding;
-    int r = get_row(plan, step->part, &holding, err);
-    step->is_drift = r == TT_OK && plan->good == plan->generation && holding.item != NULL &&
-                     tt_is_same_object(&holding.ref, &step->part->ref) &&
-                     !(holding.past & TT_HOLDING_REPLACED);
-    return r;
-}
-
 /* Somebody else changed it, or deleted it, and nobody asked for a change here. */
 static int see_drift(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state,
                      struct tt_err *err)
@@ -522,7 +510,7 @@ static int bring_up(struct stack_pass *plan, const struct tt_part *part, bool is
         say(state, STACK_FAILED, stack_say(plan, "%s", step.why));
         return keep_row(plan, &step, err);
     case TT_STEP_CREATE:
-        r = find_deletion(plan, &step, err);
+        r = tt_step_find_deletion(&plan->world, plan->good == plan->generation, &step, err);
         break;
     case TT_STEP_UPDATE:
     case TT_STEP_REPLACE:
