@@ -176,3 +176,13 @@ void tt_json_raw(struct tt_json_writer *w, const char *key, struct tt_str json)
     lead_in(w, key);
     tt_buf_str(w->buf, json);
 }
+
+void tt_json_strs(struct tt_json_writer *w, const char *key, const struct tt_str *list,
+                  size_t count)
+{
+    tt_json_array(w, key);
+    for (size_t i = 0; i < count; i++) {
+        tt_json_str(w, NULL, list[i]);
+    }
+    tt_json_array_end(w);
+}

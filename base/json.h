@@ -22,6 +22,9 @@ void tt_json_object(struct tt_json_writer *w, const char *key);
 void tt_json_object_end(struct tt_json_writer *w);
 void tt_json_array(struct tt_json_writer *w, const char *key);
 void tt_json_array_end(struct tt_json_writer *w);
+/* A whole array of strings. */
+void tt_json_strs(struct tt_json_writer *w, const char *key, const struct tt_str *list,
+                  size_t count);
 void tt_json_str(struct tt_json_writer *w, const char *key, struct tt_str value);
 void tt_json_c(struct tt_json_writer *w, const char *key, const char *value); /* NULL writes null */
 void tt_json_u64(struct tt_json_writer *w, const char *key, uint64_t value);

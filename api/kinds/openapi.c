@@ -140,16 +140,6 @@ static void write_type(struct tt_json_writer *w, const struct tt_type *type, uns
     }
 }
 
-static void write_strings(struct tt_json_writer *w, const char *key, const struct tt_str *list,
-                          size_t count)
-{
-    tt_json_array(w, key);
-    for (size_t i = 0; i < count; i++) {
-        tt_json_str(w, NULL, list[i]);
-    }
-    tt_json_array_end(w);
-}
-
 static void write_merge_facts(struct tt_json_writer *w, const struct tt_field *field)
 {
     static const char *const list_types[] = {"atomic", "set", "map"};
@@ -158,7 +148,7 @@ static void write_merge_facts(struct tt_json_writer *w, const struct tt_field *f
         tt_json_c(w, "x-kubernetes-list-type", list_types[field->list_type]);
     }
     if (field->list_key_count > 0) {
-        write_strings(w, "x-kubernetes-list-map-keys", field->list_keys, field->list_key_count);
+        tt_json_strs(w, "x-kubernetes-list-map-keys", field->list_keys, field->list_key_count);
     }
     if (field->atomic_map) {
         tt_json_c(w, "x-kubernetes-map-type", "atomic");
@@ -179,7 +169,7 @@ static void write_field(struct tt_json_writer *w, const struct tt_field *field, 
     }
     write_type(w, field->type, depth);
     if (field->enum_count > 0 && field->type->kind == TT_TYPE_STRING) {
-        write_strings(w, "enum", field->enums, field->enum_count);
+        tt_json_strs(w, "enum", field->enums, field->enum_count);
     }
     write_merge_facts(w, field);
     tt_json_object_end(w);

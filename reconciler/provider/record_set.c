@@ -48,16 +48,6 @@ bool record_set_fits(const struct dns_record_set *set, const struct dns_answer *
     return true;
 }
 
-static void put_texts(struct tt_json_writer *w, const char *key, const struct tt_str *texts,
-                      size_t count)
-{
-    tt_json_array(w, key);
-    for (size_t i = 0; i < count; i++) {
-        tt_json_str(w, NULL, texts[i]);
-    }
-    tt_json_array_end(w);
-}
-
 void record_set_tell(const struct dns_record_set *set, const struct dns_answer *there,
                      struct tt_arena *arena, struct tt_buf *json)
 {
@@ -65,10 +55,10 @@ void record_set_tell(const struct dns_record_set *set, const struct dns_answer *
     struct dns_answer wanted = {.value_count = 0};
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);
-    put_texts(&w, "values", there->values, there->value_count);
-    put_texts(&w, "rdata", there->rdata, there->rdata_count);
+    tt_json_strs(&w, "values", there->values, there->value_count);
+    tt_json_strs(&w, "rdata", there->rdata, there->rdata_count);
     if (dns_values(set, arena, &wanted, NULL) == TT_OK) {
-        put_texts(&w, "wanted", wanted.values, wanted.value_count);
+        tt_json_strs(&w, "wanted", wanted.values, wanted.value_count);
     }
     tt_json_u64(&w, "ttl", there->ttl);
     tt_json_bool(&w, "matches", record_set_fits(set, there, arena));
