@@ -68,47 +68,37 @@ static size_t count_openings(struct tt_str text)
     return total;
 }
 
-/* Exact, strings skipped; stops at the first bracket that is too deep. */
+/* Exact as far as the text is JSON, and no further will it be parsed. Without a branch for each
+ * byte: which way it goes cannot be foreseen. */
 static bool depth_ok(struct tt_str text)
 {
-    unsigned depth = 0;
-    bool in_string = false;
-    for (size_t i = 0; i < text.len; i++) {
-        char c = text.ptr[i];
-        if (in_string) {
-            i += c == '\\';
-            in_string = c != '"';
-        } else if (c == '"') {
-            in_string = true;
-        } else if (c == '{' || c == '[') {
-            if (++depth > TT_JSON_DEPTH_MAX) {
-                return false;
-            }
-        } else if ((c == '}' || c == ']') && depth > 0) {
-            depth--;
-        }
+    static const int8_t steps[UINT8_MAX + 1] = {['{'] = 1, ['['] = 1, ['}'] = -1, [']'] = -1};
+    int64_t depth = 0;
+    int in_string = 0, is_escaped = 0;
+    for (size_t i = 0; i < text.len && depth <= TT_JSON_DEPTH_MAX; i++) {
+        uint8_t c = (uint8_t)text.ptr[i];
+        in_string ^= (c == '"') & ~is_escaped;
+        is_escaped = (c == '\\') & ~is_escaped;
+        depth += steps[c] & (in_string - 1);
     }
-    return true;
+    return depth <= TT_JSON_DEPTH_MAX;
 }
 
-static bool has_nul(yyjson_val *root)
+/* Only an escape can have put one there: most texts have none, and most strings of the others. */
+static bool has_nul(struct tt_str text, yyjson_val *root)
 {
+    if (memchr(text.ptr, '\\', text.len) == NULL) {
+        return false;
+    }
     /* Values lie flat behind the root: no recursion needed. */
     yyjson_val *end = unsafe_yyjson_get_next(root);
     for (yyjson_val *val = root; val < end; val++) {
-        if (yyjson_is_str(val) &&
+        if (unsafe_yyjson_get_tag(val) == YYJSON_TYPE_STR && /* without YYJSON_SUBTYPE_NOESC */
             memchr(unsafe_yyjson_get_str(val), 0, unsafe_yyjson_get_len(val)) != NULL) {
             return true;
         }
     }
     return false;
-}
-
-/* Most texts have no backslash at all, and looking for one byte is forty times faster. */
-static bool escapes_nul(struct tt_str text)
-{
-    return memchr(text.ptr, '\\', text.len) != NULL &&
-           memmem(text.ptr, text.len, "\\u0000", 6) != NULL;
 }
 
 int tt_json_read(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
@@ -145,7 +135,7 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
         }
         return TT_FAIL(err, TT_EBADREQUEST, "invalid JSON at byte %zu: %s", why.pos, why.msg);
     }
-    if (escapes_nul(text) && has_nul(yyjson_doc_get_root(doc))) {
+    if (has_nul(text, yyjson_doc_get_root(doc))) {
         return TT_FAIL(err, TT_EBADREQUEST, "a JSON string contains a NUL character");
     }
     *ret_doc = doc;
@@ -409,6 +399,33 @@ int tt_json_parse(struct tt_arena *arena, struct tt_str text, enum tt_json_dupli
     struct thaw t = {
         .arena = arena, .duplicates = duplicates, .issues = issues, .check = true, .err = err};
     return thaw_root(&t, yyjson_doc_get_root(doc), ret_doc);
+}
+
+static bool may_any_repeat(yyjson_val *root)
+{
+    yyjson_val *end = unsafe_yyjson_get_next(root);
+    for (yyjson_val *val = root; val < end; val++) {
+        if (unsafe_yyjson_is_obj(val) && may_repeat(val)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
+                        struct tt_err *err)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_mut_doc *unused = NULL;
+    struct thaw t = {.arena = arena, .check = true, .err = err};
+    int r = tt_json_read(arena, text, &doc, err);
+    if (r == TT_OK && may_any_repeat(yyjson_doc_get_root(doc))) {
+        r = thaw_root(&t, yyjson_doc_get_root(doc), &unused); /* it knows, and says where */
+    }
+    if (r == TT_OK) {
+        *ret_doc = doc;
+    }
+    return r;
 }
 
 int tt_json_mutable(struct tt_arena *arena, yyjson_val *val, yyjson_mut_doc **ret_doc,

@@ -1,9 +1,9 @@
 /* JSON documents over yyjson: parsing with caps, values in a request's arena, paths, comparing,
  * deterministic writing.
  *
- * Outside input goes through tt_json_parse only: it bounds size and depth before anything
- * recursive sees the text, refuses invalid UTF-8, lone surrogates, trailing bytes and NUL inside
- * strings, and deals with duplicate members. Numbers stay raw text (yyjson type RAW), so that
+ * Outside input goes through tt_json_parse or tt_json_read_strict only: they bound size and depth
+ * before anything recursive sees it, refuse invalid UTF-8, lone surrogates, trailing bytes and NUL
+ * inside strings, and deal with duplicate members. Numbers stay raw text (yyjson type RAW), so that
  * 2^53+1 and 1e400 leave as they came; numbers made by tutti are ints. Use tt_json_mut_to_i64 and
  * friends, never yyjson_mut_get_int, to read a number.
  * A document has at most TT_JSON_DEPTH_MAX levels by construction, so recursion over it is bounded;
@@ -46,6 +46,9 @@ int tt_json_read(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_do
 /* The same for larger text, which is only looked into and kept as it came. */
 int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_max,
                        yyjson_doc **ret_doc, struct tt_err *err) TT_MUST_USE;
+/* The same for outside input that is only read: duplicates are refused. */
+int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
+                        struct tt_err *err) TT_MUST_USE;
 /* Immutable → mutable copy, bounded by depth (a helper for updates of stored objects). */
 int tt_json_mutable(struct tt_arena *arena, yyjson_val *val, yyjson_mut_doc **ret_doc,
                     struct tt_err *err) TT_MUST_USE;
@@ -90,10 +93,17 @@ bool tt_json_set_str(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dott
                      struct tt_str value) TT_MUST_USE;
 bool tt_json_remove(yyjson_mut_val *obj, struct tt_str name); /* true: it was there */
 bool tt_json_remove_path(yyjson_mut_val *root, const char *dotted);
+/* Takes the item that the iterator gave last out of its list; the next one is the one behind it. */
+void tt_json_remove_item(yyjson_mut_arr_iter *items);
 
 /* Equality of meaning: member order does not matter, numbers compare as text first, then as values
  * when both are whole numbers. Bounded by the documents' depth. */
 bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b);
+/* All that `part` says is in `whole`, whose objects may have more members; lists have the same
+ * items. A null says "not there" to a merge, and so is within nothing. */
+bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole);
+/* Equality of meaning with a value that was read. */
+bool tt_json_same(yyjson_mut_val *val, yyjson_val *read);
 
 /* Compact text, members in document order; the same document always gives the same bytes. Appends;
  * the buffer's `failed` tells when it did not fit. */

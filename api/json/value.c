@@ -203,20 +203,33 @@ yyjson_mut_val *tt_json_member(yyjson_mut_val *obj, struct tt_str name)
     return name.ptr != NULL ? yyjson_mut_obj_getn(obj, name.ptr, name.len) : NULL;
 }
 
+/* Takes the next member off a dotted path, which is NULL after its last. Names are too short for
+ * strlen and memchr to pay. */
+static struct tt_str next_member(const char **dotted)
+{
+    const char *name = *dotted;
+    size_t size = 0;
+    while (name[size] != '.' && name[size] != '\0') {
+        size++;
+    }
+    *dotted = name[size] == '.' ? name + size + 1 : NULL;
+    return tt_str(name, size);
+}
+
 yyjson_mut_val *tt_json_mut_get(yyjson_mut_val *root, const char *dotted)
 {
-    struct tt_str path = tt_str_c(dotted), part;
-    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && tt_str_cut(&path, '.', &part); i++) {
-        root = yyjson_mut_obj_getn(root, part.ptr, part.len);
+    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && dotted != NULL; i++) {
+        struct tt_str name = next_member(&dotted);
+        root = yyjson_mut_obj_getn(root, name.ptr, name.len);
     }
     return root;
 }
 
 yyjson_val *tt_json_get(yyjson_val *root, const char *dotted)
 {
-    struct tt_str path = tt_str_c(dotted), part;
-    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && tt_str_cut(&path, '.', &part); i++) {
-        root = yyjson_obj_getn(root, part.ptr, part.len);
+    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && dotted != NULL; i++) {
+        struct tt_str name = next_member(&dotted);
+        root = yyjson_obj_getn(root, name.ptr, name.len);
     }
     return root;
 }
@@ -272,9 +285,9 @@ bool tt_json_put_i64(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str nam
 
 bool tt_json_set(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted, yyjson_mut_val *val)
 {
-    struct tt_str path = tt_str_c(dotted), part;
-    for (int i = 0; i < PATH_PARTS_MAX && tt_str_cut(&path, '.', &part); i++) {
-        if (path.ptr == NULL || path.len == 0) {
+    for (int i = 0; i < PATH_PARTS_MAX && dotted != NULL; i++) {
+        struct tt_str part = next_member(&dotted);
+        if (dotted == NULL || *dotted == '\0') {
             return tt_json_put(doc, root, part, val);
         }
         yyjson_mut_val *next = tt_json_member(root, part);
@@ -303,14 +316,22 @@ bool tt_json_remove(yyjson_mut_val *obj, struct tt_str name)
 
 bool tt_json_remove_path(yyjson_mut_val *root, const char *dotted)
 {
-    struct tt_str path = tt_str_c(dotted), part;
-    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && tt_str_cut(&path, '.', &part); i++) {
-        if (path.ptr == NULL || path.len == 0) {
+    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && dotted != NULL; i++) {
+        struct tt_str part = next_member(&dotted);
+        if (dotted == NULL || *dotted == '\0') {
             return tt_json_remove(root, part);
         }
         root = tt_json_member(root, part);
     }
     return false;
+}
+
+/* yyjson 0.10's own leaves the iterator on the item behind, which is then never given. */
+void tt_json_remove_item(yyjson_mut_arr_iter *items)
+{
+    yyjson_mut_val *removed = yyjson_mut_arr_iter_remove(items);
+    TT_ASSERT(removed != NULL);
+    items->cur = items->pre;
 }
 
 static int cmp_member(const void *a, const void *b)
@@ -406,4 +427,77 @@ bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b)
     }
     return yyjson_mut_is_str(a) ? tt_str_eq(tt_json_mut_str_of(a), tt_json_mut_str_of(b))
                                 : a->tag == b->tag;
+}
+
+/* ---- beside a value that was read ---- */
+
+static bool matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact);
+
+static bool scalar_matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
+{
+    yyjson_mut_val other = {.tag = read->tag}; /* scalars have one layout in both */
+    memcpy(&other.uni, &read->uni, sizeof other.uni);
+    return !unsafe_yyjson_is_ctn(read) && (is_exact || !yyjson_mut_is_null(val)) &&
+           tt_json_equal(val, &other);
+}
+
+static bool members_match(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
+{
+    yyjson_obj_iter members = yyjson_obj_iter_with(read); /* goes on from the last one found */
+    yyjson_mut_val *key, *item;
+    size_t i, count;
+    if (is_exact && yyjson_obj_size(read) != yyjson_mut_obj_size(val)) {
+        return false;
+    }
+    yyjson_mut_obj_foreach(val, i, count, key, item)
+    {
+        yyjson_val *other =
+            yyjson_obj_iter_getn(&members, unsafe_yyjson_get_str(key), unsafe_yyjson_get_len(key));
+        if (other == NULL || !matches(item, other, is_exact)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool items_match(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(read);
+    yyjson_mut_val *item;
+    size_t i, count;
+    if (yyjson_arr_size(read) != yyjson_mut_arr_size(val)) {
+        return false;
+    }
+    yyjson_mut_arr_foreach(val, i, count, item)
+    {
+        if (!matches(item, yyjson_arr_iter_next(&items), is_exact)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
+{
+    if (val == NULL || read == NULL) {
+        return false;
+    }
+    if (yyjson_mut_is_str(val)) { /* most are */
+        return yyjson_is_str(read) && tt_str_eq(tt_json_mut_str_of(val), tt_json_str_of(read));
+    }
+    if (yyjson_mut_is_obj(val)) {
+        return yyjson_is_obj(read) && members_match(val, read, is_exact);
+    }
+    return yyjson_mut_is_arr(val) ? yyjson_is_arr(read) && items_match(val, read, is_exact)
+                                  : scalar_matches(val, read, is_exact);
+}
+
+bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole)
+{
+    return matches(part, whole, false);
+}
+
+bool tt_json_same(yyjson_mut_val *val, yyjson_val *read)
+{
+    return matches(val, read, true);
 }

@@ -9,6 +9,7 @@ enum {
     CONFIG_SIZE_MAX = 4 << 20,
     CONFIG_KEPT_MAX = 256 << 10, /* what Kubernetes allows for all annotations */
     RETAINED_MAX = 64,
+    FEW_MEMBERS_MAX = 12, /* up to here each is put in its place; most objects have no more */
     HASH_SIZE = 32,
 };
 #define HASH_NAME "sha256"
@@ -246,7 +247,9 @@ int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut
 
 static bool is_plain(char c)
 {
-    return (unsigned char)c >= 0x20 && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&';
+    const uint64_t escaped = UINT32_MAX | 1ULL << '"' | 1ULL << '<' | 1ULL << '>' | 1ULL << '&';
+    unsigned char byte = (unsigned char)c;
+    return byte < 64 ? (escaped >> byte & 1) == 0 : c != '\\';
 }
 
 static void write_escaped(struct tt_buf *buf, char c)
@@ -269,16 +272,24 @@ static void write_escaped(struct tt_buf *buf, char c)
  * copied as a whole. */
 static void write_text(struct tt_buf *buf, struct tt_str s)
 {
-    size_t written = 0;
+    size_t i = 0;
     tt_buf_char(buf, '"');
-    for (size_t i = 0; i < s.len; i++) {
+    char *out = tt_buf_reserve(buf, s.len);
+    for (; out != NULL && i < s.len && is_plain(s.ptr[i]); i++) {
+        out[i] = s.ptr[i];
+    }
+    buf->len += i;
+    size_t written = i;
+    for (; i < s.len; i++) {
         if (!is_plain(s.ptr[i])) {
             tt_buf_append(buf, s.ptr + written, i - written);
             write_escaped(buf, s.ptr[i]);
             written = i + 1;
         }
     }
-    tt_buf_str(buf, tt_str_skip(s, written));
+    if (written < s.len) {
+        tt_buf_str(buf, tt_str_skip(s, written));
+    }
     tt_buf_char(buf, '"');
 }
 
@@ -294,18 +305,37 @@ static int by_name(const void *a, const void *b)
     return tt_str_cmp(first->name, second->name);
 }
 
+static void sort_members(struct member *members, size_t count)
+{
+    if (count > FEW_MEMBERS_MAX) {
+        qsort(members, count, sizeof *members, by_name);
+        return;
+    }
+    for (size_t i = 1; i < count; i++) {
+        struct member next = members[i];
+        size_t at = i;
+        for (; at > 0 && by_name(&members[at - 1], &next) > 0; at--) {
+            members[at] = members[at - 1];
+        }
+        members[at] = next;
+    }
+}
+
 static void write_sorted(struct tt_buf *buf, yyjson_mut_val *val);
 
 static void write_sorted_object(struct tt_buf *buf, yyjson_mut_val *obj)
 {
     size_t count = yyjson_mut_obj_size(obj);
-    struct member *members = tt_xcalloc(count + 1, sizeof *members);
+    struct member few[FEW_MEMBERS_MAX];
+    TT_AUTO_FREE struct member *many =
+        count > FEW_MEMBERS_MAX ? tt_xcalloc(count, sizeof *many) : NULL;
+    struct member *members = many != NULL ? many : few;
     yyjson_mut_obj_iter iter = yyjson_mut_obj_iter_with(obj);
     yyjson_mut_val *key;
     for (size_t i = 0; (key = yyjson_mut_obj_iter_next(&iter)) != NULL; i++) {
         members[i] = (struct member){key_of(key), yyjson_mut_obj_iter_get_val(key)};
     }
-    qsort(members, count, sizeof *members, by_name);
+    sort_members(members, count);
     tt_buf_char(buf, '{');
     for (size_t i = 0; i < count; i++) {
         if (i > 0) {
@@ -316,7 +346,6 @@ static void write_sorted_object(struct tt_buf *buf, yyjson_mut_val *obj)
         write_sorted(buf, members[i].val);
     }
     tt_buf_char(buf, '}');
-    tt_free(members);
 }
 
 static void write_sorted(struct tt_buf *buf, yyjson_mut_val *val)

@@ -69,7 +69,7 @@ static void remove_element(yyjson_mut_val *list, yyjson_mut_val *element, size_t
     size_t i = 0;
     for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&it)) != NULL; i++) {
         if (item == element) {
-            (void)yyjson_mut_arr_iter_remove(&it); /* the removed value is not needed */
+            tt_json_remove_item(&it);
             *old_count -= i < *old_count ? 1 : 0;
             return;
         }
@@ -250,7 +250,7 @@ static int delete_scalars(struct merge *m, yyjson_mut_val *list, yyjson_mut_val 
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(list);
     for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&it)) != NULL;) {
         if (find_element(gone, TT_STR(""), item) != NULL) {
-            (void)yyjson_mut_arr_iter_remove(&it); /* the removed value is not needed */
+            tt_json_remove_item(&it);
         }
     }
     return TT_OK;

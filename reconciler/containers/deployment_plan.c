@@ -501,7 +501,7 @@ static void drop_condition(struct tt_object *object, const char *type)
     yyjson_mut_val *item;
     while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
         if (tt_str_eq_c(tt_json_mut_get_str(item, "type"), type)) {
-            (void)yyjson_mut_arr_iter_remove(&iter); /* it is there */
+            tt_json_remove_item(&iter);
         }
     }
 }

@@ -112,7 +112,7 @@ static bool put_taint(struct tt_object *object, enum trouble trouble, uint64_t n
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(taints);
     for (yyjson_mut_val *taint; (taint = yyjson_mut_arr_iter_next(&it)) != NULL;) {
         if (trouble_of(tt_json_mut_get_str(taint, "key")) != TROUBLE_NONE) {
-            (void)yyjson_mut_arr_iter_remove(&it); /* the removed value is not needed */
+            tt_json_remove_item(&it);
         }
     }
     if (trouble == TROUBLE_NONE) {

@@ -117,7 +117,7 @@ int release_owned(struct tt_pass *pass, const struct tt_view *owner, const struc
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(owners);
     for (yyjson_mut_val *entry; (entry = yyjson_mut_arr_iter_next(&it)) != NULL;) {
         if (tt_str_eq(tt_json_mut_get_str(entry, "uid"), tt_view_uid(owner))) {
-            (void)yyjson_mut_arr_iter_remove(&it); /* the removed value is not needed */
+            tt_json_remove_item(&it);
         }
     }
     if (yyjson_mut_arr_size(owners) == 0) {

@@ -102,7 +102,7 @@ static int give(const struct retention *retention, const struct tt_view *claim, 
     while ((one = yyjson_mut_arr_iter_next(&iter)) != NULL) {
         if (is_ours(retention, pod, tt_json_mut_get_str(one, "kind"),
                     tt_json_mut_get_str(one, "name"), tt_json_mut_get_str(one, "uid"))) {
-            (void)yyjson_mut_arr_iter_remove(&iter); /* it is this one */
+            tt_json_remove_item(&iter);
         }
     }
     bool ok =

@@ -196,7 +196,7 @@ static void drop_volume(yyjson_mut_val *volumes, struct tt_str name)
     yyjson_mut_val *volume;
     while ((volume = yyjson_mut_arr_iter_next(&iter)) != NULL) {
         if (tt_str_eq(tt_json_mut_get_str(volume, "name"), name)) {
-            (void)yyjson_mut_arr_iter_remove(&iter); /* it is this one */
+            tt_json_remove_item(&iter);
         }
     }
 }

@@ -387,7 +387,8 @@ static yyjson_mut_val *take_counterpart(const struct tf_type *type, yyjson_mut_v
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(left);
     while ((was = yyjson_mut_arr_iter_next(&iter)) != NULL) {
         if (may_be(type, was, item)) {
-            return yyjson_mut_arr_iter_remove(&iter);
+            tt_json_remove_item(&iter);
+            return was;
         }
     }
     return NULL;

@@ -245,7 +245,7 @@ int tasks_settle(struct play *play, struct tt_err *err)
         }
         play->has_stepped = true;
         if (is_dropped) {
-            (void)yyjson_mut_arr_iter_remove(&it); /* the removed value is not needed */
+            tt_json_remove_item(&it);
         }
     }
     return TT_OK;

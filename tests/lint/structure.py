@@ -133,6 +133,8 @@ def check_calls(tree, path, tokens):
             continue
         if token.text in BANNED:
             tree.report(path, token.line, "banned-call", token.text)
+        elif token.text == "yyjson_mut_arr_iter_remove" and not path.startswith("api/json/"):
+            tree.report(path, token.line, "banned-call", "it skips an item: tt_json_remove_item")
         elif token.text in ALLOCATION and not in_base:
             tree.report(path, token.line, "banned-call", f"{token.text}: use base/mem.h")
         elif token.text in CLOCK and not in_base and not in_tests:

@@ -239,6 +239,78 @@ static void copies_are_independent(void **state)
     assert_text(f, b, "{\"a\":[{\"b\":12,\"c\":\"x\"}]}");
 }
 
+static void an_escaped_backslash_does_not_hide_the_end_of_a_string(void **state)
+{
+    char text[200] = "[\"\\\\\",";
+    memset(text + 6, '[', 64);
+    memset(text + 70, ']', 65);
+    assert_int_equal(refused(*state, tt_str_c(text)), TT_EBADREQUEST);
+    text[69] = text[70] = ' ';
+    assert_int_equal(refused(*state, tt_str_c(text)), TT_OK);
+}
+
+static void strict_reading_refuses_duplicates_with_their_path(void **state)
+{
+    struct fixture *f = *state;
+    yyjson_doc *doc = NULL;
+    struct tt_str twice = TT_STR("{\"a\":[{\"b\":1},{\"b\":1,\"\\u0062\":2}]}");
+    assert_int_equal(tt_json_read_strict(f->arena, twice, &doc, &f->err), TT_EBADREQUEST);
+    assert_string_equal(tt_err_cause(&f->err), "duplicate field \"a[1].b\"");
+    assert_null(doc);
+    assert_int_equal(tt_json_read_strict(f->arena, TT_STR("{\"a\":{\"a\":1}}"), &doc, NULL), TT_OK);
+    assert_int_equal(tt_json_get_i64(yyjson_doc_get_root(doc), "a.a", 0), 1);
+}
+
+static void a_value_is_within_what_says_more_and_the_same_as_what_does_not(void **state)
+{
+    static const struct {
+        const char *val, *read; /* JSON */
+        bool is_within, is_same;
+    } cases[] = {
+        {"{\"a\":1,\"b\":[\"x\"]}", "{\"b\":[\"x\"],\"a\":1.0}", true, true},
+        {"{\"a\":[{}]}", "{\"a\":[{\"b\":1}]}", true, false},
+        {"{\"a\":null}", "{\"a\":null}", false, true},
+        {"[0.5,true]", "[0.5,true]", true, true},
+        {"[true]", "[false]", false, false},
+        {"[1]", "[1,2]", false, false},
+        {"[1]", "[\"1\"]", false, false},
+        {"[1]", "[[]]", false, false},
+        {"{}", "[]", false, false},
+        {"{\"a\":1}", "{\"b\":1}", false, false},
+    };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        yyjson_doc *doc = NULL;
+        yyjson_mut_val *val = parse(f, cases[i].val);
+        assert_int_equal(tt_json_read(f->arena, tt_str_c(cases[i].read), &doc, NULL), TT_OK);
+        assert_int_equal(tt_json_within(val, yyjson_doc_get_root(doc)), cases[i].is_within);
+        assert_int_equal(tt_json_same(val, yyjson_doc_get_root(doc)), cases[i].is_same);
+    }
+}
+
+/* For each choice of those that go. */
+static void removing_items_on_the_way_skips_none(void **state)
+{
+    struct fixture *f = *state;
+    for (unsigned gone = 0; gone < 16; gone++) {
+        yyjson_mut_val *list = parse(f, "[0,1,2,3]"), *stay = parse(f, "[0,1,2,3]"), *item;
+        yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
+        int64_t number = -1, count = 0;
+        for (; (item = yyjson_mut_arr_iter_next(&items)) != NULL; count++) {
+            assert_true(tt_json_mut_to_i64(item, &number));
+            assert_int_equal(number, count);
+            if (gone >> number & 1) {
+                tt_json_remove_item(&items);
+            }
+        }
+        for (size_t i = 4; i-- > 0;) {
+            assert_true(!(gone >> i & 1) || yyjson_mut_arr_remove(stay, i) != NULL);
+        }
+        assert_int_equal(count, 4);
+        assert_true(tt_json_equal(list, stay));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +334,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(whole_numbers_compare_by_value_and_order_does_not_matter,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(copies_are_independent, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_escaped_backslash_does_not_hide_the_end_of_a_string,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(strict_reading_refuses_duplicates_with_their_path, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            a_value_is_within_what_says_more_and_the_same_as_what_does_not, setup, teardown),
+        cmocka_unit_test_setup_teardown(removing_items_on_the_way_skips_none, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
