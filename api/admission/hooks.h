@@ -8,6 +8,7 @@
 #include "api/admission/object.h"
 
 struct tt_review;
+struct tt_stack_edit;
 
 /* namespace.c: the finalizer, the phase and the label with its name, which stays. */
 int admission_namespace_create(struct tt_admission *admission, struct tt_object *ns,
@@ -40,6 +41,11 @@ int admission_stack_create(struct tt_admission *admission, struct tt_object *sta
                            struct tt_err *err) TT_MUST_USE;
 int admission_stack_update(struct tt_admission *admission, struct tt_object *stack,
                            const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
+/* Either of these for whoever has read the graph already; what the stack lists is judged even if it
+ * is as before. Resources that are the same in stack and old may be missing there. */
+int admission_stack_edit(struct tt_admission *admission, struct tt_object *stack,
+                         const struct tt_object *old, const struct tt_stack_edit *edit,
+                         struct tt_err *err) TT_MUST_USE;
 /* What it would delete may be deleted, and is not protected. is_orphan: it is to leave its objects
  * in place, which is written into its spec. */
 int admission_stack_delete(struct tt_admission *admission, struct tt_object *stack, bool is_orphan,

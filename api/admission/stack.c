@@ -11,6 +11,7 @@
 #include "api/admission/hooks.h"
 #include "api/kinds/applied.h"
 #include "api/kinds/behaviour.h"
+#include "api/stack/edit.h"
 #include "api/stack/stay.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
@@ -237,17 +238,22 @@ static int judge_part(struct judge *judge, const struct tt_part *part, struct tt
                : r;
 }
 
-static int read_graph(struct judge *judge, struct tt_str ns, yyjson_val *spec, struct tt_err *err)
+static int read_from(struct judge *judge, struct tt_graph_source source, struct tt_err *err)
 {
-    const struct tt_graph_source source = {
-        .arena = judge->scratch, .kinds = judge->admission->kinds, .ns = ns, .spec = spec};
     struct tt_issues issues;
+    source.arena = judge->scratch;
+    source.kinds = judge->admission->kinds;
     tt_issues_init(&issues, judge->scratch);
     return tt_graph_read(&source, &issues, &judge->graph, err);
 }
 
-/* judge: has the graph of this spec. */
-static int judge_graph(struct judge *judge, yyjson_val *spec, struct tt_err *err)
+static int read_graph(struct judge *judge, struct tt_str ns, yyjson_val *spec, struct tt_err *err)
+{
+    return read_from(judge, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
+}
+
+/* outputs: of the spec whose graph judge has. */
+static int judge_graph(struct judge *judge, yyjson_val *outputs, struct tt_err *err)
 {
     int r = TT_OK;
     for (uint32_t i = 0; r == TT_OK && i < judge->graph.part_count; i++) {
@@ -255,7 +261,7 @@ static int judge_graph(struct judge *judge, yyjson_val *spec, struct tt_err *err
     }
     const struct tt_reference_visit visit = {judge_reference, judge};
     judge->part = NULL;
-    return r == TT_OK ? tt_references_each(NULL, yyjson_obj_get(spec, "outputs"), NULL, &visit) : r;
+    return r == TT_OK ? tt_references_each(NULL, outputs, NULL, &visit) : r;
 }
 
 /* Inner stacks lie in their outer one's text, so their depth is bounded by that of documents. */
@@ -264,7 +270,7 @@ static int judge_stack(struct tt_admission *admission, struct tt_arena *scratch,
 {
     struct judge judge = {.admission = admission, .scratch = scratch, .err = err};
     int r = read_graph(&judge, ns, spec, err);
-    return r == TT_OK ? judge_graph(&judge, spec, err) : r;
+    return r == TT_OK ? judge_graph(&judge, yyjson_obj_get(spec, "outputs"), err) : r;
 }
 
 static int judge_gone(struct judge *before, const struct tt_part *part, struct tt_err *err)
@@ -333,11 +339,11 @@ static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyj
     return r;
 }
 
-static int check(const struct judge *judge, yyjson_val *spec, struct tt_err *err)
+static int check(const struct judge *judge, yyjson_val *outputs, struct tt_err *err)
 {
     struct tt_issues issues;
     tt_issues_init(&issues, judge->scratch);
-    return tt_graph_check(&judge->graph, yyjson_obj_get(spec, "outputs"), &issues, err);
+    return tt_graph_check(&judge->graph, outputs, &issues, err);
 }
 
 static int refuse_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
@@ -368,16 +374,17 @@ static struct tt_str mark_of(const struct tt_object *stack)
                                              TT_STR(TT_STACK_MARK)));
 }
 
-/* What leaves the stack may, and is remembered if it is to stay. */
+/* What leaves the stack may, and is remembered if it is to stay. A resource that is listed as
+ * before does not leave, nor does anything within it. */
 static int take_leave(const struct judge *now, struct tt_object *object,
                       const struct tt_object *old, struct tt_err *err)
 {
     struct tt_admission *admission = now->admission;
     struct judge before = {.admission = admission, .scratch = now->scratch};
     struct tt_str ns = tt_object_namespace(object);
-    yyjson_val *stored = NULL;
-    int r = spec_of(old, now->scratch, &stored, err);
-    if (r || read_graph(&before, ns, stored, NULL)) {
+    struct tt_graph_source stored = {.ns = ns, .is_places_only = true}; /* it may be pared */
+    int r = spec_of(old, now->scratch, &stored.spec, err);
+    if (r || read_from(&before, stored, NULL)) {
         return r ? r : tt_stay_keep(old, object, err); /* its kinds may have gone meanwhile */
     }
     const struct tt_stay_edit edit = {.version = admission->version,
@@ -396,27 +403,49 @@ int admission_stack_create(struct tt_admission *admission, struct tt_object *sta
     return admission_stack_update(admission, stack, NULL, err);
 }
 
+static bool is_as_before(const struct tt_admission *admission, const struct tt_object *object,
+                         const struct tt_object *old)
+{
+    return tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
+                         yyjson_mut_obj_get(old->root, "spec")) &&
+           (!admission->subject || tt_str_eq(mark_of(object), mark_of(old)));
+}
+
 int admission_stack_update(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_object *old, struct tt_err *err)
 {
-    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
-    if (old && tt_json_equal(spec, yyjson_mut_obj_get(old->root, "spec")) &&
-        (!admission->subject || tt_str_eq(mark_of(object), mark_of(old)))) {
+    if (old && is_as_before(admission, object, old)) {
         return tt_stay_keep(old, object, err);
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct judge now = {.admission = admission, .scratch = scratch, .err = err};
-    struct tt_str ns = tt_object_namespace(object);
+    struct judge reader = {.admission = admission, .scratch = scratch};
+    struct tt_stack_edit edit = {.graph = &reader.graph};
     yyjson_val *wanted = NULL;
     tt_arena_hold_secret(scratch);
     int r = spec_of(object, scratch, &wanted, err);
-    r = r ? r : read_graph(&now, ns, wanted, err);
-    r = r ? r : check(&now, wanted, err);
+    r = r ? r : read_graph(&reader, tt_object_namespace(object), wanted, err);
+    edit.outputs = yyjson_obj_get(wanted, "outputs");
+    return r ? r : admission_stack_edit(admission, object, old, &edit, err);
+}
+
+int admission_stack_edit(struct tt_admission *admission, struct tt_object *object,
+                         const struct tt_object *old, const struct tt_stack_edit *edit,
+                         struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct judge now = {
+        .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
+    tt_arena_hold_secret(scratch);
+    int r = check(&now, edit->outputs, err);
     if (!r && admission->subject) { /* else an inner stack: its outer one's writer was asked */
         r = mark_of(object).len == 0 ? check_parameters(&now) : TT_OK;
-        r = r ? r : judge_graph(&now, wanted, err);
+        r = r ? r : judge_graph(&now, edit->outputs, err);
     }
-    return r || !old ? r : take_leave(&now, object, old, err);
+    if (r || !old) {
+        return r;
+    }
+    return is_as_before(admission, object, old) ? tt_stay_keep(old, object, err)
+                                                : take_leave(&now, object, old, err);
 }
 
 /* Whoever deletes it and leaves what depends on it means its objects, too. */

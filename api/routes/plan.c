@@ -60,33 +60,23 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
     return ask(ctx, ref, "get", err);
 }
 
-/* Roles give rights away, and stacks make objects: what their writer needs for that. */
-static int judge(struct planning *planning, const struct tt_object *object,
-                 const struct tt_object *old, struct tt_err *err)
-{
-    struct tt_object copy = *object;
-    enum tt_admission_hook hook = tt_kind_behaviour(object->kind)->admission;
-    if (hook == TT_ADMIT_RIGHTS) {
-        return admission_rights_create(&planning->admission, &copy, err);
-    }
-    return hook == TT_ADMIT_STACK ? admission_stack_update(&planning->admission, &copy, old, err)
-                                  : TT_OK;
-}
-
-static int admit(void *ctx, const struct tt_object *object, const struct tt_object *old,
-                 struct tt_err *err)
+/* Roles give rights away, and stacks make objects: what their writer needs for that. What stays as
+ * it is needs no rights to be written, but does to be looked into. */
+static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
 {
     struct planning *planning = ctx;
-    const struct tt_kind *kind = object->kind;
+    struct tt_object object = *write->object;
+    const struct tt_kind *kind = object.kind;
     const struct tt_object_ref ref = {kind->group, kind->plural,
-                                      kind->namespaced ? tt_object_namespace(object) : TT_STR(""),
-                                      tt_object_name(object)};
-    int r = ask(planning, &ref, old ? "update" : "create", err);
-    /* What stays as it is needs no rights to be written, but does to be looked into. */
-    bool is_changed = old && !tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
-                                            yyjson_mut_obj_get(old->root, "spec"));
-    r = r || is_changed ? r : judge(planning, object, NULL, err);
-    return r || !old ? r : judge(planning, object, old, err);
+                                      kind->namespaced ? tt_object_namespace(&object) : TT_STR(""),
+                                      tt_object_name(&object)};
+    int r = ask(planning, &ref, write->old ? "update" : "create", err);
+    if (!r && tt_kind_behaviour(kind)->admission == TT_ADMIT_RIGHTS) {
+        r = admission_rights_create(&planning->admission, &object, err);
+    }
+    return r || !write->edit
+               ? r
+               : admission_stack_edit(&planning->admission, &object, write->old, write->edit, err);
 }
 
 static int foresee(void *ctx, const struct tt_step *step, yyjson_mut_val *line, struct tt_err *err)
@@ -102,28 +92,13 @@ static int foresee(void *ctx, const struct tt_step *step, yyjson_mut_val *line, 
     return forecaster ? forecaster->add(forecaster, planning->forecast, &about, err) : TT_OK;
 }
 
-/* The body as a value to read; it was written by others, so it is parsed with care first. */
 static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_err *err)
 {
     struct tt_str json;
-    yyjson_mut_doc *doc = NULL;
-    yyjson_doc *value = NULL;
-    struct tt_buf *text = &rq->worker->text;
-    struct tt_arena *checked = tt_arena_new(API_SCRATCH_CHUNK_SIZE, API_SCRATCH_SIZE_MAX);
-    tt_arena_hold_secret(checked);
+    yyjson_doc *doc = NULL;
     int r = api_body_json(rq, &json, err);
-    r = r ? r : tt_json_parse(checked, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
-    tt_buf_reset(text);
-    if (r == TT_OK) {
-        tt_json_mut_write(text, yyjson_mut_doc_get_root(doc));
-    }
-    tt_arena_free(checked); /* large plans need its room */
-    if (r) {
-        return r;
-    }
-    r = tt_buf_ok(text) ? tt_json_read(rq->worker->scratch, tt_buf_view(text), &value, err)
-                        : api_no_memory(err);
-    *ret_root = r ? NULL : yyjson_doc_get_root(value);
+    r = r ? r : tt_json_read_strict(rq->worker->scratch, json, &doc, err);
+    *ret_root = r ? NULL : yyjson_doc_get_root(doc);
     return r;
 }
 

@@ -34,17 +34,6 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     return tt_item_text(item, all->rq->worker->api->config.sealer, arena, ret_text, NULL) == TT_OK;
 }
 
-/* Whether the client may do it was judged with the write itself. */
-static int admit(void *ctx, const struct tt_object *object, const struct tt_object *old,
-                 struct tt_err *err)
-{
-    (void)ctx;
-    (void)object;
-    (void)old;
-    (void)err;
-    return TT_OK;
-}
-
 static bool make_room(struct looked_at *all)
 {
     if (all->count < all->room) {
@@ -100,7 +89,7 @@ static int make_plan(struct looked_at *all, const struct api_write *op, struct t
                                           .ns = rq->path.ns,
                                           .objects = r ? NULL : yyjson_doc_get_root(objects),
                                           .text = text_of,
-                                          .admit = admit,
+                                          .admit = NULL, /* was judged with the write itself */
                                           .see = see,
                                           .ctx = all};
     r = r ? r : tt_plan_make(&source, doc, &plan, err);

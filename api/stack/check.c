@@ -87,7 +87,9 @@ static int check_part(struct check *check, const struct tt_part *part,
         tt_issues_add(check->issues, TT_ISSUE_INVALID, tt_field_path_format(path, check->scratch),
                       "%s", tt_err_cause(&own));
     }
-    take_over(check, &found, path);
+    if (tt_issues_total(&found) > 0) {
+        take_over(check, &found, path);
+    }
     return TT_OK;
 }
 
@@ -107,6 +109,7 @@ static int count_filled(struct check *check, struct tt_err *err)
 {
     *check->filled += tt_arena_used(check->scratch);
     tt_arena_reset(check->scratch);
+    tt_arena_hold_secret(check->scratch); /* the next one may be a Secret, too */
     return *check->filled <= FILLED_MAX
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE,

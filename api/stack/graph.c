@@ -7,14 +7,14 @@
 enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
 
 struct reader {
-    struct tt_graph *graph;   /* being made */
-    struct tt_issues *issues; /* borrowed */
-    yyjson_val *list;         /* spec.resources */
-    uint32_t *edges;          /* of the part that is read: its needs */
-    uint32_t *seen;           /* part → 1 + the newest part that was found to need it */
-    uint32_t edge_count;      /* of edges */
-    uint32_t part;            /* that is read */
-    bool is_full;             /* the arena */
+    struct tt_graph *graph;     /* being made */
+    struct tt_issues *issues;   /* borrowed */
+    const struct tt_kind *kind; /* of the last part that was fine; the next has often the same */
+    uint32_t *edges;            /* of the part that is read: its needs */
+    uint32_t *seen;             /* part → 1 + the newest part that was found to need it */
+    uint32_t edge_count;        /* of edges */
+    uint32_t part;              /* that is read */
+    bool is_full;               /* the arena */
 };
 
 int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err)
@@ -186,6 +186,9 @@ static const struct {
 
 static const char *refusal_of(const struct tt_kind *kind)
 {
+    if (kind == NULL) {
+        return "there is no such kind";
+    }
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
         if (tt_str_eq_c(kind->group, refused[i].group) &&
             tt_str_eq_c(kind->plural, refused[i].plural)) {
@@ -245,10 +248,12 @@ static void read_part(struct reader *reader, yyjson_val *val, struct tt_part *pa
     yyjson_val *object = yyjson_obj_get(val, "object");
     struct tt_str version = tt_json_get_str(object, "apiVersion");
     struct tt_str kind = tt_json_get_str(object, "kind");
+    bool is_as_last = reader->kind != NULL && tt_str_eq(reader->kind->kind, kind) &&
+                      tt_str_eq(reader->kind->api_version, version);
     *part = (struct tt_part){
         .name = tt_json_get_str(val, "name"),
         .object = object,
-        .kind = tt_kinds_kind(reader->graph->kinds, version, kind),
+        .kind = is_as_last ? reader->kind : tt_kinds_kind(reader->graph->kinds, version, kind),
         .is_protected = yyjson_is_true(yyjson_obj_get(val, "protect")),
         .is_retained = tt_str_eq_c(tt_json_get_str(val, "deletionPolicy"), "Retain"),
         .may_adopt = yyjson_is_true(yyjson_obj_get(val, "adopt")),
@@ -263,10 +268,11 @@ static void read_part(struct reader *reader, yyjson_val *val, struct tt_part *pa
     } else {
         *slot = reader->part + 1;
     }
-    const char *refusal = part->kind != NULL ? refusal_of(part->kind) : "there is no such kind";
+    const char *refusal = is_as_last ? NULL : refusal_of(part->kind);
     if (refusal != NULL) {
         part_issue(reader, TT_ISSUE_NOT_SUPPORTED, "object.kind", refusal, kind);
     } else {
+        reader->kind = part->kind;
         place_part(reader, part);
     }
 }
@@ -532,12 +538,14 @@ static bool make_room(struct reader *reader, uint32_t count)
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err)
 {
-    yyjson_val *list = yyjson_obj_get(source->spec, "resources"), *val;
+    yyjson_val *list =
+        source->resources != NULL ? source->resources : yyjson_obj_get(source->spec, "resources");
+    yyjson_val *val;
     struct tt_graph graph = {.parameters = yyjson_obj_get(source->spec, "parameters"),
                              .arena = source->arena,
                              .kinds = source->kinds,
                              .ns = source->ns};
-    struct reader reader = {.graph = &graph, .issues = issues, .list = list};
+    struct reader reader = {.graph = &graph, .issues = issues};
     size_t count = yyjson_arr_size(list), i, n;
     if (count > TT_STACK_PARTS_MAX) {
         return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu, at most %d are allowed", count,
@@ -550,6 +558,10 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     {
         reader.part = (uint32_t)i;
         read_part(&reader, val, &graph.parts[i]);
+    }
+    if (source->is_places_only) {
+        *ret_graph = graph;
+        return tt_issues_fail(issues, err);
     }
     yyjson_arr_foreach(list, i, n, val)
     {

@@ -49,6 +49,8 @@ struct tt_graph_source {
     const struct tt_kinds *kinds; /* borrowed */
     struct tt_str ns;             /* of the stack: where parts lie that name no other */
     yyjson_val *spec;             /* of the stack */
+    bool is_places_only;          /* no needs, no order: what is referred to may be missing */
+    yyjson_val *resources;        /* in place of spec.resources; NULL: those */
 };
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;

@@ -2,6 +2,8 @@
 
 #include "base/json.h"
 
+enum { ROW_CHUNK = 4 << 10, ROW_MAX = 64 << 20 };
+
 static int no_room(struct tt_err *err)
 {
     return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
@@ -39,43 +41,75 @@ void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix)
                   TT_STR_ARG(stack->name));
 }
 
-/* How many rows there are, so that the arena holds no more than these. */
-static int make_room(struct tt_version *version, struct tt_str from, struct tt_str to,
-                     struct tt_arena *arena, struct tt_inventory *inventory, struct tt_err *err)
+/* The rows that are asked for. */
+struct rows {
+    struct tt_version *version;    /* borrowed */
+    struct tt_str from, to;        /* their keys lie between */
+    const struct tt_graph *listed; /* but for those about its objects; NULL: all */
+    struct tt_arena *scratch;      /* borrowed; of one row */
+};
+
+/* NULL: there is none. One that cannot be read is among them, so that this is told. */
+static const struct tt_item *next_row(const struct rows *rows, struct tt_scan *scan)
 {
+    const struct tt_item *item;
+    while ((item = tt_scan_next(scan)) != NULL && rows->listed != NULL) {
+        struct tt_holding holding;
+        tt_arena_reset(rows->scratch);
+        if (!read_row(rows->scratch, item, rows->from.len, &holding) ||
+            tt_graph_part_of(rows->listed, &holding.ref) == NULL) {
+            break;
+        }
+    }
+    return item;
+}
+
+/* They are counted first, so that the arena holds no more than these. */
+static int read_rows(const struct rows *rows, struct tt_arena *arena,
+                     struct tt_inventory *ret_inventory, struct tt_err *err)
+{
+    TT_AUTO(tt_scan) counting = NULL;
     TT_AUTO(tt_scan) scan = NULL;
     size_t count = 0;
-    int r = tt_scan_new(version, from, to, 0, &scan, err);
-    while (r == TT_OK && tt_scan_next(scan) != NULL) {
+    int r = tt_scan_new(rows->version, rows->from, rows->to, 0, &counting, err);
+    while (r == TT_OK && next_row(rows, counting) != NULL) {
         count++;
     }
-    inventory->items = tt_arena_alloc(arena, count * sizeof *inventory->items);
-    return r == TT_OK && inventory->items == NULL ? no_room(err) : r;
+    struct tt_inventory inventory = {.items =
+                                         tt_arena_alloc(arena, count * sizeof *inventory.items)};
+    r = r == TT_OK && inventory.items == NULL ? no_room(err) : r;
+    r = r ? r : tt_scan_new(rows->version, rows->from, rows->to, 0, &scan, err);
+    for (; r == TT_OK && inventory.count < count; inventory.count++) {
+        const struct tt_item *item = next_row(rows, scan);
+        TT_ASSERT(item != NULL); /* a version does not change */
+        if (!read_row(arena, item, rows->from.len, &inventory.items[inventory.count])) {
+            return TT_FAIL(err, TT_ECORRUPT, "the row %.*s cannot be read", TT_STR_ARG(item->key));
+        }
+    }
+    *ret_inventory = inventory;
+    return r;
 }
 
 int tt_inventory_read(struct tt_version *version, struct tt_arena *arena,
                       const struct tt_stack_id *stack, struct tt_inventory *ret_inventory,
                       struct tt_err *err)
 {
+    return tt_inventory_unlisted(version, arena, stack, NULL, ret_inventory, err);
+}
+
+int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
+                          const struct tt_stack_id *stack, const struct tt_graph *graph,
+                          struct tt_inventory *ret_inventory, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(ROW_CHUNK, ROW_MAX);
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
-    TT_AUTO(tt_scan) scan = NULL;
-    struct tt_inventory inventory = {0};
-    const struct tt_item *item;
     tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
     tt_inventory_prefix(stack, &from);
     tt_key_prefix_end(tt_buf_view(&from), &to);
-    int r = make_room(version, tt_buf_view(&from), tt_buf_view(&to), arena, &inventory, err);
-    r = r ? r : tt_scan_new(version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
-    while (r == TT_OK && (item = tt_scan_next(scan)) != NULL) {
-        if (!read_row(arena, item, from.len, &inventory.items[inventory.count])) {
-            return TT_FAIL(err, TT_ECORRUPT, "the row %.*s cannot be read", TT_STR_ARG(item->key));
-        }
-        inventory.count++;
-    }
-    *ret_inventory = inventory;
-    return r;
+    const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), graph, scratch};
+    return read_rows(&rows, arena, ret_inventory, err);
 }
 
 int tt_holding_get(const struct tt_version *version, struct tt_arena *arena,

@@ -44,6 +44,10 @@ struct tt_stack_id {
 int tt_inventory_read(struct tt_version *version, struct tt_arena *arena,
                       const struct tt_stack_id *stack, struct tt_inventory *ret_inventory,
                       struct tt_err *err) TT_MUST_USE;
+/* Only those about objects that the graph does not list; NULL lists none. */
+int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
+                          const struct tt_stack_id *stack, const struct tt_graph *graph,
+                          struct tt_inventory *ret_inventory, struct tt_err *err) TT_MUST_USE;
 /* Where the rows of a stack lie, each under this and the name of its resource: appended. */
 void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix);
 /* The row of one resource alone; ret_holding->item is NULL when there is none. */

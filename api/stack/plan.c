@@ -1,48 +1,24 @@
 /* Each object is looked at as apply would: merged with what is stored. A Stack is then taken apart:
  * its resources in the order of needs, each seeing those before it as they are going to be, and
- * what it has made and does not list any more. Nothing is told twice: a Stack's own change is told
- * without the objects in it.
+ * what it has made and does not list any more. Its own step costs what was edited (edit.h), and its
+ * graph is read once.
  *
  * One resource at a time lies in the scratch arena; what the others refer to is kept in that of the
  * plan. */
 #include "api/stack/plan.h"
 
-#include <stdio.h>
-
-#include "api/stack/diff.h"
+#include "api/stack/lines.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, DEPTH_MAX = 8 };
 
-enum action { CREATE, UPDATE, REPLACE, DELETE, RELEASE, REFUSE, UNCHANGED, ACTION_COUNT };
-static const char *const action_names[ACTION_COUNT] = {"create",  "update", "replace",  "delete",
-                                                       "release", "refuse", "unchanged"};
-
 struct planner {
     const struct tt_plan_source *source; /* borrowed */
-    yyjson_mut_doc *doc;                 /* of changes */
-    yyjson_mut_val *changes;             /* the list */
+    struct tt_lines lines;               /* what is told so far */
     struct tt_arena *keep;               /* owned; lives as long as the plan is made */
     struct tt_arena *scratch;            /* owned; of one resource */
-    int64_t counts[ACTION_COUNT];        /* changes by action */
     unsigned depth;                      /* of stacks in stacks */
-    size_t object;                       /* of the wish, that is being planned */
     struct tt_future future;             /* owned; what the wish has changed so far */
     bool is_wish; /* its objects are planned, not stacks as they are stored */
-};
-/* One line of the plan. */
-struct line {
-    enum action action;              /* what would be done */
-    const struct tt_stack_id *stack; /* NULL: a plain object */
-    struct tt_str resource;          /* its name within the stack */
-    struct tt_str api_version, kind; /* of the object; api_version may be empty */
-    const struct tt_object_ref *ref; /* where it lies */
-    const struct tt_item *item;      /* what is stored; NULL: nothing */
-    const char *why;                 /* may be NULL */
-    struct tt_str successor;         /* may be empty */
-    yyjson_mut_val *fields;          /* may be NULL */
-    size_t more_fields;              /* that are not listed */
-    const char *more_hash;           /* of those; may be NULL */
-    yyjson_mut_val *needs;           /* may be NULL */
 };
 
 static int no_room(struct tt_err *err)
@@ -50,62 +26,11 @@ static int no_room(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
 }
 
-static bool put_names(struct planner *planner, yyjson_mut_val *item, const struct line *line)
+/* What comes next may be a Secret as well. */
+static void clear_scratch(const struct planner *planner)
 {
-    char number[TT_U64_DIGITS_MAX], stack[TT_OBJECT_KEY_SIZE_MAX] = "";
-    size_t digits = line->item != NULL ? tt_u64_digits(line->item->mod_revision, number) : 0;
-    if (line->stack != NULL) {
-        (void)snprintf(stack, sizeof stack, "%.*s/%.*s", TT_STR_ARG(line->stack->ns),
-                       TT_STR_ARG(line->stack->name));
-    }
-    static const char *const names[] = {"action", "stack",     "resource", "apiVersion",
-                                        "kind",   "namespace", "name",     "resourceVersion",
-                                        "why",    "successor", "moreHash"};
-    const struct tt_str texts[] = {tt_str_c(action_names[line->action]),
-                                   tt_str_c(stack),
-                                   line->resource,
-                                   line->api_version,
-                                   line->kind,
-                                   line->ref->ns,
-                                   line->ref->name,
-                                   tt_str(number, digits),
-                                   tt_str_c(line->why),
-                                   line->successor,
-                                   tt_str_c(line->more_hash)};
-    bool ok = true;
-    for (size_t i = 0; ok && i < sizeof texts / sizeof texts[0]; i++) {
-        ok = texts[i].len == 0 || tt_json_put_str(planner->doc, item, tt_str_c(names[i]), texts[i]);
-    }
-    return ok;
-}
-
-/* ret_item: what it has become; NULL: it is not listed. */
-static int tell_as(struct planner *planner, const struct line *line, yyjson_mut_val **ret_item,
-                   struct tt_err *err)
-{
-    yyjson_mut_doc *doc = planner->doc;
-    yyjson_mut_val *item = yyjson_mut_obj(doc);
-    planner->counts[line->action]++;
-    if (planner->source->see != NULL) {
-        planner->source->see(planner->source->ctx, line->ref, line->action != UNCHANGED);
-    }
-    if (line->action == UNCHANGED && !planner->source->is_whole) {
-        return TT_OK;
-    }
-    bool ok = put_names(planner, item, line) &&
-              tt_json_put_i64(doc, item, TT_STR("object"), (int64_t)planner->object) &&
-              (line->needs == NULL || tt_json_put(doc, item, TT_STR("needs"), line->needs)) &&
-              (line->fields == NULL || tt_json_put(doc, item, TT_STR("fields"), line->fields)) &&
-              (line->more_fields == 0 ||
-               tt_json_put_i64(doc, item, TT_STR("moreFields"), (int64_t)line->more_fields));
-    *ret_item = item;
-    return ok && yyjson_mut_arr_append(planner->changes, item) ? TT_OK : no_room(err);
-}
-
-static int tell(struct planner *planner, const struct line *line, struct tt_err *err)
-{
-    yyjson_mut_val *item = NULL;
-    return tell_as(planner, line, &item, err);
+    tt_arena_reset(planner->scratch);
+    tt_arena_hold_secret(planner->scratch);
 }
 
 /* ---- one object ---- */
@@ -121,98 +46,6 @@ static struct tt_stack_world world_of(const struct planner *planner, const struc
                                    .may_read = source->may_read,
                                    .ctx = source->ctx,
                                    .future = planner->is_wish ? &planner->future : NULL};
-}
-
-/* A copy of a Stack without the objects in it: those are lines of their own. */
-static yyjson_mut_val *shell_of(const struct tt_kind *kind, yyjson_mut_doc *doc,
-                                yyjson_mut_val *root)
-{
-    yyjson_mut_val *copy = root, *item;
-    size_t i, n;
-    if (root != NULL && tt_kind_is_stack(kind)) {
-        copy = tt_json_copy_values(doc, root);
-        yyjson_mut_arr_foreach(tt_json_mut_get(copy, "spec.resources"), i, n, item)
-        {
-            (void)tt_json_remove(item, TT_STR("object")); /* a bad one may have none */
-        }
-    }
-    return copy;
-}
-
-/* Parameters of a Stack that go into Secrets, found so far. */
-struct secrets {
-    yyjson_mut_doc *doc;   /* borrowed */
-    yyjson_mut_val *names; /* their members */
-    bool is_full;          /* the document */
-};
-
-static int found_secret(void *ctx, struct tt_str text, const struct tt_field_path *path)
-{
-    struct secrets *secrets = ctx;
-    struct tt_reference reference;
-    (void)path;
-    if (tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_PARAMETER) {
-        secrets->is_full |= !tt_json_put(secrets->doc, secrets->names, reference.name,
-                                         yyjson_mut_true(secrets->doc));
-    }
-    return 0;
-}
-
-/* What an inner stack is given may go into Secrets there. stack: may be NULL. */
-static void find_secrets(const struct planner *planner, yyjson_val *stack, struct secrets *secrets)
-{
-    const struct tt_reference_visit visit = {found_secret, secrets};
-    yyjson_val *item;
-    size_t i, n;
-    if (yyjson_obj_size(tt_json_get(stack, "spec.parameters")) == 0) {
-        return;
-    }
-    yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, item)
-    {
-        yyjson_val *object = yyjson_obj_get(item, "object");
-        const struct tt_kind *kind =
-            tt_kinds_kind(planner->source->kinds, tt_json_get_str(object, "apiVersion"),
-                          tt_json_get_str(object, "kind"));
-        if (kind != NULL && (tt_kind_holds_secrets(kind) || tt_kind_is_stack(kind))) {
-            TT_IGNORE(tt_references_each(kind, object, NULL, &visit)); /* it gives 0 */
-        }
-    }
-}
-
-static int add_fields(struct planner *planner, const struct tt_step *step, struct line *line,
-                      struct tt_err *err)
-{
-    const struct tt_kind *kind = step->part->kind;
-    yyjson_mut_val *after = shell_of(kind, step->wanted.doc, step->wanted.root);
-    yyjson_mut_val *before =
-        step->old.root != NULL ? shell_of(kind, step->old.doc, step->old.root) : NULL;
-    struct secrets secrets = {.doc = step->wanted.doc, .names = yyjson_mut_obj(step->wanted.doc)};
-    line->fields = yyjson_mut_arr(planner->doc);
-    if (tt_kind_is_stack(kind)) {
-        find_secrets(planner, step->part->object, &secrets);
-        find_secrets(planner, step->stored, &secrets);
-    }
-    if (line->fields == NULL || after == NULL || secrets.names == NULL || secrets.is_full) {
-        return no_room(err);
-    }
-    struct tt_diff diff = {.kind = kind,
-                           .before = before,
-                           .after = after,
-                           .secrets = secrets.names,
-                           .revision = step->item != NULL ? step->item->mod_revision : 0};
-    int r = tt_diff(&diff, planner->doc, line->fields, err);
-    line->more_fields = diff.count - yyjson_mut_arr_size(line->fields);
-    if (r == TT_OK && line->more_fields > 0) {
-        line->more_hash = tt_arena_printf(planner->scratch, "%s", diff.more_hash);
-        r = line->more_hash != NULL ? TT_OK : no_room(err);
-    }
-    return r;
-}
-
-static bool is_changing(const struct tt_step *step)
-{
-    return step->kind == TT_STEP_CREATE || step->kind == TT_STEP_UPDATE ||
-           step->kind == TT_STEP_REPLACE;
 }
 
 static void refuse(struct planner *planner, struct tt_step *step, const struct tt_err *cause)
@@ -236,85 +69,20 @@ static bool refuse_unreadable(struct planner *planner, const struct tt_stack_wor
     return true;
 }
 
-static enum action action_of(enum tt_step_kind kind)
-{
-    switch (kind) {
-    case TT_STEP_CREATE:
-    case TT_STEP_GOING:
-        return CREATE;
-    case TT_STEP_UPDATE:
-        return UPDATE;
-    case TT_STEP_REPLACE:
-        return REPLACE;
-    case TT_STEP_REFUSED:
-        return REFUSE;
-    case TT_STEP_NONE:
-        break;
-    }
-    return UNCHANGED;
-}
-
-static int add_needs(struct planner *planner, const struct tt_graph *graph,
-                     const struct tt_part *part, struct line *line, struct tt_err *err)
-{
-    line->needs = yyjson_mut_arr(planner->doc);
-    for (uint32_t i = 0; line->needs != NULL && i < part->need_count; i++) {
-        struct tt_str name = graph->parts[part->needs[i]].name;
-        if (!yyjson_mut_arr_add_strncpy(planner->doc, line->needs, name.ptr, name.len)) {
-            line->needs = NULL;
-        }
-    }
-    return line->needs != NULL ? TT_OK : no_room(err);
-}
-
-static int tell_step(struct planner *planner, const struct tt_stack_world *world,
-                     const struct tt_step *step, struct tt_err *err)
-{
-    const struct tt_part *part = step->part;
-    bool is_plain = world->stack.name.len == 0;
-    struct line line = {.action = action_of(step->kind),
-                        .stack = is_plain ? NULL : &world->stack,
-                        .resource = part->name,
-                        .api_version = part->kind->api_version,
-                        .kind = part->kind->kind,
-                        .ref = &part->ref,
-                        .item = step->item,
-                        .why = step->why,
-                        .successor = step->successor};
-    int r = TT_OK;
-    if (step->is_adoption && step->kind == TT_STEP_UPDATE) {
-        line.why = "it is there already and is taken over";
-    } else if (step->is_drift && step->kind == TT_STEP_UPDATE) {
-        line.why = "somebody else changed it";
-    }
-    if (is_changing(step)) {
-        r = add_fields(planner, step, &line, err);
-    }
-    if (r == TT_OK && planner->source->is_whole && !is_plain) {
-        r = add_needs(planner, world->graph, part, &line, err);
-    }
-    yyjson_mut_val *item = NULL;
-    r = r == TT_OK ? tell_as(planner, &line, &item, err) : r;
-    bool is_written = step->kind == TT_STEP_CREATE || step->kind == TT_STEP_UPDATE;
-    return r == TT_OK && planner->source->foresee != NULL && is_written
-               ? planner->source->foresee(planner->source->ctx, step, item, err)
-               : r;
-}
-
 /* The object as it is going to be, as a value that outlives the scratch arena. */
-static int read_wanted(struct planner *planner, const struct tt_step *step, yyjson_val **ret_root,
-                       struct tt_err *err)
+static int read_wanted(struct planner *planner, const struct tt_step *step, size_t size_max,
+                       yyjson_val **ret_root, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
-    tt_buf_init(&text, TT_JSON_SIZE_MAX);
-    if (is_changing(step)) {
+    tt_buf_init(&text, size_max);
+    if (tt_step_is_changing(step) || step->is_pared) {
         tt_json_mut_write(&text, step->wanted.root);
     } else {
         tt_json_write(&text, step->stored);
     }
     int r = tt_buf_ok(&text) ? tt_json_read(planner->keep, tt_buf_view(&text), &doc, err)
-                             : no_room(err);
+                             : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }
@@ -356,19 +124,17 @@ static int tell_leaving(struct planner *planner, const struct tt_stack_id *stack
                         const struct tt_graph *graph, bool is_leaving_all, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_read(planner->source->version, planner->keep, stack, &inventory, err);
+    int r = tt_inventory_unlisted(planner->source->version, planner->keep, stack, graph, &inventory,
+                                  err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_holding *holding = &inventory.items[i];
-        if (tt_graph_part_of(graph, &holding->ref) != NULL) {
-            continue;
-        }
         bool stays = is_leaving_all || holding->is_retained;
-        const struct line line = {.action = stays ? RELEASE : DELETE,
-                                  .stack = stack,
-                                  .resource = holding->name,
-                                  .kind = holding->kind,
-                                  .ref = &holding->ref};
-        r = tell(planner, &line, err);
+        const struct tt_line line = {.action = stays ? TT_ACTION_RELEASE : TT_ACTION_DELETE,
+                                     .stack = stack,
+                                     .resource = holding->name,
+                                     .kind = holding->kind,
+                                     .ref = &holding->ref};
+        r = tt_lines_add(&planner->lines, &line, err);
         if (r == TT_OK && !stays) {
             r = tell_inner_leaving(planner, holding, err);
         }
@@ -392,7 +158,7 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
     }
     int r = tt_world_get(&world, &holding->ref, &item, &root, err);
     bool is_leaving_all = tt_str_eq_c(tt_json_get_str(root, "spec.deletionPolicy"), "Retain");
-    tt_arena_reset(planner->scratch);
+    clear_scratch(planner);
     planner->depth++;
     r = r == TT_OK ? tell_leaving(planner, &inner, &nothing, is_leaving_all, err) : r;
     planner->depth--;
@@ -401,8 +167,48 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
 
 /* ---- a stack ---- */
 
-static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
-                      yyjson_val **ret_seen, struct tt_err *err);
+/* A stack as it is going to be; all of it outlives the scratch arena. */
+struct stack {
+    struct tt_stack_id id; /* borrowed */
+    yyjson_val *root;      /* its resources are not looked for here: it may be pared */
+    struct tt_graph graph; /* of all of them */
+};
+
+static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val **ret_seen,
+                      struct tt_err *err);
+
+/* resources: in place of those of its root; may be NULL. */
+static int read_graph(const struct planner *planner, struct stack *stack, yyjson_val *resources,
+                      struct tt_err *err)
+{
+    const struct tt_graph_source source = {.arena = planner->keep,
+                                           .kinds = planner->source->kinds,
+                                           .ns = stack->id.ns,
+                                           .spec = yyjson_obj_get(stack->root, "spec"),
+                                           .resources = resources};
+    struct tt_issues issues;
+    tt_issues_init(&issues, planner->keep);
+    return tt_graph_read(&source, &issues, &stack->graph, err);
+}
+
+/* Its controller would do nothing. */
+static bool is_suspended(yyjson_val *stack)
+{
+    return yyjson_is_true(tt_json_get(stack, "spec.suspend"));
+}
+
+static int plan_inner(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
+                      yyjson_val **ret_seen, struct tt_err *err)
+{
+    struct stack stack = {.id = {ref->ns, ref->name}, .root = root};
+    if (is_suspended(root)) {
+        return TT_OK;
+    }
+    int r = planner->depth < DEPTH_MAX
+                ? read_graph(planner, &stack, NULL, err)
+                : TT_FAIL(err, TT_EINVALID, "stacks lie in each other %d deep", DEPTH_MAX);
+    return r == TT_OK ? plan_stack(planner, &stack, ret_seen, err) : r;
+}
 
 /* Which parts others refer to. */
 static bool *find_needed(struct planner *planner, const struct tt_graph *graph)
@@ -435,7 +241,7 @@ static int note_future(struct planner *planner, struct tt_step *step, struct tt_
     struct tt_object_ref ref = step->part->ref;
     ref.name = step->successor.len > 0 ? step->successor : ref.name;
     forget_old(step);
-    return planner->is_wish && is_changing(step)
+    return planner->is_wish && tt_step_is_changing(step)
                ? tt_future_put(&planner->future, &ref, step->wanted.root, err)
                : TT_OK;
 }
@@ -454,7 +260,7 @@ static int tell_unreadable(struct planner *planner, struct tt_stack_world *world
     yyjson_doc *empty = NULL;
     int r = tt_json_read(planner->keep, TT_STR("{}"), &empty, err);
     world->planned[step->part - world->graph->parts] = yyjson_doc_get_root(empty);
-    return r == TT_OK ? tell_step(planner, world, step, err) : r;
+    return r == TT_OK ? tt_lines_add_step(&planner->lines, world, step, err) : r;
 }
 
 /* Applying the wish does nothing about drift that the stack does not repair. Who asks about the
@@ -462,7 +268,7 @@ static int tell_unreadable(struct planner *planner, struct tt_stack_world *world
 static int leave_drift(const struct planner *planner, const struct tt_stack_world *world,
                        yyjson_val *stack, struct tt_step *step, struct tt_err *err)
 {
-    if (!planner->is_wish || !is_changing(step)) {
+    if (!planner->is_wish || !tt_step_is_changing(step)) {
         return TT_OK;
     }
     struct tt_str policy = tt_json_get_str(stack, "spec.driftPolicy");
@@ -483,7 +289,7 @@ static int leave_drift(const struct planner *planner, const struct tt_stack_worl
 static bool is_stack_to_plan(const struct tt_step *step)
 {
     return tt_kind_is_stack(step->part->kind) && step->kind != TT_STEP_REFUSED &&
-           (is_changing(step) || step->item != NULL);
+           (tt_step_is_changing(step) || step->item != NULL);
 }
 
 /* stack: the one that it is part of, as it is going to be. */
@@ -499,15 +305,15 @@ static int plan_part(struct planner *planner, struct tt_stack_world *world, yyjs
     int r = tt_step_find(world, part, &step, err);
     r = r == TT_OK ? leave_drift(planner, world, stack, &step, err) : r;
     r = r == TT_OK ? check_new(planner, &step, err) : r;
-    r = r == TT_OK ? tell_step(planner, world, &step, err) : r;
+    r = r == TT_OK ? tt_lines_add_step(&planner->lines, world, &step, err) : r;
     r = r == TT_OK ? note_future(planner, &step, err) : r;
     bool is_stack = is_stack_to_plan(&step);
-    if (r != TT_OK || !(is_stack || (is_needed && is_changing(&step)))) {
+    if (r != TT_OK || !(is_stack || (is_needed && tt_step_is_changing(&step)))) {
         return r;
     }
-    r = read_wanted(planner, &step, &wanted, err);
-    *planned = is_changing(&step) ? wanted : NULL;
-    return r == TT_OK && is_stack ? plan_stack(planner, &part->ref, wanted, planned, err) : r;
+    r = read_wanted(planner, &step, TT_JSON_SIZE_MAX, &wanted, err);
+    *planned = tt_step_is_changing(&step) ? wanted : NULL;
+    return r == TT_OK && is_stack ? plan_inner(planner, &part->ref, wanted, planned, err) : r;
 }
 
 /* Its outputs follow from its resources as they are going to be; those that are not known yet are
@@ -545,45 +351,29 @@ static int plan_outputs(struct planner *planner, const struct tt_stack_world *wo
                : r;
 }
 
-/* root: the stack as it is going to be. ret_seen: what those find that refer to it, untouched where
- * its outputs stay; may be NULL. */
-static int plan_stack(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
-                      yyjson_val **ret_seen, struct tt_err *err)
+/* ret_seen: what those find that refer to it, untouched where its outputs stay; may be NULL. */
+static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val **ret_seen,
+                      struct tt_err *err)
 {
-    const struct tt_stack_id stack = {ref->ns, ref->name};
-    yyjson_val *spec = yyjson_obj_get(root, "spec");
-    const struct tt_graph_source source = {
-        .arena = planner->keep, .kinds = planner->source->kinds, .ns = stack.ns, .spec = spec};
-    struct tt_graph graph = {0};
-    struct tt_issues issues;
-    tt_issues_init(&issues, planner->keep);
-    if (yyjson_is_true(yyjson_obj_get(spec, "suspend"))) {
-        return TT_OK; /* nor would its controller do anything */
-    }
-    int r = planner->depth < DEPTH_MAX
-                ? tt_graph_read(&source, &issues, &graph, err)
-                : TT_FAIL(err, TT_EINVALID, "stacks lie in each other %d deep", DEPTH_MAX);
-    if (r != TT_OK) {
-        return r;
-    }
-    r = tt_inventory_place(planner->source->version, planner->keep, &stack, &graph, err);
-    struct tt_stack_world world = world_of(planner, &graph);
-    world.stack = stack;
-    world.planned = tt_arena_alloc(planner->keep, (graph.part_count + 1) * sizeof *world.planned);
-    const bool *needed = find_needed(planner, &graph);
+    struct tt_graph *graph = &stack->graph;
+    int r = tt_inventory_place(planner->source->version, planner->keep, &stack->id, graph, err);
+    struct tt_stack_world world = world_of(planner, graph);
+    world.stack = stack->id;
+    world.planned = tt_arena_alloc(planner->keep, (graph->part_count + 1) * sizeof *world.planned);
+    const bool *needed = find_needed(planner, graph);
     if (world.planned == NULL || needed == NULL) {
         return no_room(err);
     }
-    memset(world.planned, 0, (graph.part_count + 1) * sizeof *world.planned);
+    memset(world.planned, 0, (graph->part_count + 1) * sizeof *world.planned);
     planner->depth++;
-    for (uint32_t i = 0; r == TT_OK && i < graph.part_count; i++) {
-        uint32_t at = graph.order[i];
-        r = plan_part(planner, &world, root, &graph.parts[at], needed[at], err);
-        tt_arena_reset(planner->scratch);
+    for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
+        uint32_t at = graph->order[i];
+        r = plan_part(planner, &world, stack->root, &graph->parts[at], needed[at], err);
+        clear_scratch(planner);
     }
     planner->depth--;
-    r = r == TT_OK ? plan_outputs(planner, &world, root, ret_seen, err) : r;
-    return r == TT_OK ? tell_leaving(planner, &stack, &graph, false, err) : r;
+    r = r == TT_OK ? plan_outputs(planner, &world, stack->root, ret_seen, err) : r;
+    return r == TT_OK ? tell_leaving(planner, &stack->id, graph, false, err) : r;
 }
 
 /* ---- an object of the wish ---- */
@@ -611,52 +401,78 @@ static int read_object(const struct planner *planner, yyjson_val *object, size_t
                : TT_FAIL(err, TT_EBADREQUEST, "objects[%zu]: metadata.name is missing", index);
 }
 
-/* Whoever asks sees nothing that he could not see or do himself. */
-static int admit(struct planner *planner, struct tt_step *step, struct tt_err *err)
+/* stack: NULL for other kinds. */
+static int ask_admit(const struct planner *planner, struct tt_plan_write write,
+                     const struct stack *stack, struct tt_err *err)
+{
+    const struct tt_plan_source *source = planner->source;
+    struct tt_stack_edit edit = {0};
+    if (stack != NULL) {
+        edit.graph = &stack->graph;
+        edit.outputs = tt_json_get(stack->root, "spec.outputs");
+        write.edit = &edit;
+    }
+    return source->admit != NULL ? source->admit(source->ctx, &write, err) : TT_OK;
+}
+
+/* Its graph is read once, for those who judge it and for the plan. */
+static int read_stack(struct planner *planner, const struct tt_step *step, struct stack *stack,
+                      struct tt_err *err)
+{
+    yyjson_val *all = step->is_pared ? tt_json_get(step->part->object, "spec.resources") : NULL;
+    stack->id = (struct tt_stack_id){step->part->ref.ns, step->part->ref.name};
+    int r = read_wanted(planner, step, TT_OBJECT_GROWN_MAX, &stack->root, err);
+    return r == TT_OK ? read_graph(planner, stack, all, err) : r;
+}
+
+/* Whoever asks sees nothing that he could not see or do himself. ret_stack: NULL for other kinds.
+ */
+static int admit(struct planner *planner, struct tt_step *step, struct stack *ret_stack,
+                 struct tt_err *err)
 {
     struct tt_object object = step->wanted;
+    const struct tt_plan_write write = {.object = &object,
+                                        .old = step->old.root != NULL ? &step->old : NULL};
     struct tt_err cause;
-    yyjson_val *now = NULL;
     tt_err_init(&cause);
-    int r = TT_OK;
-    if (!is_changing(step)) {
-        r = read_wanted(planner, step, &now, err);
-        r = r == TT_OK ? tt_json_mutable(planner->scratch, now, &object.doc, err) : r;
-        object.root = r == TT_OK ? yyjson_mut_doc_get_root(object.doc) : NULL;
+    if (!tt_step_is_changing(step) && !step->is_pared) {
+        int r = tt_json_mutable(planner->scratch, step->stored, &object.doc, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        object.root = yyjson_mut_doc_get_root(object.doc);
     }
     object.kind = step->part->kind;
     object.arena = planner->scratch;
-    if (r == TT_OK &&
-        planner->source->admit(planner->source->ctx, &object,
-                               step->old.root != NULL ? &step->old : NULL, &cause) != TT_OK) {
+    if ((ret_stack != NULL && read_stack(planner, step, ret_stack, &cause) != TT_OK) ||
+        ask_admit(planner, write, ret_stack, &cause) != TT_OK) {
         refuse(planner, step, &cause);
     }
-    return r;
+    return TT_OK;
 }
 
 static int plan_object(struct planner *planner, const struct tt_part *part, struct tt_err *err)
 {
     const struct tt_graph nothing = {.kinds = planner->source->kinds, .ns = planner->source->ns};
     const struct tt_stack_world world = world_of(planner, &nothing);
-    bool is_last = planner->object + 1 == yyjson_arr_size(planner->source->objects);
+    bool is_last = planner->lines.object + 1 == yyjson_arr_size(planner->source->objects);
     struct tt_step step;
-    yyjson_val *wanted = NULL;
+    struct stack stack = {0};
     if (refuse_unreadable(planner, &world, part, &step)) {
-        return tell_step(planner, &world, &step, err);
+        return tt_lines_add_step(&planner->lines, &world, &step, err);
     }
-    int r = tt_step_find(&world, part, &step, err);
+    int r = tt_step_find_pared(&world, part, &step, err);
     r = r == TT_OK ? check_new(planner, &step, err) : r;
     if (r == TT_OK && step.kind != TT_STEP_REFUSED) {
-        r = admit(planner, &step, err);
+        r = admit(planner, &step, tt_kind_is_stack(part->kind) ? &stack : NULL, err);
     }
-    r = r == TT_OK ? tell_step(planner, &world, &step, err) : r;
+    r = r == TT_OK ? tt_lines_add_step(&planner->lines, &world, &step, err) : r;
     r = r == TT_OK && !is_last ? note_future(planner, &step, err) : r;
-    if (r != TT_OK || !is_stack_to_plan(&step)) {
+    if (r != TT_OK || !is_stack_to_plan(&step) || is_suspended(stack.root)) {
         return r;
     }
-    r = read_wanted(planner, &step, &wanted, err);
-    tt_arena_reset(planner->scratch); /* of a large stack all of this is several times there */
-    return r == TT_OK ? plan_stack(planner, &part->ref, wanted, NULL, err) : r;
+    clear_scratch(planner); /* a large stack is several times there */
+    return plan_stack(planner, &stack, NULL, err);
 }
 
 /* A stack as it is stored: what it would do next. */
@@ -671,31 +487,21 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
         .kind = tt_kinds_kind(source->kinds, TT_STR(TT_STACK_VERSION), TT_STR("Stack")),
         .arena = planner->scratch};
     const struct tt_item *item = NULL;
-    yyjson_val *root = NULL;
+    struct stack stack = {.id = {ref.ns, ref.name}};
     world.arena = planner->keep;
     int r = tt_world_may_read(&world, &ref, err);
-    r = r == TT_OK ? tt_world_get(&world, &ref, &item, &root, err) : r;
+    r = r == TT_OK ? tt_world_get(&world, &ref, &item, &stack.root, err) : r;
     if (r == TT_OK && item == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND, "stacks." TT_STACK_GROUP " \"%.*s\" not found",
                        TT_STR_ARG(tt_str_head(name, 64)));
     }
-    r = r == TT_OK ? tt_json_mutable(planner->scratch, root, &object.doc, err) : r;
+    r = r == TT_OK ? tt_json_mutable(planner->scratch, stack.root, &object.doc, err) : r;
     object.root = r == TT_OK ? yyjson_mut_doc_get_root(object.doc) : NULL;
-    r = r == TT_OK ? source->admit(source->ctx, &object, NULL, err) : r;
-    tt_arena_reset(planner->scratch);
-    return r == TT_OK ? plan_stack(planner, &ref, root, NULL, err) : r;
-}
-
-static int finish(struct planner *planner, yyjson_mut_val **ret_plan, struct tt_err *err)
-{
-    yyjson_mut_val *plan = yyjson_mut_obj(planner->doc), *summary = yyjson_mut_obj(planner->doc);
-    bool ok = tt_json_put(planner->doc, plan, TT_STR("summary"), summary) &&
-              tt_json_put(planner->doc, plan, TT_STR("changes"), planner->changes);
-    for (size_t i = 0; ok && i < ACTION_COUNT; i++) {
-        ok = tt_json_put_i64(planner->doc, summary, tt_str_c(action_names[i]), planner->counts[i]);
-    }
-    *ret_plan = plan;
-    return ok ? TT_OK : no_room(err);
+    r = r == TT_OK ? read_graph(planner, &stack, NULL, err) : r;
+    const struct tt_plan_write write = {.object = &object};
+    r = r == TT_OK ? ask_admit(planner, write, &stack, err) : r;
+    clear_scratch(planner);
+    return r == TT_OK && !is_suspended(stack.root) ? plan_stack(planner, &stack, NULL, err) : r;
 }
 
 int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
@@ -703,15 +509,15 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
 {
     TT_AUTO(tt_arena) keep = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct planner planner = {.source = source,
-                              .doc = doc,
-                              .changes = yyjson_mut_arr(doc),
-                              .keep = keep,
-                              .scratch = scratch,
-                              .future = {.arena = keep}};
+    struct planner planner = {
+        .source = source,
+        .lines = {.source = source, .doc = doc, .changes = yyjson_mut_arr(doc), .scratch = scratch},
+        .keep = keep,
+        .scratch = scratch,
+        .future = {.arena = keep}};
     yyjson_val *object;
     size_t i, n;
-    int r = planner.changes != NULL ? TT_OK : no_room(err);
+    int r = planner.lines.changes != NULL ? TT_OK : no_room(err);
     tt_arena_hold_secret(keep);
     tt_arena_hold_secret(scratch);
     if (yyjson_arr_size(source->objects) + yyjson_arr_size(source->stacks) > TT_PLAN_OBJECTS_MAX) {
@@ -727,11 +533,11 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
     yyjson_arr_foreach(source->objects, i, n, object)
     {
         struct tt_part part;
-        planner.object = i;
+        planner.lines.object = i;
         r = r == TT_OK ? read_object(&planner, object, i, &part, err) : r;
         r = r == TT_OK ? plan_object(&planner, &part, err) : r;
-        tt_arena_reset(scratch);
+        clear_scratch(&planner);
     }
     tt_future_fini(&planner.future);
-    return r == TT_OK ? finish(&planner, ret_plan, err) : r;
+    return r == TT_OK ? tt_lines_finish(&planner.lines, ret_plan, err) : r;
 }

@@ -16,10 +16,17 @@
 #ifndef API_STACK_PLAN_H
 #define API_STACK_PLAN_H
 
+#include "api/stack/edit.h"
 #include "api/stack/step.h"
 
 enum { TT_PLAN_OBJECTS_MAX = 1000 };
 
+/* An object as it would be written, or as it stays; all is borrowed. */
+struct tt_plan_write {
+    const struct tt_object *object;   /* of a Stack maybe pared, like old (edit.h) */
+    const struct tt_object *old;      /* a copy of what is stored; NULL: nothing */
+    const struct tt_stack_edit *edit; /* of a Stack: all that it lists; else NULL */
+};
 struct tt_plan_source {
     struct tt_version *version;   /* borrowed */
     const struct tt_kinds *kinds; /* borrowed */
@@ -32,10 +39,8 @@ struct tt_plan_source {
                  struct tt_str *ret_text);
     /* As of tt_stack_world: asked before anything that is stored there is looked at. */
     int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
-    /* May whoever asks see and do this? Of a Stack: all that it lists, too. old: a copy of what is
-     * stored, NULL: nothing. */
-    int (*admit)(void *ctx, const struct tt_object *object, const struct tt_object *old,
-                 struct tt_err *err);
+    /* May whoever asks see and do this? NULL: he may. */
+    int (*admit)(void *ctx, const struct tt_plan_write *write, struct tt_err *err);
     /* Each object that was looked at, whether or not it is there. NULL: nobody asks. */
     void (*see)(void *ctx, const struct tt_object_ref *ref, bool is_changing);
     /* An object is going to be written: others may know what becomes of it, and add to its line.

@@ -2,10 +2,10 @@
  * same wish, and everything the wish says is in it. Only otherwise is it copied and merged. */
 #include "api/stack/step.h"
 
-#include <stdio.h>
-
 #include "api/kinds/applied.h"
 #include "api/kinds/fold.h"
+#include "api/stack/edit.h"
+#include "base/intmath.h"
 
 enum { UID_SIZE = 36, WHY_MAX = 512, SUCCESSORS_MAX = 1000 };
 
@@ -80,16 +80,18 @@ static bool mark(const struct tt_stack_world *world, const struct tt_part *part,
 {
     bool is_sent_back = world->is_back && tt_kind_is_stack(part->kind);
     yyjson_mut_val *annotations = tt_json_mut_get(root, "metadata.annotations");
-    char text[TT_OBJECT_KEY_SIZE_MAX];
-    int size = snprintf(text, sizeof text, "%.*s/%.*s", TT_STR_ARG(world->stack.ns),
-                        TT_STR_ARG(world->stack.name));
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_str(&text, world->stack.ns);
+    tt_buf_char(&text, '/');
+    tt_buf_str(&text, world->stack.name);
     if (!yyjson_mut_is_obj(annotations)) {
         annotations = yyjson_mut_obj(doc);
         if (!tt_json_set(doc, root, "metadata.annotations", annotations)) {
             return false;
         }
     }
-    return tt_json_put_str(doc, annotations, TT_STR(TT_STACK_MARK), tt_str(text, (size_t)size)) &&
+    return tt_json_put_str(doc, annotations, TT_STR(TT_STACK_MARK), tt_buf_view(&text)) &&
            (!is_sent_back ||
             tt_json_put_str(doc, annotations, TT_STR(TT_STACK_BACK), TT_STR("true")));
 }
@@ -118,54 +120,6 @@ static int make_wish(const struct tt_stack_world *world, struct tt_step *step, s
         r = tt_applied_set(wish->doc, wish->root, err);
     }
     return r == TT_OK && !tt_object_fold(wish->kind, wish->doc, wish->root) ? no_room(err) : r;
-}
-
-/* ---- as wanted? ---- */
-
-static bool is_same_scalar(yyjson_mut_val *wish, yyjson_val *is)
-{
-    if (yyjson_mut_is_str(wish)) {
-        return yyjson_is_str(is) && tt_str_eq(tt_json_mut_str_of(wish), tt_json_str_of(is));
-    }
-    int64_t a, b;
-    if (tt_json_mut_to_i64(wish, &a)) {
-        return tt_json_to_i64(is, &b) && a == b;
-    }
-    return yyjson_mut_is_bool(wish) && yyjson_is_bool(is) &&
-           yyjson_mut_get_bool(wish) == yyjson_get_bool(is);
-}
-
-/* All that the wish says is there, member by member; doubt says no. Bounded by the documents'
- * depth. */
-static bool is_within(yyjson_mut_val *wish, yyjson_val *is)
-{
-    yyjson_mut_val *key, *val;
-    size_t i, n;
-    if (yyjson_mut_is_obj(wish)) {
-        yyjson_mut_obj_foreach(wish, i, n, key, val)
-        {
-            struct tt_str name = tt_json_mut_str_of(key);
-            yyjson_val *member = yyjson_obj_getn(is, name.ptr, name.len);
-            if (member == NULL || !is_within(val, member)) {
-                return false;
-            }
-        }
-        return yyjson_is_obj(is);
-    }
-    if (yyjson_mut_is_arr(wish)) {
-        if (!yyjson_is_arr(is) || yyjson_arr_size(is) != yyjson_mut_arr_size(wish)) {
-            return false;
-        }
-        yyjson_arr_iter items = yyjson_arr_iter_with(is);
-        yyjson_mut_arr_foreach(wish, i, n, val)
-        {
-            if (!is_within(val, yyjson_arr_iter_next(&items))) {
-                return false;
-            }
-        }
-        return true;
-    }
-    return is_same_scalar(wish, is);
 }
 
 /* ---- what differs ---- */
@@ -293,7 +247,8 @@ static bool start_from_old(struct tt_step *step)
 }
 
 /* step->wanted: the wish; becomes what the object should be. */
-static int compare(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
+static int compare(const struct tt_stack_world *world, struct tt_step *step, bool may_pare,
+                   struct tt_err *err)
 {
     const struct tt_kind *kind = step->part->kind;
     const struct tt_type *type = kind->has_strategic ? kind->type : NULL;
@@ -303,10 +258,14 @@ static int compare(const struct tt_stack_world *world, struct tt_step *step, str
         tt_json_mut_get(wish.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
     yyjson_mut_val *last = NULL;
     step->is_drift = !step->is_adoption && tt_str_eq(before, now); /* it may have been ours once */
-    if (step->is_drift && step->unknown_count == 0 && is_within(wish.root, step->stored)) {
-        return TT_OK;
+    int r = may_pare ? tt_edit_pare(&wish, step->stored, &step->old, err) : TT_OK;
+    step->is_pared = step->old.root != NULL;
+    if (r == TT_OK && !step->is_pared) {
+        if (step->is_drift && step->unknown_count == 0 && tt_json_within(wish.root, step->stored)) {
+            return TT_OK;
+        }
+        r = tt_object_parsed(kind, world->arena, step->stored, 0, &step->old, err);
     }
-    int r = tt_object_parsed(kind, world->arena, step->stored, 0, &step->old, err);
     if (r != TT_OK) {
         return r;
     }
@@ -361,10 +320,9 @@ static bool is_bad_value(int r)
     return r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
 }
 
-int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
-                 struct tt_step *ret_step, struct tt_err *err)
+static int find_step(const struct tt_stack_world *world, const struct tt_part *part, bool may_pare,
+                     struct tt_step *step, struct tt_err *err)
 {
-    struct tt_step *step = ret_step;
     struct tt_err cause;
     tt_err_init(&cause);
     *step = (struct tt_step){.part = part, .kind = TT_STEP_NONE};
@@ -394,7 +352,42 @@ int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
         step->kind = TT_STEP_GOING;
         return TT_OK;
     }
-    return compare(world, step, err);
+    return compare(world, step, may_pare, err);
+}
+
+int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
+                 struct tt_step *ret_step, struct tt_err *err)
+{
+    return find_step(world, part, false, ret_step, err);
+}
+
+/* What is wrong is told with its place in the whole list, and whether the whole is too large only
+ * the whole can say. */
+static bool needs_whole(const struct tt_step *step)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    if (step->kind != TT_STEP_UPDATE) {
+        return step->kind != TT_STEP_NONE;
+    }
+    size_t taken = tt_size_min(step->item->value.bytes.len, TT_OBJECT_SIZE_MAX);
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX - taken);
+    tt_json_mut_write(&text, step->wanted.root);
+    return !tt_buf_ok(&text);
+}
+
+int tt_step_find_pared(const struct tt_stack_world *world, const struct tt_part *part,
+                       struct tt_step *ret_step, struct tt_err *err)
+{
+    int r = find_step(world, part, tt_kind_is_stack(part->kind), ret_step, err);
+    return r == TT_OK && ret_step->is_pared && needs_whole(ret_step)
+               ? tt_step_find(world, part, ret_step, err)
+               : r;
+}
+
+bool tt_step_is_changing(const struct tt_step *step)
+{
+    return step->kind == TT_STEP_CREATE || step->kind == TT_STEP_UPDATE ||
+           step->kind == TT_STEP_REPLACE;
 }
 
 int tt_step_find_deletion(const struct tt_stack_world *world, bool is_good, struct tt_step *step,

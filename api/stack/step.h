@@ -27,6 +27,7 @@ struct tt_step {
     enum tt_step_kind kind;     /* what is to be done */
     bool is_adoption;           /* the object was nobody's */
     bool is_drift;              /* nobody asked for the change here: somebody made another */
+    bool is_pared;              /* old and wanted lack resources that are the same (edit.h) */
     size_t unknown_count;       /* fields whose values are not there yet: it must wait */
     struct tt_str unknown;      /* the first of them */
     const char *why;            /* REFUSED, REPLACE: for people; in the arena */
@@ -55,6 +56,11 @@ struct tt_stack_world {
 };
 int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
                  struct tt_step *ret_step, struct tt_err *err) TT_MUST_USE;
+/* The same for who only tells it: of a Stack that is there it costs what is edited. A step that
+ * is_pared is NONE or UPDATE, has old in either case, and must not be written. */
+int tt_step_find_pared(const struct tt_stack_world *world, const struct tt_part *part,
+                       struct tt_step *ret_step, struct tt_err *err) TT_MUST_USE;
+bool tt_step_is_changing(const struct tt_step *step); /* an object is written: wanted */
 /* Of a CREATE: sets is_drift if somebody else has deleted the object, and not the stack itself.
  * is_good: the stack was ready with this spec; while a new one comes up, or an earlier one again,
  * all is made that is missing. */

@@ -11,7 +11,6 @@ endfunction()
 
 tt_bench(http_bench DEPS api/http)
 tt_bench(json_bench DEPS api/kinds api/json base)
-tt_bench(plan_bench DEPS api/stack api/kinds server/store base)
 tt_bench(rbac_bench DEPS api/auth api/kinds server/store base)
 tt_bench(stack_bench DEPS reconciler/infrastructure LINK PkgConfig::cmocka)
 tt_bench(store_bench DEPS server/store base proto)

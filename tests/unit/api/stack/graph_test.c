@@ -44,8 +44,10 @@ static const char *reading(struct fixture *fixture, const char *spec)
     tt_buf_init(&text, 1 << 20);
     tt_issues_init(&issues, fixture->arena);
     assert_int_equal(tt_json_read(fixture->arena, tt_str_c(spec), &doc, NULL), 0);
-    const struct tt_graph_source source = {fixture->arena, fixture->kinds, TT_STR("default"),
-                                           yyjson_doc_get_root(doc)};
+    const struct tt_graph_source source = {.arena = fixture->arena,
+                                           .kinds = fixture->kinds,
+                                           .ns = TT_STR("default"),
+                                           .spec = yyjson_doc_get_root(doc)};
     int r = tt_graph_read(&source, &issues, &graph, &err);
     if (r == TT_OK) {
         r = tt_graph_check(&graph, yyjson_obj_get(source.spec, "outputs"), &issues, &err);

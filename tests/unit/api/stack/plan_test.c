@@ -54,13 +54,12 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
 }
 
 /* Nobody may write objects called "theirs". */
-static int admit(void *ctx, const struct tt_object *object, const struct tt_object *old,
-                 struct tt_err *err)
+static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
 {
     (void)ctx;
-    (void)old;
-    return tt_str_eq_c(tt_object_name(object), "theirs") ? TT_FAIL(err, TT_EFORBIDDEN, "not yours")
-                                                         : TT_OK;
+    return tt_str_eq_c(tt_object_name(write->object), "theirs")
+               ? TT_FAIL(err, TT_EFORBIDDEN, "not yours")
+               : TT_OK;
 }
 
 static void write_fields(struct tt_buf *text, yyjson_mut_val *fields)
