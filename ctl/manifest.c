@@ -338,19 +338,26 @@ static int read_path(struct ctl_manifest *manifest, const char *path, unsigned d
                   : read_file(manifest, path, err);
 }
 
+/* Everything may lie in a Namespace, and a Stack may refer to everything. */
+static int rank_of(const struct ctl_object *object)
+{
+    struct tt_str kind = ctl_object_str(object, "kind");
+    bool is_stack = tt_str_eq_c(kind, "Stack") &&
+                    tt_str_starts(ctl_object_str(object, "apiVersion"), TT_STR("infra.tutti.dev/"));
+    return tt_str_eq_c(kind, "Namespace") ? 0 : is_stack ? 2 : 1;
+}
+
 /* What others need comes first; the order is kept otherwise. */
-static void namespaces_first(struct ctl_manifest *manifest)
+static void needs_first(struct ctl_manifest *manifest)
 {
     if (manifest->count == 0) {
         return;
     }
     struct ctl_object *sorted = tt_xcalloc(manifest->count, sizeof *sorted);
     size_t at = 0;
-    for (int pass = 0; pass < 2; pass++) {
+    for (int rank = 0; rank <= 2; rank++) {
         for (size_t i = 0; i < manifest->count; i++) {
-            bool is_namespace =
-                tt_str_eq_c(ctl_object_str(&manifest->items[i], "kind"), "Namespace");
-            if (is_namespace == (pass == 0)) {
+            if (rank_of(&manifest->items[i]) == rank) {
                 sorted[at++] = manifest->items[i];
             }
         }
@@ -375,7 +382,7 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
                        "%s: no objects in it (files end in .yaml, .yml or .json)",
                        sources->count > 0 ? sources->items[0] : "-f");
     }
-    namespaces_first(manifest);
+    needs_first(manifest);
     return TT_OK;
 }
 

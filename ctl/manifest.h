@@ -28,7 +28,7 @@ struct ctl_object {
 };
 struct ctl_manifest {
     struct tt_arena *arena;   /* owned; documents, marks and names of files */
-    struct ctl_object *items; /* in the order read; Namespaces first */
+    struct ctl_object *items; /* in the order read; Namespaces first, Stacks last */
     size_t count;             /* of items */
     size_t capacity;          /* of items */
 };

@@ -339,11 +339,16 @@ static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyj
     return r;
 }
 
-static int check(const struct judge *judge, yyjson_val *outputs, struct tt_err *err)
+/* An edit is not held up by what it leaves alone, nor does that cost it time. before: NULL for a
+ * new stack. */
+static int check(const struct judge *judge, const struct tt_object *object,
+                 const struct judge *before, yyjson_val *outputs, struct tt_err *err)
 {
+    const bool *is_edited = /* without room all count as edited */
+        before ? tt_edit_find(object, &before->graph, &judge->graph, judge->scratch) : NULL;
     struct tt_issues issues;
     tt_issues_init(&issues, judge->scratch);
-    return tt_graph_check(&judge->graph, outputs, &issues, err);
+    return tt_graph_check(&judge->graph, outputs, is_edited, &issues, err);
 }
 
 static int refuse_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
@@ -374,26 +379,27 @@ static struct tt_str mark_of(const struct tt_object *stack)
                                              TT_STR(TT_STACK_MARK)));
 }
 
+/* Not of an inner stack that the controller writes: its outer one's writer was asked. */
+static int judge_writer(struct judge *now, const struct tt_object *object, yyjson_val *outputs,
+                        struct tt_err *err)
+{
+    int r = mark_of(object).len == 0 ? check_parameters(now) : TT_OK;
+    return r ? r : judge_graph(now, outputs, err);
+}
+
 /* What leaves the stack may, and is remembered if it is to stay. A resource that is listed as
  * before does not leave, nor does anything within it. */
-static int take_leave(const struct judge *now, struct tt_object *object,
+static int take_leave(const struct judge *now, struct judge *before, struct tt_object *object,
                       const struct tt_object *old, struct tt_err *err)
 {
     struct tt_admission *admission = now->admission;
-    struct judge before = {.admission = admission, .scratch = now->scratch};
-    struct tt_str ns = tt_object_namespace(object);
-    struct tt_graph_source stored = {.ns = ns, .is_places_only = true}; /* it may be pared */
-    int r = spec_of(old, now->scratch, &stored.spec, err);
-    if (r || read_from(&before, stored, NULL)) {
-        return r ? r : tt_stay_keep(old, object, err); /* its kinds may have gone meanwhile */
-    }
     const struct tt_stay_edit edit = {.version = admission->version,
                                       .arena = now->scratch,
-                                      .stack = {ns, tt_object_name(object)},
+                                      .stack = {now->graph.ns, tt_object_name(object)},
                                       .is_users = admission->subject != NULL,
-                                      .before = &before.graph,
+                                      .before = &before->graph,
                                       .after = &now->graph};
-    r = admission->subject ? judge_leaving(&before, &now->graph, err) : TT_OK;
+    int r = admission->subject ? judge_leaving(before, &now->graph, err) : TT_OK;
     return r ? r : tt_stay_note(&edit, old, object, err);
 }
 
@@ -435,17 +441,19 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct judge now = {
         .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
+    struct judge before = {.admission = admission, .scratch = scratch};
+    struct tt_graph_source stored = {.ns = now.graph.ns, .is_places_only = true}; /* may be pared */
     tt_arena_hold_secret(scratch);
-    int r = check(&now, edit->outputs, err);
-    if (!r && admission->subject) { /* else an inner stack: its outer one's writer was asked */
-        r = mark_of(object).len == 0 ? check_parameters(&now) : TT_OK;
-        r = r ? r : judge_graph(&now, edit->outputs, err);
-    }
+    int r = old ? spec_of(old, scratch, &stored.spec, err) : TT_OK;
+    bool is_known = !r && old && !read_from(&before, stored, NULL); /* its kinds may have gone */
+    r = r ? r : check(&now, object, is_known ? &before : NULL, edit->outputs, err);
+    r = r || !admission->subject ? r : judge_writer(&now, object, edit->outputs, err);
     if (r || !old) {
         return r;
     }
-    return is_as_before(admission, object, old) ? tt_stay_keep(old, object, err)
-                                                : take_leave(&now, object, old, err);
+    return !is_known || is_as_before(admission, object, old)
+               ? tt_stay_keep(old, object, err)
+               : take_leave(&now, &before, object, old, err);
 }
 
 /* Whoever deletes it and leaves what depends on it means its objects, too. */

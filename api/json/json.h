@@ -100,9 +100,10 @@ void tt_json_remove_item(yyjson_mut_arr_iter *items);
  * when both are whole numbers. Bounded by the documents' depth. */
 bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b);
 /* All that `part` says is in `whole`, whose objects may have more members; lists have the same
- * items. A null says "not there" to a merge, and so is within nothing. */
+ * items. A null says "not there" to a merge, and so is within nothing. Doubt says no: of large
+ * objects whose members are in quite another order. */
 bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole);
-/* Equality of meaning with a value that was read. */
+/* Equality of meaning with a value that was read; doubt says no, likewise. */
 bool tt_json_same(yyjson_mut_val *val, yyjson_val *read);
 
 /* Compact text, members in document order; the same document always gives the same bytes. Appends;

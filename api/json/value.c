@@ -445,15 +445,17 @@ static bool members_match(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
 {
     yyjson_obj_iter members = yyjson_obj_iter_with(read); /* goes on from the last one found */
     yyjson_mut_val *key, *item;
-    size_t i, count;
+    size_t i, count, round_count = 0;
     if (is_exact && yyjson_obj_size(read) != yyjson_mut_obj_size(val)) {
         return false;
     }
     yyjson_mut_obj_foreach(val, i, count, key, item)
     {
+        size_t before = members.idx;
         yyjson_val *other =
             yyjson_obj_iter_getn(&members, unsafe_yyjson_get_str(key), unsafe_yyjson_get_len(key));
-        if (other == NULL || !matches(item, other, is_exact)) {
+        round_count += members.idx <= before; /* once for each member would be quadratic */
+        if (other == NULL || round_count > NAIVE_MEMBERS_MAX || !matches(item, other, is_exact)) {
             return false;
         }
     }

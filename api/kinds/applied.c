@@ -268,27 +268,25 @@ static void write_escaped(struct tt_buf *buf, char c)
     }
 }
 
-/* As Go's encoder writes text: <, > and & escaped too. What needs no escapes is most of it, and is
- * copied as a whole. */
+/* As Go's encoder writes text: <, > and & escaped too. Most texts need no escape. */
 static void write_text(struct tt_buf *buf, struct tt_str s)
 {
-    size_t i = 0;
-    tt_buf_char(buf, '"');
-    char *out = tt_buf_reserve(buf, s.len);
-    for (; out != NULL && i < s.len && is_plain(s.ptr[i]); i++) {
-        out[i] = s.ptr[i];
+    char *out = tt_buf_reserve(buf, s.len + 2);
+    size_t plain = 0;
+    if (out == NULL) {
+        return;
     }
-    buf->len += i;
-    size_t written = i;
-    for (; i < s.len; i++) {
-        if (!is_plain(s.ptr[i])) {
-            tt_buf_append(buf, s.ptr + written, i - written);
+    *out++ = '"';
+    for (; plain < s.len && is_plain(s.ptr[plain]); plain++) {
+        out[plain] = s.ptr[plain];
+    }
+    buf->len += 1 + plain;
+    for (size_t i = plain; i < s.len; i++) {
+        if (is_plain(s.ptr[i])) {
+            tt_buf_char(buf, s.ptr[i]);
+        } else {
             write_escaped(buf, s.ptr[i]);
-            written = i + 1;
         }
-    }
-    if (written < s.len) {
-        tt_buf_str(buf, tt_str_skip(s, written));
     }
     tt_buf_char(buf, '"');
 }

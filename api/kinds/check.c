@@ -177,6 +177,13 @@ static void check_finalizers(const struct tt_object *object, const struct tt_obj
     }
 }
 
+void tt_object_check_fixed(const struct tt_object *object, const struct tt_object *old,
+                           struct tt_issues *ret_causes)
+{
+    check_immutable_paths(object, old, ret_causes);
+    kinds_validate_update(ret_causes, object->kind->type, object->root, old->root);
+}
+
 int tt_object_validate_update(const struct tt_object *object, const struct tt_object *old,
                               enum tt_object_part part, struct tt_issues *ret_causes,
                               struct tt_err *err)
@@ -185,9 +192,8 @@ int tt_object_validate_update(const struct tt_object *object, const struct tt_ob
     check_finalizer_names(object, tt_json_mut_get(old->root, "metadata.finalizers"), ret_causes);
     check_schema(object, old->root, part == TT_PART_STATUS, ret_causes);
     if (part == TT_PART_MAIN) {
-        check_immutable_paths(object, old, ret_causes);
+        tt_object_check_fixed(object, old, ret_causes);
         check_finalizers(object, old, ret_causes);
-        kinds_validate_update(ret_causes, object->kind->type, object->root, old->root);
     } else if (part == TT_PART_EPHEMERAL) {
         kinds_validate_ephemeral(ret_causes, object->root, old->root);
     }

@@ -97,6 +97,9 @@ int tt_object_validate(const struct tt_object *object, struct tt_issues *ret_cau
 int tt_object_validate_update(const struct tt_object *object, const struct tt_object *old,
                               enum tt_object_part part, struct tt_issues *ret_causes,
                               struct tt_err *err) TT_MUST_USE;
+/* Of those only the causes that a new object would not have: what cannot be changed. */
+void tt_object_check_fixed(const struct tt_object *object, const struct tt_object *old,
+                           struct tt_issues *ret_causes);
 /* The message of a 422, from its causes, in the arena. */
 struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_str name,
                                         const struct tt_issues *causes, struct tt_arena *arena);

@@ -61,7 +61,7 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
 }
 
 /* Roles give rights away, and stacks make objects: what their writer needs for that. What stays as
- * it is needs no rights to be written, but does to be looked into. */
+ * it is is told to those who may create or update it. */
 static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
 {
     struct planning *planning = ctx;
@@ -70,7 +70,9 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
     const struct tt_object_ref ref = {kind->group, kind->plural,
                                       kind->namespaced ? tt_object_namespace(&object) : TT_STR(""),
                                       tt_object_name(&object)};
-    int r = ask(planning, &ref, write->old ? "update" : "create", err);
+    const char *verb = write->is_changing && write->old ? "update" : "create";
+    bool may = !write->is_changing && ask(planning, &ref, "update", NULL) == TT_OK;
+    int r = may ? TT_OK : ask(planning, &ref, verb, err);
     if (!r && tt_kind_behaviour(kind)->admission == TT_ADMIT_RIGHTS) {
         r = admission_rights_create(&planning->admission, &object, err);
     }

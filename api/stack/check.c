@@ -17,8 +17,8 @@ struct check {
     size_t *filled;               /* borrowed; bytes so far, with those of outer stacks */
 };
 
-static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
-                       size_t *filled, struct tt_err *err);
+static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
+                       struct tt_issues *issues, size_t *filled, struct tt_err *err);
 
 static void take_over(struct check *check, const struct tt_issues *found,
                       const struct tt_field_path *path)
@@ -44,7 +44,7 @@ static int check_inner(struct check *check, const struct tt_part *part, struct t
     struct tt_graph inner;
     int r = tt_graph_read(&source, found, &inner, err);
     return r != TT_OK ? r
-                      : check_graph(&inner, yyjson_obj_get(source.spec, "outputs"), found,
+                      : check_graph(&inner, yyjson_obj_get(source.spec, "outputs"), NULL, found,
                                     check->filled, err);
 }
 
@@ -118,8 +118,21 @@ static int count_filled(struct check *check, struct tt_err *err)
                          FILLED_MAX >> 20);
 }
 
-static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
-                       size_t *filled, struct tt_err *err)
+/* What is found of an object follows from its own text, from parameters, and from the kinds that it
+ * refers to. An inner stack is counted with all that its parameters make of it. */
+static bool may_differ(const struct tt_graph *graph, const bool *is_edited, uint32_t at)
+{
+    const struct tt_part *part = &graph->parts[at];
+    bool may = is_edited == NULL || is_edited[at] || part->has_parameters || part->refers_beside ||
+               tt_kind_is_stack(part->kind);
+    for (uint32_t n = 0; !may && n < part->need_count; n++) {
+        may = is_edited[part->needs[n]];
+    }
+    return may;
+}
+
+static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
+                       struct tt_issues *issues, size_t *filled, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct check check = {graph, issues, scratch, filled};
@@ -130,6 +143,9 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct
     int r = TT_OK;
     tt_arena_hold_secret(scratch); /* a stack may hold Secrets */
     for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
+        if (!may_differ(graph, is_edited, i)) {
+            continue;
+        }
         item.index = i;
         r = check_part(&check, &graph->parts[i], &path, err);
         r = r == TT_OK ? count_filled(&check, err) : r;
@@ -139,9 +155,9 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, struct
     return r == TT_OK ? tt_issues_fail(issues, err) : r;
 }
 
-int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
-                   struct tt_err *err)
+int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
+                   struct tt_issues *issues, struct tt_err *err)
 {
     size_t filled = 0;
-    return check_graph(graph, outputs, issues, &filled, err);
+    return check_graph(graph, outputs, is_edited, issues, &filled, err);
 }

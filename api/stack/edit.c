@@ -15,6 +15,7 @@ struct paring {
     size_t count;           /* of items */
     size_t next;            /* of items: those before it are behind us */
     struct tt_map *by_name; /* owned; name → item; NULL until it is needed */
+    struct tt_str kept;     /* the one that is the same and stays in both; "": none yet */
 };
 
 static int no_room(struct tt_err *err)
@@ -65,7 +66,6 @@ static struct item *find_item(struct paring *paring, struct tt_str name)
 /* False: one has changed its place, or is there twice. type: of a resource. */
 static bool pair_up(struct paring *paring, const struct tt_type *type, yyjson_mut_val *list)
 {
-    bool is_one_kept = false;
     yyjson_mut_val *wished;
     size_t i, n;
     yyjson_mut_arr_foreach(list, i, n, wished)
@@ -80,8 +80,8 @@ static bool pair_up(struct paring *paring, const struct tt_type *type, yyjson_mu
         }
         paring->next = (size_t)(item - paring->items) + 1;
         if (is_same(type, wished, item->stored)) {
-            item->wished = is_one_kept ? wished : NULL;
-            is_one_kept = true;
+            item->wished = paring->kept.len > 0 ? wished : NULL;
+            paring->kept = paring->kept.len > 0 ? paring->kept : name;
         }
     }
     return true;
@@ -140,7 +140,7 @@ static void pare_wish(const struct paring *paring, yyjson_mut_val *list)
 }
 
 int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_object *ret_old,
-                 struct tt_err *err)
+                 struct tt_str *ret_kept, struct tt_err *err)
 {
     TT_ASSERT(tt_kind_is_stack(wish->kind));
     const struct tt_type *type = tt_path_type(wish->kind->type, TT_STR("spec.resources"));
@@ -170,8 +170,30 @@ int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_obj
         return no_room(err);
     }
     pare_wish(&paring, list);
+    *ret_kept = paring.kept;
     yyjson_mut_doc_set_root(doc, root);
     *ret_old =
         (struct tt_object){.kind = wish->kind, .arena = wish->arena, .doc = doc, .root = root};
     return TT_OK;
+}
+
+const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *before,
+                         const struct tt_graph *after, struct tt_arena *arena)
+{
+    bool *is_edited = tt_arena_alloc(arena, after->part_count * sizeof *is_edited);
+    yyjson_mut_val *resource;
+    size_t i, n;
+    if (is_edited == NULL) {
+        return NULL;
+    }
+    memset(is_edited, 0, after->part_count * sizeof *is_edited);
+    yyjson_mut_arr_foreach(tt_json_mut_get(stack->root, "spec.resources"), i, n, resource)
+    {
+        struct tt_str name = tt_json_mut_get_str(resource, "name");
+        const struct tt_part *was = tt_graph_part(before, name), *is = tt_graph_part(after, name);
+        TT_ASSERT(is != NULL);
+        is_edited[is - after->parts] =
+            was == NULL || !tt_json_same(yyjson_mut_obj_get(resource, "object"), was->object);
+    }
+    return is_edited;
 }

@@ -17,9 +17,13 @@ struct tt_stack_edit {
 };
 
 /* Takes out of wish the resources that stored has as well, and makes *ret_old of stored without
- * them. Neither is touched where that would hide a difference: resources have changed places, or
- * one of the two has no list. */
+ * them; but for one, whose name is *ret_kept. Nothing is touched where that would hide a
+ * difference: resources have changed places, or one of the two has no list. */
 int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_object *ret_old,
-                 struct tt_err *err) TT_MUST_USE;
+                 struct tt_str *ret_kept, struct tt_err *err) TT_MUST_USE;
+/* For tt_graph_check: which objects of `after` are not in `before` as they are now. stack, before:
+ * both whole or both pared; after: whole. In the arena; NULL: no room. */
+const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *before,
+                         const struct tt_graph *after, struct tt_arena *arena) TT_MUST_USE;
 
 #endif

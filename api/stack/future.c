@@ -1,11 +1,14 @@
 #include "api/stack/future.h"
 
-enum { OBJECTS_MAX = 1 << 20 }; /* the arena is full before */
+enum {
+    OBJECTS_MAX = 1 << 20, /* the arena is full before */
+    MISSED_MAX = 1 << 17,  /* a request has no room to name more */
+};
 
 void tt_future_fini(struct tt_future *future)
 {
-    tt_map_free(future->texts);
-    future->texts = NULL;
+    tt_map_free(TT_TAKE(future->texts));
+    tt_map_free(TT_TAKE(future->missed));
 }
 
 int tt_future_put(struct tt_future *future, const struct tt_object_ref *ref, yyjson_mut_val *root,
@@ -30,16 +33,32 @@ int tt_future_put(struct tt_future *future, const struct tt_object_ref *ref, yyj
                : TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
 }
 
-int tt_future_get(const struct tt_future *future, const struct tt_object_ref *ref,
-                  struct tt_arena *arena, yyjson_val **ret_root, struct tt_err *err)
+int tt_future_get(struct tt_future *future, const struct tt_object_ref *ref, struct tt_arena *arena,
+                  yyjson_val **ret_root, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     yyjson_doc *doc = NULL;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    bool may_be =
-        future != NULL && future->texts != NULL && tt_key_object(&key, ref, NULL) == TT_OK;
-    const char *text = may_be ? tt_map_get(future->texts, tt_buf_view(&key)) : NULL;
-    int r = text != NULL ? tt_json_read(arena, tt_str_c(text), &doc, err) : TT_OK;
+    *ret_root = NULL;
+    if (future == NULL || tt_key_object(&key, ref, NULL) != TT_OK) {
+        return TT_OK;
+    }
+    const char *text = future->texts != NULL ? tt_map_get(future->texts, tt_buf_view(&key)) : NULL;
+    if (text == NULL) {
+        future->missed = future->missed != NULL ? future->missed : tt_map_new(MISSED_MAX, NULL);
+        return tt_map_set(future->missed, tt_buf_view(&key), future, NULL) == TT_OK
+                   ? TT_OK
+                   : TT_FAIL(err, TT_ETOOLARGE, "the plan refers to too many objects");
+    }
+    int r = tt_json_read(arena, tt_str_c(text), &doc, err);
     *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
+}
+
+bool tt_future_was_missed(const struct tt_future *future, const struct tt_object_ref *ref)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    return future->missed != NULL && tt_key_object(&key, ref, NULL) == TT_OK &&
+           tt_map_get(future->missed, tt_buf_view(&key)) != NULL;
 }

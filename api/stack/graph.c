@@ -366,7 +366,9 @@ static int found_reference(void *ctx, struct tt_str text, const struct tt_field_
             add_edge(reader, (uint32_t)(part - reader->graph->parts));
         }
     } else {
-        reader->graph->parts[reader->part].refers_beside |= reference.kind == TT_REFERENCE_OBJECT;
+        struct tt_part *part = &reader->graph->parts[reader->part];
+        part->refers_beside |= reference.kind == TT_REFERENCE_OBJECT;
+        part->has_parameters |= reference.kind == TT_REFERENCE_PARAMETER;
     }
     return 0;
 }

@@ -31,6 +31,7 @@ struct tt_part {
     bool may_adopt;             /* takes over an object that is there already */
     bool is_made_first;         /* where it is replaced, the new object comes before the old goes */
     bool refers_beside;         /* to objects beside the stack: ${KIND/NAME:PATH} */
+    bool has_parameters;        /* in its object: ${parameters.NAME} */
 };
 struct tt_graph {
     struct tt_part *parts;        /* as listed */
@@ -54,8 +55,10 @@ struct tt_graph_source {
 };
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;
-int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, struct tt_issues *issues,
-                   struct tt_err *err) TT_MUST_USE;
+/* is_edited: by the index of parts, false where the object was checked before as it is now: nothing
+ * else that it depends on is taken for granted. NULL: all are. */
+int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
+                   struct tt_issues *issues, struct tt_err *err) TT_MUST_USE;
 /* NULL: there is none of this name. */
 const struct tt_part *tt_graph_part(const struct tt_graph *graph, struct tt_str name);
 /* The resource whose object lies there; NULL: none. */

@@ -43,23 +43,35 @@ void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix)
 
 /* The rows that are asked for. */
 struct rows {
-    struct tt_version *version;    /* borrowed */
-    struct tt_str from, to;        /* their keys lie between */
-    const struct tt_graph *listed; /* but for those about its objects; NULL: all */
-    struct tt_arena *scratch;      /* borrowed; of one row */
+    struct tt_version *version;     /* borrowed */
+    struct tt_str from, to;         /* their keys lie between */
+    const struct tt_listed *listed; /* but for those about its objects; NULL: all */
+    struct tt_arena *scratch;       /* borrowed; of one row */
 };
 
-/* NULL: there is none. One that cannot be read is among them, so that this is told. */
+/* One that cannot be read is not, so that this is told. */
+static bool is_listed(const struct rows *rows, const struct tt_item *item)
+{
+    const struct tt_listed *listed = rows->listed;
+    struct tt_holding holding;
+    const struct tt_part *part =
+        item->mod_revision <= listed->settled_at
+            ? tt_graph_part(listed->graph, tt_str_skip(item->key, rows->from.len))
+            : NULL;
+    if (part != NULL && !listed->is_edited[part - listed->graph->parts]) {
+        return true;
+    }
+    tt_arena_reset(rows->scratch);
+    return read_row(rows->scratch, item, rows->from.len, &holding) &&
+           tt_graph_part_of(listed->graph, &holding.ref) != NULL;
+}
+
+/* NULL: there is none. */
 static const struct tt_item *next_row(const struct rows *rows, struct tt_scan *scan)
 {
-    const struct tt_item *item;
-    while ((item = tt_scan_next(scan)) != NULL && rows->listed != NULL) {
-        struct tt_holding holding;
-        tt_arena_reset(rows->scratch);
-        if (!read_row(rows->scratch, item, rows->from.len, &holding) ||
-            tt_graph_part_of(rows->listed, &holding.ref) == NULL) {
-            break;
-        }
+    const struct tt_item *item = tt_scan_next(scan);
+    while (item != NULL && rows->listed != NULL && is_listed(rows, item)) {
+        item = tt_scan_next(scan);
     }
     return item;
 }
@@ -98,7 +110,7 @@ int tt_inventory_read(struct tt_version *version, struct tt_arena *arena,
 }
 
 int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
-                          const struct tt_stack_id *stack, const struct tt_graph *graph,
+                          const struct tt_stack_id *stack, const struct tt_listed *listed,
                           struct tt_inventory *ret_inventory, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(ROW_CHUNK, ROW_MAX);
@@ -108,7 +120,7 @@ int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
     tt_inventory_prefix(stack, &from);
     tt_key_prefix_end(tt_buf_view(&from), &to);
-    const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), graph, scratch};
+    const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), listed, scratch};
     return read_rows(&rows, arena, ret_inventory, err);
 }
 

@@ -44,9 +44,15 @@ struct tt_stack_id {
 int tt_inventory_read(struct tt_version *version, struct tt_arena *arena,
                       const struct tt_stack_id *stack, struct tt_inventory *ret_inventory,
                       struct tt_err *err) TT_MUST_USE;
-/* Only those about objects that the graph does not list; NULL lists none. */
+/* What a stack lists. */
+struct tt_listed {
+    const struct tt_graph *graph; /* borrowed */
+    uint64_t settled_at;          /* then each resource had a row about its object; 0: not known */
+    const bool *is_edited;        /* since, by the index of parts; borrowed */
+};
+/* Only those about objects that are not listed; NULL lists none. */
 int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
-                          const struct tt_stack_id *stack, const struct tt_graph *graph,
+                          const struct tt_stack_id *stack, const struct tt_listed *listed,
                           struct tt_inventory *ret_inventory, struct tt_err *err) TT_MUST_USE;
 /* Where the rows of a stack lie, each under this and the name of its resource: appended. */
 void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix);

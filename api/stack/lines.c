@@ -143,7 +143,8 @@ static int add_fields(struct tt_lines *lines, const struct tt_step *step, struct
         find_secrets(lines, step->part->object, &secrets);
         find_secrets(lines, step->stored, &secrets);
     }
-    if (line->fields == NULL || after == NULL || secrets.names == NULL || secrets.is_full) {
+    if (line->fields == NULL || after == NULL || (before == NULL && step->old.root != NULL) ||
+        secrets.names == NULL || secrets.is_full) {
         return no_room(err);
     }
     struct tt_diff diff = {.kind = kind,
@@ -206,10 +207,10 @@ int tt_lines_add_step(struct tt_lines *lines, const struct tt_stack_world *world
                            .why = step->why,
                            .successor = step->successor};
     int r = TT_OK;
-    if (step->is_adoption && step->kind == TT_STEP_UPDATE) {
-        line.why = "it is there already and is taken over";
-    } else if (step->is_drift && step->kind == TT_STEP_UPDATE) {
-        line.why = "somebody else changed it";
+    if (step->kind == TT_STEP_UPDATE && line.why == NULL) {
+        line.why = step->is_adoption ? "it is there already and is taken over"
+                   : step->is_drift  ? "somebody else changed it"
+                                     : NULL;
     }
     if (tt_step_is_changing(step)) {
         r = add_fields(lines, step, &line, err);

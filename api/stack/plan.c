@@ -8,6 +8,8 @@
 #include "api/stack/plan.h"
 
 #include "api/stack/lines.h"
+#include "api/stack/needed.h"
+#include "api/stack/settled.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, DEPTH_MAX = 8 };
 
@@ -36,7 +38,7 @@ static void clear_scratch(const struct planner *planner)
 /* ---- one object ---- */
 
 /* Of objects that are no stack's; a stack adds its own. */
-static struct tt_stack_world world_of(const struct planner *planner, const struct tt_graph *graph)
+static struct tt_stack_world world_of(struct planner *planner, const struct tt_graph *graph)
 {
     const struct tt_plan_source *source = planner->source;
     return (struct tt_stack_world){.version = source->version,
@@ -69,7 +71,8 @@ static bool refuse_unreadable(struct planner *planner, const struct tt_stack_wor
     return true;
 }
 
-/* The object as it is going to be, as a value that outlives the scratch arena. */
+/* The object as it is going to be, as a value that outlives the scratch arena. TT_EINVALID: it has
+ * more bytes than size_max. */
 static int read_wanted(struct planner *planner, const struct tt_step *step, size_t size_max,
                        yyjson_val **ret_root, struct tt_err *err)
 {
@@ -81,8 +84,9 @@ static int read_wanted(struct planner *planner, const struct tt_step *step, size
     } else {
         tt_json_write(&text, step->stored);
     }
-    int r = tt_buf_ok(&text) ? tt_json_read(planner->keep, tt_buf_view(&text), &doc, err)
-                             : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
+    int r = tt_buf_ok(&text)
+                ? tt_json_read(planner->keep, tt_buf_view(&text), &doc, err)
+                : TT_FAIL(err, TT_EINVALID, "%.*s is too large", TT_STR_ARG(step->part->ref.name));
     *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }
@@ -121,11 +125,11 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
                               struct tt_err *err);
 
 static int tell_leaving(struct planner *planner, const struct tt_stack_id *stack,
-                        const struct tt_graph *graph, bool is_leaving_all, struct tt_err *err)
+                        const struct tt_listed *listed, bool is_leaving_all, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_unlisted(planner->source->version, planner->keep, stack, graph, &inventory,
-                                  err);
+    int r = tt_inventory_unlisted(planner->source->version, planner->keep, stack, listed,
+                                  &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_holding *holding = &inventory.items[i];
         bool stays = is_leaving_all || holding->is_retained;
@@ -160,7 +164,7 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
     bool is_leaving_all = tt_str_eq_c(tt_json_get_str(root, "spec.deletionPolicy"), "Retain");
     clear_scratch(planner);
     planner->depth++;
-    r = r == TT_OK ? tell_leaving(planner, &inner, &nothing, is_leaving_all, err) : r;
+    r = r == TT_OK ? tell_leaving(planner, &inner, NULL, is_leaving_all, err) : r;
     planner->depth--;
     return r;
 }
@@ -169,9 +173,11 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
 
 /* A stack as it is going to be; all of it outlives the scratch arena. */
 struct stack {
-    struct tt_stack_id id; /* borrowed */
-    yyjson_val *root;      /* its resources are not looked for here: it may be pared */
-    struct tt_graph graph; /* of all of them */
+    struct tt_stack_id id;     /* borrowed */
+    yyjson_val *root;          /* its resources are not looked for here: it may be pared */
+    struct tt_graph graph;     /* of all of them */
+    struct tt_needed needed;   /* while they are planned */
+    struct tt_settled settled; /* likewise */
 };
 
 static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val **ret_seen,
@@ -197,32 +203,21 @@ static bool is_suspended(yyjson_val *stack)
     return yyjson_is_true(tt_json_get(stack, "spec.suspend"));
 }
 
-static int plan_inner(struct planner *planner, const struct tt_object_ref *ref, yyjson_val *root,
+static int plan_inner(struct planner *planner, const struct tt_step *step, yyjson_val *root,
                       yyjson_val **ret_seen, struct tt_err *err)
 {
-    struct stack stack = {.id = {ref->ns, ref->name}, .root = root};
+    struct stack stack = {.id = {step->part->ref.ns, step->part->ref.name}, .root = root};
     if (is_suspended(root)) {
         return TT_OK;
     }
     int r = planner->depth < DEPTH_MAX
                 ? read_graph(planner, &stack, NULL, err)
                 : TT_FAIL(err, TT_EINVALID, "stacks lie in each other %d deep", DEPTH_MAX);
-    return r == TT_OK ? plan_stack(planner, &stack, ret_seen, err) : r;
-}
-
-/* Which parts others refer to. */
-static bool *find_needed(struct planner *planner, const struct tt_graph *graph)
-{
-    bool *needed = tt_arena_alloc(planner->keep, graph->part_count + 1);
-    if (needed != NULL) {
-        memset(needed, 0, graph->part_count + 1);
-        for (uint32_t i = 0; i < graph->part_count; i++) {
-            for (uint32_t n = 0; n < graph->parts[i].need_count; n++) {
-                needed[graph->parts[i].needs[n]] = true;
-            }
-        }
+    if (r != TT_OK) {
+        return r;
     }
-    return needed;
+    tt_settled_init(&stack.settled, planner->source->version, step, &stack.graph);
+    return plan_stack(planner, &stack, ret_seen, err);
 }
 
 /* A new object takes the place of the old one: what the system says of it is not known yet, and so
@@ -292,28 +287,49 @@ static bool is_stack_to_plan(const struct tt_step *step)
            (tt_step_is_changing(step) || step->item != NULL);
 }
 
-/* stack: the one that it is part of, as it is going to be. */
-static int plan_part(struct planner *planner, struct tt_stack_world *world, yyjson_val *stack,
-                     const struct tt_part *part, bool is_needed, struct tt_err *err)
+/* What those find that refer to it, where that is not what is stored; and all within it. */
+static int plan_beyond(struct planner *planner, struct stack *stack, const struct tt_step *step,
+                       struct tt_err *err)
 {
-    yyjson_val **planned = &world->planned[part - world->graph->parts];
-    struct tt_step step;
+    yyjson_val **planned = &stack->needed.planned[step->part - stack->graph.parts];
     yyjson_val *wanted = NULL;
+    bool is_stack = is_stack_to_plan(step);
+    if (!is_stack && !(tt_step_is_changing(step) && tt_is_needed(&stack->needed, step->part))) {
+        return TT_OK;
+    }
+    int r = read_wanted(planner, step, TT_JSON_SIZE_MAX, &wanted, err);
+    *planned = tt_step_is_changing(step) ? wanted : NULL;
+    return r == TT_OK && is_stack ? plan_inner(planner, step, wanted, planned, err) : r;
+}
+
+static int look_at(struct planner *planner, const struct tt_stack_world *world, struct stack *stack,
+                   const struct tt_part *part, struct tt_step *ret_step, struct tt_err *err)
+{
+    struct tt_stack_world holding = *world;
+    holding.stored_arena = tt_needed_arena(&stack->needed, part);
+    int r = tt_step_find(&holding, part, ret_step, err);
+    r = r == TT_OK ? leave_drift(planner, world, stack->root, ret_step, err) : r;
+    r = r == TT_OK ? tt_step_foresee(world, ret_step, err) : r;
+    return r == TT_OK ? check_new(planner, ret_step, err) : r;
+}
+
+static int plan_part(struct planner *planner, struct tt_stack_world *world, struct stack *stack,
+                     const struct tt_part *part, struct tt_err *err)
+{
+    struct tt_step step;
     if (!is_admitted(planner, part) && refuse_unreadable(planner, world, part, &step)) {
+        tt_needed_done(&stack->needed, part, NULL);
         return tell_unreadable(planner, world, &step, err);
     }
-    int r = tt_step_find(world, part, &step, err);
-    r = r == TT_OK ? leave_drift(planner, world, stack, &step, err) : r;
-    r = r == TT_OK ? check_new(planner, &step, err) : r;
+    int r = tt_settled_find(&stack->settled, world, part, &step)
+                ? TT_OK
+                : look_at(planner, world, stack, part, &step, err);
+    tt_settled_see(&stack->settled, &stack->graph, &step);
     r = r == TT_OK ? tt_lines_add_step(&planner->lines, world, &step, err) : r;
     r = r == TT_OK ? note_future(planner, &step, err) : r;
-    bool is_stack = is_stack_to_plan(&step);
-    if (r != TT_OK || !(is_stack || (is_needed && tt_step_is_changing(&step)))) {
-        return r;
-    }
-    r = read_wanted(planner, &step, TT_JSON_SIZE_MAX, &wanted, err);
-    *planned = tt_step_is_changing(&step) ? wanted : NULL;
-    return r == TT_OK && is_stack ? plan_inner(planner, &part->ref, wanted, planned, err) : r;
+    r = r == TT_OK ? plan_beyond(planner, stack, &step, err) : r;
+    tt_needed_done(&stack->needed, part, tt_step_is_changing(&step) ? NULL : step.stored);
+    return r;
 }
 
 /* Its outputs follow from its resources as they are going to be; those that are not known yet are
@@ -359,21 +375,20 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
     int r = tt_inventory_place(planner->source->version, planner->keep, &stack->id, graph, err);
     struct tt_stack_world world = world_of(planner, graph);
     world.stack = stack->id;
-    world.planned = tt_arena_alloc(planner->keep, (graph->part_count + 1) * sizeof *world.planned);
-    const bool *needed = find_needed(planner, graph);
-    if (world.planned == NULL || needed == NULL) {
+    if (!tt_needed_init(&stack->needed, graph, planner->keep)) {
         return no_room(err);
     }
-    memset(world.planned, 0, (graph->part_count + 1) * sizeof *world.planned);
+    world.planned = stack->needed.planned;
     planner->depth++;
     for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
-        uint32_t at = graph->order[i];
-        r = plan_part(planner, &world, stack->root, &graph->parts[at], needed[at], err);
+        r = plan_part(planner, &world, stack, &graph->parts[graph->order[i]], err);
         clear_scratch(planner);
     }
     planner->depth--;
+    tt_needed_fini(&stack->needed); /* it holds nothing more, unless planning has failed */
     r = r == TT_OK ? plan_outputs(planner, &world, stack->root, ret_seen, err) : r;
-    return r == TT_OK ? tell_leaving(planner, &stack->id, graph, false, err) : r;
+    const struct tt_listed listed = {graph, stack->settled.revision, stack->settled.is_edited};
+    return r == TT_OK ? tell_leaving(planner, &stack->id, &listed, false, err) : r;
 }
 
 /* ---- an object of the wish ---- */
@@ -432,7 +447,8 @@ static int admit(struct planner *planner, struct tt_step *step, struct stack *re
 {
     struct tt_object object = step->wanted;
     const struct tt_plan_write write = {.object = &object,
-                                        .old = step->old.root != NULL ? &step->old : NULL};
+                                        .old = step->old.root != NULL ? &step->old : NULL,
+                                        .is_changing = tt_step_is_changing(step)};
     struct tt_err cause;
     tt_err_init(&cause);
     if (!tt_step_is_changing(step) && !step->is_pared) {
@@ -444,11 +460,29 @@ static int admit(struct planner *planner, struct tt_step *step, struct stack *re
     }
     object.kind = step->part->kind;
     object.arena = planner->scratch;
-    if ((ret_stack != NULL && read_stack(planner, step, ret_stack, &cause) != TT_OK) ||
-        ask_admit(planner, write, ret_stack, &cause) != TT_OK) {
+    int r = ret_stack != NULL ? read_stack(planner, step, ret_stack, &cause) : TT_OK;
+    if (r == TT_ETOOLARGE) {
+        return no_room(err);
+    }
+    if (r != TT_OK || ask_admit(planner, write, ret_stack, &cause) != TT_OK) {
         refuse(planner, step, &cause);
     }
     return TT_OK;
+}
+
+static int look_at_object(struct planner *planner, const struct tt_stack_world *world,
+                          const struct tt_part *part, struct tt_step *ret_step, struct tt_err *err)
+{
+    int r = tt_step_find_pared(world, part, ret_step, err);
+    if (r == TT_OK && tt_step_needs_whole(ret_step)) {
+        clear_scratch(planner); /* there is no room for both */
+        r = tt_step_find(world, part, ret_step, err);
+    }
+    if (ret_step->kind == TT_STEP_UPDATE && tt_future_was_missed(&planner->future, &part->ref)) {
+        ret_step->why = "a stack before it refers to it, and is planned without this change: put "
+                        "it before that stack";
+    }
+    return r == TT_OK ? check_new(planner, ret_step, err) : r;
 }
 
 static int plan_object(struct planner *planner, const struct tt_part *part, struct tt_err *err)
@@ -461,8 +495,7 @@ static int plan_object(struct planner *planner, const struct tt_part *part, stru
     if (refuse_unreadable(planner, &world, part, &step)) {
         return tt_lines_add_step(&planner->lines, &world, &step, err);
     }
-    int r = tt_step_find_pared(&world, part, &step, err);
-    r = r == TT_OK ? check_new(planner, &step, err) : r;
+    int r = look_at_object(planner, &world, part, &step, err);
     if (r == TT_OK && step.kind != TT_STEP_REFUSED) {
         r = admit(planner, &step, tt_kind_is_stack(part->kind) ? &stack : NULL, err);
     }
@@ -471,6 +504,7 @@ static int plan_object(struct planner *planner, const struct tt_part *part, stru
     if (r != TT_OK || !is_stack_to_plan(&step) || is_suspended(stack.root)) {
         return r;
     }
+    tt_settled_init(&stack.settled, planner->source->version, &step, &stack.graph);
     clear_scratch(planner); /* a large stack is several times there */
     return plan_stack(planner, &stack, NULL, err);
 }
@@ -501,7 +535,13 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
     const struct tt_plan_write write = {.object = &object};
     r = r == TT_OK ? ask_admit(planner, write, &stack, err) : r;
     clear_scratch(planner);
-    return r == TT_OK && !is_suspended(stack.root) ? plan_stack(planner, &stack, NULL, err) : r;
+    if (r != TT_OK || is_suspended(stack.root)) {
+        return r;
+    }
+    const struct tt_part part = {.ref = ref};
+    const struct tt_step none = {.part = &part, .item = item, .stored = stack.root};
+    tt_settled_init(&stack.settled, source->version, &none, &stack.graph);
+    return plan_stack(planner, &stack, NULL, err);
 }
 
 int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,

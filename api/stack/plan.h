@@ -26,6 +26,7 @@ struct tt_plan_write {
     const struct tt_object *object;   /* of a Stack maybe pared, like old (edit.h) */
     const struct tt_object *old;      /* a copy of what is stored; NULL: nothing */
     const struct tt_stack_edit *edit; /* of a Stack: all that it lists; else NULL */
+    bool is_changing;                 /* else nothing would be written */
 };
 struct tt_plan_source {
     struct tt_version *version;   /* borrowed */

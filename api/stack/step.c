@@ -5,7 +5,6 @@
 #include "api/kinds/applied.h"
 #include "api/kinds/fold.h"
 #include "api/stack/edit.h"
-#include "base/intmath.h"
 
 enum { UID_SIZE = 36, WHY_MAX = 512, SUCCESSORS_MAX = 1000 };
 
@@ -42,12 +41,14 @@ int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref 
     return r;
 }
 
-static bool is_there(const struct tt_stack_world *world, const struct tt_object_ref *ref)
+const struct tt_item *tt_world_item(const struct tt_stack_world *world,
+                                    const struct tt_object_ref *ref)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, ref, NULL) == TT_OK &&
-           tt_version_get(world->version, tt_buf_view(&key)) != NULL;
+    return tt_key_object(&key, ref, NULL) == TT_OK
+               ? tt_version_get(world->version, tt_buf_view(&key))
+               : NULL;
 }
 
 static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_root,
@@ -146,7 +147,8 @@ static bool name_successor(const struct tt_stack_world *world, struct tt_step *s
     unsigned tries = 0;
     do {
         next.ref.name = tt_graph_successor(world->graph, &next, world->arena);
-    } while (next.ref.name.len > 0 && is_there(world, &next.ref) && ++tries < SUCCESSORS_MAX);
+    } while (next.ref.name.len > 0 && tt_world_item(world, &next.ref) != NULL &&
+             ++tries < SUCCESSORS_MAX);
     step->successor = next.ref.name;
     return step->successor.len > 0 &&
            tt_json_set_str(step->wanted.doc, step->wanted.root, "metadata.name", step->successor);
@@ -172,6 +174,20 @@ static const char *why_not_replace(const struct tt_stack_world *world, const str
     return text != NULL ? text : "it may not be replaced";
 }
 
+/* fields: those that force it, for people. */
+static int replace_for(const struct tt_stack_world *world, struct tt_step *step,
+                       struct tt_str fields, struct tt_err *err)
+{
+    step->why = keep_message(world, fields);
+    step->kind = TT_STEP_REPLACE;
+    const char *refusal = why_not_replace(world, step, step->why);
+    if (refusal != NULL) {
+        step->kind = TT_STEP_REFUSED;
+        step->why = refusal;
+    }
+    return step->why != NULL && name_successor(world, step) ? TT_OK : no_room(err);
+}
+
 /* Would it be fine as a new object? Then it is one. */
 static int judge_refused(const struct tt_stack_world *world, struct tt_step *step,
                          const struct tt_issues *causes, struct tt_err *err)
@@ -181,7 +197,6 @@ static int judge_refused(const struct tt_stack_world *world, struct tt_step *ste
     TT_AUTO_BUF struct tt_buf text = {0};
     tt_issues_init(&alone, world->arena);
     tt_err_init(&cause);
-    (void)err;
     step->kind = TT_STEP_REFUSED;
     if (tt_object_validate(&step->wanted, &alone, &cause) != TT_OK) {
         step->why = keep_message(world, alone.refusal);
@@ -191,14 +206,7 @@ static int judge_refused(const struct tt_stack_world *world, struct tt_step *ste
     for (size_t i = 0; i < causes->count; i++) {
         tt_buf_printf(&text, "%s%.*s", i > 0 ? ", " : "", TT_STR_ARG(causes->items[i].field));
     }
-    step->why = keep_message(world, tt_buf_view(&text));
-    step->kind = TT_STEP_REPLACE;
-    const char *refusal = why_not_replace(world, step, step->why);
-    if (refusal != NULL) {
-        step->kind = TT_STEP_REFUSED;
-        step->why = refusal;
-    }
-    return step->why != NULL && name_successor(world, step) ? TT_OK : no_room(err);
+    return replace_for(world, step, tt_buf_view(&text), err);
 }
 
 static int normalise(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
@@ -258,7 +266,7 @@ static int compare(const struct tt_stack_world *world, struct tt_step *step, boo
         tt_json_mut_get(wish.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
     yyjson_mut_val *last = NULL;
     step->is_drift = !step->is_adoption && tt_str_eq(before, now); /* it may have been ours once */
-    int r = may_pare ? tt_edit_pare(&wish, step->stored, &step->old, err) : TT_OK;
+    int r = may_pare ? tt_edit_pare(&wish, step->stored, &step->old, &step->kept, err) : TT_OK;
     step->is_pared = step->old.root != NULL;
     if (r == TT_OK && !step->is_pared) {
         if (step->is_drift && step->unknown_count == 0 && tt_json_within(wish.root, step->stored)) {
@@ -290,7 +298,7 @@ static bool is_owned(const struct tt_stack_world *world, yyjson_val *object)
         return false;
     }
     const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), ns, name};
-    return is_there(world, &ref);
+    return tt_world_item(world, &ref) != NULL;
 }
 
 static void refuse_foreign(const struct tt_stack_world *world, struct tt_step *step)
@@ -326,7 +334,9 @@ static int find_step(const struct tt_stack_world *world, const struct tt_part *p
     struct tt_err cause;
     tt_err_init(&cause);
     *step = (struct tt_step){.part = part, .kind = TT_STEP_NONE};
-    int r = tt_world_get(world, &part->ref, &step->item, &step->stored, err);
+    struct tt_stack_world reading = *world;
+    reading.arena = world->stored_arena != NULL ? world->stored_arena : world->arena;
+    int r = tt_world_get(&reading, &part->ref, &step->item, &step->stored, err);
     if (r != TT_OK) {
         return r;
     }
@@ -361,27 +371,111 @@ int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
     return find_step(world, part, false, ret_step, err);
 }
 
-/* What is wrong is told with its place in the whole list, and whether the whole is too large only
- * the whole can say. */
-static bool needs_whole(const struct tt_step *step)
-{
-    TT_AUTO_BUF struct tt_buf text;
-    if (step->kind != TT_STEP_UPDATE) {
-        return step->kind != TT_STEP_NONE;
-    }
-    size_t taken = tt_size_min(step->item->value.bytes.len, TT_OBJECT_SIZE_MAX);
-    tt_buf_init(&text, TT_OBJECT_SIZE_MAX - taken);
-    tt_json_mut_write(&text, step->wanted.root);
-    return !tt_buf_ok(&text);
-}
-
 int tt_step_find_pared(const struct tt_stack_world *world, const struct tt_part *part,
                        struct tt_step *ret_step, struct tt_err *err)
 {
-    int r = find_step(world, part, tt_kind_is_stack(part->kind), ret_step, err);
-    return r == TT_OK && ret_step->is_pared && needs_whole(ret_step)
-               ? tt_step_find(world, part, ret_step, err)
-               : r;
+    return find_step(world, part, tt_kind_is_stack(part->kind), ret_step, err);
+}
+
+/* Bytes of its text; more than an object may have when it does not fit. */
+static size_t size_of(yyjson_mut_val *object)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    tt_json_mut_write(&text, object);
+    return tt_buf_ok(&text) ? text.len : SIZE_MAX / 2;
+}
+
+bool tt_step_needs_whole(const struct tt_step *step)
+{
+    if (!step->is_pared || step->kind != TT_STEP_UPDATE) {
+        return step->is_pared && step->kind != TT_STEP_NONE;
+    }
+    return step->item->value.bytes.len + size_of(step->wanted.root) >
+           TT_OBJECT_SIZE_MAX + size_of(step->old.root);
+}
+
+/* ---- with unknown values ---- */
+
+static bool is_unknown(yyjson_mut_val *val)
+{
+    return tt_str_starts(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN));
+}
+
+/* It is one, or holds one; with is_dropping those within it go. Bounded by the depth of documents.
+ */
+static bool find_unknown(yyjson_mut_val *val, bool is_dropping)
+{
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(val);
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(val);
+    bool is_found = is_unknown(val);
+    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
+        is_found |= find_unknown(yyjson_mut_obj_iter_get_val(key), is_dropping);
+        if (is_dropping && is_unknown(yyjson_mut_obj_iter_get_val(key))) {
+            (void)yyjson_mut_obj_iter_remove(&members); /* the value is not needed */
+        }
+    }
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
+        is_found |= find_unknown(item, is_dropping);
+        if (is_dropping && is_unknown(item)) {
+            tt_json_remove_item(&items);
+        }
+    }
+    return is_found;
+}
+
+/* Adds to text those fields of object that cannot be changed and differ, and that do, or do not,
+ * hold something unknown in the step's wanted. */
+static void list_fixed(const struct tt_step *step, const struct tt_object *object, bool has_unknown,
+                       struct tt_buf *text)
+{
+    struct tt_issues causes;
+    tt_issues_init(&causes, object->arena);
+    tt_object_check_fixed(object, &step->old, &causes);
+    for (size_t i = 0; i < causes.count; i++) {
+        struct tt_str field = causes.items[i].field;
+        const char *path = tt_arena_strndup(object->arena, field.ptr, field.len);
+        if (path != NULL &&
+            find_unknown(tt_json_mut_get(step->wanted.root, path), false) == has_unknown) {
+            tt_buf_printf(text, "%s%s", text->len > 0 ? ", " : "", path);
+        }
+    }
+}
+
+int tt_step_foresee(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf fields;
+    struct tt_object known = step->wanted;
+    struct tt_issues issues;
+    if (step->kind != TT_STEP_UPDATE || step->unknown_count == 0) {
+        return TT_OK;
+    }
+    tt_buf_init(&fields, WHY_MAX);
+    tt_issues_init(&issues, world->arena);
+    known.root = tt_json_copy_values(known.doc, known.root);
+    if (known.root == NULL) {
+        return no_room(err);
+    }
+    (void)find_unknown(known.root, true); /* there are some */
+    if (tt_object_adopt(&known, TT_FIELDS_WARN, &issues, NULL) == TT_OK &&
+        tt_object_prepare_update(&known, &step->old, TT_PART_MAIN, NULL) == TT_OK) {
+        list_fixed(step, &known, false, &fields); /* as they will be stored, not as written */
+    }
+    if (fields.len > 0) {
+        return replace_for(world, step, tt_buf_view(&fields), err);
+    }
+    list_fixed(step, &step->wanted, true, &fields);
+    if (fields.len == 0) {
+        return TT_OK;
+    }
+    if (why_not_replace(world, step, "") != NULL) {
+        tt_buf_c(&fields, " cannot be changed, and it may not be replaced: this fails if what is "
+                          "known later differs");
+        step->why = keep_message(world, tt_buf_view(&fields));
+        return TT_OK;
+    }
+    tt_buf_c(&fields, ", unless what is known later is as before");
+    return replace_for(world, step, tt_buf_view(&fields), err);
 }
 
 bool tt_step_is_changing(const struct tt_step *step)

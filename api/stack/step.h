@@ -28,9 +28,10 @@ struct tt_step {
     bool is_adoption;           /* the object was nobody's */
     bool is_drift;              /* nobody asked for the change here: somebody made another */
     bool is_pared;              /* old and wanted lack resources that are the same (edit.h) */
-    size_t unknown_count;       /* fields whose values are not there yet: it must wait */
-    struct tt_str unknown;      /* the first of them */
-    const char *why;            /* REFUSED, REPLACE: for people; in the arena */
+    struct tt_str kept;    /* pared: the only one that is the same and is not left out; may be "" */
+    size_t unknown_count;  /* fields whose values are not there yet: it must wait */
+    struct tt_str unknown; /* the first of them */
+    const char *why;       /* REFUSED, REPLACE: for people; in the arena */
     struct tt_str successor;    /* REPLACE: a new object of this name comes first; "": none does */
     const struct tt_item *item; /* what is stored; NULL: nothing */
     yyjson_val *stored;         /* parsed; NULL with item */
@@ -38,11 +39,12 @@ struct tt_step {
     struct tt_object wanted;    /* CREATE, REPLACE: the wish; UPDATE: the merged object */
 };
 struct tt_stack_world {
-    struct tt_version *version;   /* borrowed */
-    struct tt_arena *arena;       /* borrowed */
-    const struct tt_graph *graph; /* borrowed */
-    struct tt_stack_id stack;     /* borrowed; its name "": plain objects, of no stack */
-    bool is_back;                 /* an earlier spec is in force again, here or in an outer stack */
+    struct tt_version *version;    /* borrowed */
+    struct tt_arena *arena;        /* borrowed */
+    struct tt_arena *stored_arena; /* for a step's stored, if it is to live longer; may be NULL */
+    const struct tt_graph *graph;  /* borrowed */
+    struct tt_stack_id stack;      /* borrowed; its name "": plain objects, of no stack */
+    bool is_back; /* an earlier spec is in force again, here or in an outer stack */
     /* The JSON of an item, sealed or not, in the arena; false: it does not open. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
@@ -51,15 +53,21 @@ struct tt_stack_world {
     void *ctx; /* passed to these */
     /* Of plans: what parts will be, by their index; NULL: as they are. References lead there. */
     yyjson_val **planned;
-    const struct tt_future
-        *future; /* the same of objects beside the stack; borrowed; may be NULL */
+    struct tt_future *future; /* the same of objects beside the stack; borrowed; may be NULL */
 };
 int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
                  struct tt_step *ret_step, struct tt_err *err) TT_MUST_USE;
 /* The same for who only tells it: of a Stack that is there it costs what is edited. A step that
- * is_pared is NONE or UPDATE, has old in either case, and must not be written. */
+ * is_pared has old, and must not be written. */
 int tt_step_find_pared(const struct tt_stack_world *world, const struct tt_part *part,
                        struct tt_step *ret_step, struct tt_err *err) TT_MUST_USE;
+/* It is pared, and has to be found again with all resources: something is wrong, which is told with
+ * its place in the whole list, or the whole may be too large. */
+bool tt_step_needs_whole(const struct tt_step *step);
+/* For who tells an UPDATE with unknown values: it becomes a REPLACE where a field that cannot be
+ * changed differs, or is among them. */
+int tt_step_foresee(const struct tt_stack_world *world, struct tt_step *step,
+                    struct tt_err *err) TT_MUST_USE;
 bool tt_step_is_changing(const struct tt_step *step); /* an object is written: wanted */
 /* Of a CREATE: sets is_drift if somebody else has deleted the object, and not the stack itself.
  * is_good: the stack was ready with this spec; while a new one comes up, or an earlier one again,
@@ -69,6 +77,9 @@ int tt_step_find_deletion(const struct tt_stack_world *world, bool is_good, stru
 /* TT_EFORBIDDEN: may_read says no. */
 int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                       struct tt_err *err) TT_MUST_USE;
+/* What is stored at a place; NULL: nothing. */
+const struct tt_item *tt_world_item(const struct tt_stack_world *world,
+                                    const struct tt_object_ref *ref);
 /* The stored object at a place: *ret_item and *ret_root are NULL when there is none. */
 int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                  const struct tt_item **ret_item, yyjson_val **ret_root,

@@ -11,6 +11,7 @@
  * undone and does it, for each object commits together with the row that remembers it. */
 #include <stdarg.h>
 
+#include "api/stack/settled.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack_memory.h"
 #include "reconciler/infrastructure/stack_reading.h"
@@ -169,6 +170,31 @@ static int make_states(struct stack_pass *plan, struct tt_err *err)
     return TT_OK;
 }
 
+/* For plans (api/stack/settled.h); all is ready. That is not "as the spec wants it" where drift is
+ * ignored or an earlier spec is in force. A pass that is full leaves it to the next. */
+static int note_settled(struct stack_pass *plan, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf id;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&json, SAY_MAX);
+    if (plan->is_back || tt_drift_policy_of(plan->view.root) == TT_DRIFT_IGNORE ||
+        stack_check_room(plan, NULL) != TT_OK ||
+        !tt_settled_renew(&plan->world, plan->view.item, plan->view.root, &json)) {
+        return TT_OK;
+    }
+    tt_settled_id(&plan->id, &id);
+    return tt_pass_put_row(plan->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), &json, err);
+}
+
+static int forget_settled(struct stack_pass *plan, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf id;
+    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
+    tt_settled_id(&plan->id, &id);
+    return tt_pass_remove_row(plan->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
+}
+
 static int go_down(struct stack_pass *plan, struct tt_err *err)
 {
     size_t left = 0;
@@ -177,7 +203,8 @@ static int go_down(struct stack_pass *plan, struct tt_err *err)
         return r;
     }
     if (left == 0 && plan->pass->write_count == 0) {
-        r = stack_forget_history(plan, err);
+        r = forget_settled(plan, err);
+        r = r == TT_OK ? stack_forget_history(plan, err) : r;
         return r == TT_OK ? let_go(plan, err) : r;
     }
     plan->pass->recheck_ms = AGAIN_MS;
@@ -197,6 +224,7 @@ static int go_up(struct stack_pass *plan, struct tt_err *err)
     bool is_done = plan->ready_count == plan->graph.part_count && left == 0 && !plan->has_moved &&
                    !plan->is_awaiting;
     plan->pass->recheck_ms = is_done ? KEPT_AGAIN_MS : AGAIN_MS;
+    r = r == TT_OK && is_done ? note_settled(plan, err) : r;
     return r == TT_OK ? stack_write_status(plan, TT_STR(""), err) : r;
 }
 
@@ -279,7 +307,7 @@ static int forget_all(struct stack_pass *plan, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         r = tt_pass_remove_row(plan->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
     }
-    return r;
+    return r == TT_OK ? forget_settled(plan, err) : r;
 }
 
 static int plan_view(struct stack_pass *plan, struct tt_err *err)

@@ -31,15 +31,15 @@ static const char *const objects[] = {
     MAP(",\"data\":null"),
     INNER(""),
     INNER("{\"name\":\"in\",\"protect\":true,\"object\":" MAP("") "}"),
-    MAP(",\"data\":{\"a\":\"${r0.data.a}\"}"),
+    MAP(",\"data\":{\"a\":\"${r0.data.a}\"}"), /* at first, r0 is a ConfigMap */
     MAP(",\"data\":{\"a\":\"${parameters.p}\"}"),
     MAP(",\"dada\":{}"),
     "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}", /* not eve's to make */
 };
-static const char *const heads[] = {"", "\"parameters\":{\"p\":\"1\"},",
-                                    "\"parameters\":{\"p\":\"2\"},", "\"driftLimit\":3,",
-                                    "\"driftLimit\":0,"};
-enum { GOOD_OPTIONS = 7, GOOD_OBJECTS = 6, GOOD_HEADS = 4 };
+static const char *const heads[] = {"\"parameters\":{\"p\":\"1\"},",
+                                    "\"parameters\":{\"p\":\"2\"},\"driftLimit\":3,",
+                                    "\"parameters\":{\"p\":[]},", "\"driftLimit\":0,", ""};
+enum { GOOD_OPTIONS = 7, GOOD_OBJECTS = 8, GOOD_HEADS = 2 };
 #define COUNT(list) (sizeof(list) / sizeof(list)[0])
 
 struct resource {
@@ -67,6 +67,7 @@ static struct wish any_wish(struct tt_rng *rng)
         wish.resources[i] =
             (struct resource){i, tt_rng_below(rng, GOOD_OPTIONS), tt_rng_below(rng, GOOD_OBJECTS)};
     }
+    wish.resources[0].object = 0;
     return wish;
 }
 
@@ -194,6 +195,9 @@ static const char *line_of_whole(struct play *play, const struct tt_part *part)
         step.why = tt_err_cause(&cause);
     }
     assert_int_equal(tt_lines_add_step(&lines, &world, &step, NULL), TT_OK);
+    if (step.kind == TT_STEP_UPDATE) { /* what was not checked again is fine */
+        assert_int_equal(admission_stack_create(&play->admission, &step.wanted, NULL), TT_OK);
+    }
     return first_line(play, lines.changes);
 }
 

@@ -422,6 +422,105 @@ static void a_server_that_goes_takes_nothing_from_a_stack_of_its_name(void **sta
     assert_null(strstr(plan(fixture, SHOP("")), "ConfigMap old"));
 }
 
+/* The plan for a DNSRecordSet of the shop's, called "a", whose wish has these; "new" is not there
+ * yet. */
+static const char *plan_record(struct fixture *fixture, const char *more, const char *name,
+                               const char *value)
+{
+#define RECORD "{\"apiVersion\":\"dns.tutti.dev/v1\",\"kind\":\"DNSRecordSet\","
+#define RECORD_SPEC                                                                                \
+    "\"spec\":{\"zone\":\"z.test\",\"type\":\"TXT\",\"name\":\"%s\",\"values\":[\"%s\"]}}"
+    put(fixture, "o/dns.tutti.dev/dnsrecordsets/default/r",
+        tt_arena_printf(fixture->arena, RECORD META("r", MARK) "," RECORD_SPEC, "a", "v"));
+    return plan(
+        fixture,
+        tt_arena_printf(
+            fixture->arena,
+            SHOP(PART_MAP("new", "") ",{\"name\":\"r\"%s,\"object\":" RECORD RECORD_SPEC "}"), more,
+            name, value));
+#undef RECORD_SPEC
+#undef RECORD
+}
+
+static void an_unknown_value_hides_no_replacement(void **state)
+{
+    static const char later[] = "${new.metadata.uid}", protect[] = ",\"protect\":true";
+    struct fixture *fixture = *state;
+    assert_non_null(
+        strstr(plan_record(fixture, "", "a", later), "update default/shop r DNSRecordSet r - "));
+    assert_non_null(strstr(plan_record(fixture, "", "b", later),
+                           "replace default/shop r DNSRecordSet r spec.name "));
+    assert_non_null(strstr(plan_record(fixture, protect, "b", later),
+                           "refuse default/shop r DNSRecordSet r it is protected"));
+    assert_non_null(
+        strstr(plan_record(fixture, "", later, "v"),
+               "replace default/shop r DNSRecordSet r spec.name, unless what is known"));
+    assert_non_null(
+        strstr(plan_record(fixture, protect, later, "v"),
+               "update default/shop r DNSRecordSet r spec.name cannot be changed, and"));
+}
+
+static void a_change_that_an_earlier_stack_has_not_seen_says_so(void **state)
+{
+#define USER STACK("shop", RESOURCES(PART_MAP("user", "\"a\":\"${configmap/given:data.a}\"")))
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/given", MAP("given", "\"a\":\"1\""));
+    assert_non_null(
+        strstr(plan(fixture, "[" USER "," MAP("given", "\"a\":\"2\"") "]"), "a stack before it"));
+    assert_null(
+        strstr(plan(fixture, "[" MAP("given", "\"a\":\"2\"") "," USER "]"), "a stack before it"));
+#undef USER
+}
+
+/* Apply replaces the list as a whole, whatever the annotation remembers. */
+static void what_somebody_has_added_to_a_resource_is_told(void **state)
+{
+    struct fixture *fixture = *state;
+    yyjson_mut_doc *doc = NULL;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    assert_int_equal(tt_json_parse(fixture->arena,
+                                   TT_STR(STACK("shop", RESOURCES(PART_MAP("a", "")))),
+                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                     0);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    yyjson_mut_val *first = yyjson_mut_arr_get_first(tt_json_mut_get(root, "spec.resources"));
+    assert_int_equal(tt_applied_set(doc, root, NULL), 0);
+    assert_true(tt_json_put(doc, first, TT_STR("protect"), yyjson_mut_true(doc)));
+    tt_json_mut_write(&text, root);
+    put(fixture, "o/infra.tutti.dev/stacks/default/shop", text.ptr);
+    assert_non_null(
+        strstr(plan(fixture, SHOP(PART_MAP("a", ""))), "spec.resources[a].protect before=true\n"));
+}
+
+/* It is nearly as large as an object may be, so that its step is found twice. */
+static void an_edit_of_all_resources_of_the_largest_stack_has_room(void **state)
+{
+    struct fixture *fixture = *state;
+    const char *lists[2];
+    for (size_t side = 0; side < 2; side++) {
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+        for (unsigned i = 0; text.len < TT_OBJECT_SIZE_MAX; i++) {
+            tt_buf_printf(&text,
+                          "%s{\"name\":\"r%u\",\"deletionPolicy\":\"Delete\",\"object\":{"
+                          "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"data\":{\"a\":\"%zu\"",
+                          i > 0 ? "," : "", i, side);
+            for (int key = 'b'; key <= 'h'; key++) {
+                tt_buf_printf(&text, ",\"%c\":\"\"", key);
+            }
+            tt_buf_c(&text, "}}}");
+        }
+        lists[side] =
+            tt_arena_printf(fixture->arena, "\"suspend\":true," RESOURCES("%s"), text.ptr);
+    }
+    put_stack(fixture, "shop", "", lists[0], "");
+    const char *text =
+        plan(fixture, tt_arena_printf(fixture->arena, "[" STACK("shop", "%s") "]", lists[1]));
+    assert_non_null(strstr(text, "update - - Stack shop"));
+    assert_null(strstr(text, "spec.resources"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -446,6 +545,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_inner_stack_that_retains_lets_go_of_its_objects, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_server_that_goes_takes_nothing_from_a_stack_of_its_name,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(an_unknown_value_hides_no_replacement, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_change_that_an_earlier_stack_has_not_seen_says_so, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_somebody_has_added_to_a_resource_is_told, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_edit_of_all_resources_of_the_largest_stack_has_room,
                                         setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
