@@ -151,6 +151,12 @@ class Stacks(unittest.TestCase):
         self.call("POST", STACKS, stack("coup", crown), user="bob", code=403)
         self.call("POST", STACKS, stack("coup", {"name": "in", "object": stack("in", crown)}),
                   user="bob", code=403)  # fmt: skip
+        self.ctl("apply", "-f", self.write("bobs.json", mine))
+        for verbs, unchanged in ((["create"], 2), (["update"], 2), ([], 0)):
+            rules[0]["verbs"] = ["get", "delete", *verbs]
+            self.call("PUT", f"{path}/roles/bob", role)
+            told = self.call("POST", PLAN, {"objects": [mine]}, user="bob")
+            self.assertEqual(told["summary"]["unchanged"], unchanged, told)
         self.call("DELETE", f"{STACKS}/bobs", user="bob")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
@@ -354,6 +360,31 @@ class Stacks(unittest.TestCase):
         self.ctl("apply", "-f", path)
         self.assertEqual(len(self.call("GET", f"{STACKS}/large")["spec"]["resources"]), 1199)
         self.ctl("delete", "stack", "large")
+
+    def test_drift_in_a_large_stack_is_found_among_what_is_not_looked_at(self):
+        path = self.write("calm.json", stack("calm", *chain()[:50], driftPolicy="report"))
+        self.ctl("apply", "-f", path, "--wait")
+        self.ctl("drift", "calm")
+        before_last = self.call("GET", f"{MAPS}/{link(48)}")
+        self.call("PUT", f"{MAPS}/{link(48)}", {**before_last, "data": {"n": "theirs"}})
+        self.call("DELETE", f"{MAPS}/{link(49)}")
+        self.assertIn("1 to create, 1 to change, 48 unchanged", self.ctl("drift", "calm", code=2))
+        self.ctl("delete", "stack", "calm")
+
+    def test_a_stack_sees_the_other_files_whatever_they_are_called(self):
+        def given(value):
+            self.write("files/z.json", {"apiVersion": "v1", "kind": "ConfigMap",
+                                        "metadata": {"name": "given"}, "data": {"n": value}})
+
+        files = f"{self.cluster.dir}/files"
+        os.mkdir(files)
+        self.write("files/a.json",
+                   stack("user", config_map("user-a", {"n": "${configmap/given:data.n}!"})))
+        given("1")
+        self.ctl("apply", "-f", files, "--wait")
+        given("2")
+        self.assertIn('"1!" → "2!"', self.ctl("plan", "-f", files, code=2))
+        self.ctl("delete", "-f", files)
 
     def test_a_stack_lets_go_of_its_objects_when_that_is_asked_for(self):
         safe = config_map("left", {"a": "1"}, protect=True)
