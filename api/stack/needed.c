@@ -5,11 +5,25 @@
 enum { CHUNK = 2 << 10, OBJECT_MAX = 64 << 20, HELD_MAX = 2 << 20 /* and one object more */ };
 
 struct tt_need {
-    uint32_t waiting_count; /* resources that need it and are not planned yet */
+    uint32_t waiting_count; /* resources and outputs that need it and are not planned yet */
     struct tt_arena *arena; /* owned; of its stored object; NULL: it is not held */
 };
 
-bool tt_needed_init(struct tt_needed *needed, const struct tt_graph *graph, struct tt_arena *arena)
+static int count_output(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    const struct tt_needed *needed = ctx;
+    struct tt_reference reference;
+    bool is_part = tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_PART;
+    const struct tt_part *part = is_part ? tt_graph_part(needed->graph, reference.name) : NULL;
+    (void)path;
+    if (part != NULL) {
+        needed->needs[part - needed->graph->parts].waiting_count++;
+    }
+    return 0;
+}
+
+bool tt_needed_init(struct tt_needed *needed, const struct tt_graph *graph, yyjson_val *outputs,
+                    struct tt_arena *arena)
 {
     size_t count = graph->part_count;
     yyjson_val **planned = tt_arena_alloc(arena, count * sizeof(yyjson_val *));
@@ -25,6 +39,8 @@ bool tt_needed_init(struct tt_needed *needed, const struct tt_graph *graph, stru
         }
     }
     *needed = (struct tt_needed){.graph = graph, .planned = planned, .needs = needs};
+    const struct tt_reference_visit visit = {count_output, needed};
+    TT_IGNORE(tt_references_each(NULL, outputs, NULL, &visit)); /* it gives 0 */
     return true;
 }
 

@@ -17,10 +17,11 @@ struct tt_needed {
     struct tt_need *needs;        /* by the index of parts */
     size_t size;                  /* bytes that are held */
 };
-bool tt_needed_init(struct tt_needed *needed, const struct tt_graph *graph,
+/* outputs: of the stack; what they refer to is needed to the end. May be NULL. */
+bool tt_needed_init(struct tt_needed *needed, const struct tt_graph *graph, yyjson_val *outputs,
                     struct tt_arena *arena) TT_MUST_USE;
 void tt_needed_fini(struct tt_needed *needed);
-/* A resource that is not planned yet needs it. */
+/* An output needs it, or a resource that is not planned yet. */
 bool tt_is_needed(const struct tt_needed *needed, const struct tt_part *part);
 /* Where its stored object is to be read; NULL: anywhere, it will not be held. */
 struct tt_arena *tt_needed_arena(struct tt_needed *needed, const struct tt_part *part);

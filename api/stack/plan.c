@@ -302,6 +302,25 @@ static int plan_beyond(struct planner *planner, struct stack *stack, const struc
     return r == TT_OK && is_stack ? plan_inner(planner, step, wanted, planned, err) : r;
 }
 
+/* A stack that was planned earlier has taken the object, or the outputs of its stack, as they are
+ * stored. What was not there it has told as known later. */
+static void tell_if_missed(const struct planner *planner, const struct tt_stack_world *world,
+                           struct tt_step *step)
+{
+    const struct tt_object_ref stack = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
+                                        world->stack.ns, world->stack.name};
+    if ((step->kind == TT_STEP_UPDATE || step->kind == TT_STEP_REPLACE) &&
+        (tt_future_was_missed(&planner->future, &step->part->ref) ||
+         tt_future_was_missed(&planner->future, &stack))) {
+        const char *why = tt_arena_printf(
+            planner->scratch,
+            "%s%sa stack before it may use this, and is planned without the change: "
+            "put that stack behind it",
+            step->why != NULL ? step->why : "", step->why != NULL ? "; " : "");
+        step->why = why != NULL ? why : step->why;
+    }
+}
+
 static int look_at(struct planner *planner, const struct tt_stack_world *world, struct stack *stack,
                    const struct tt_part *part, struct tt_step *ret_step, struct tt_err *err)
 {
@@ -310,6 +329,7 @@ static int look_at(struct planner *planner, const struct tt_stack_world *world, 
     int r = tt_step_find(&holding, part, ret_step, err);
     r = r == TT_OK ? leave_drift(planner, world, stack->root, ret_step, err) : r;
     r = r == TT_OK ? tt_step_foresee(world, ret_step, err) : r;
+    tell_if_missed(planner, world, ret_step);
     return r == TT_OK ? check_new(planner, ret_step, err) : r;
 }
 
@@ -375,7 +395,8 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
     int r = tt_inventory_place(planner->source->version, planner->keep, &stack->id, graph, err);
     struct tt_stack_world world = world_of(planner, graph);
     world.stack = stack->id;
-    if (!tt_needed_init(&stack->needed, graph, planner->keep)) {
+    if (!tt_needed_init(&stack->needed, graph, tt_json_get(stack->root, "spec.outputs"),
+                        planner->keep)) {
         return no_room(err);
     }
     world.planned = stack->needed.planned;
@@ -385,8 +406,8 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
         clear_scratch(planner);
     }
     planner->depth--;
-    tt_needed_fini(&stack->needed); /* it holds nothing more, unless planning has failed */
     r = r == TT_OK ? plan_outputs(planner, &world, stack->root, ret_seen, err) : r;
+    tt_needed_fini(&stack->needed);
     const struct tt_listed listed = {graph, stack->settled.revision, stack->settled.is_edited};
     return r == TT_OK ? tell_leaving(planner, &stack->id, &listed, false, err) : r;
 }
@@ -478,9 +499,8 @@ static int look_at_object(struct planner *planner, const struct tt_stack_world *
         clear_scratch(planner); /* there is no room for both */
         r = tt_step_find(world, part, ret_step, err);
     }
-    if (ret_step->kind == TT_STEP_UPDATE && tt_future_was_missed(&planner->future, &part->ref)) {
-        ret_step->why = "a stack before it refers to it, and is planned without this change: put "
-                        "it before that stack";
+    if (!tt_kind_is_stack(part->kind)) { /* of a stack its resources say it */
+        tell_if_missed(planner, world, ret_step);
     }
     return r == TT_OK ? check_new(planner, ret_step, err) : r;
 }

@@ -97,6 +97,34 @@ static bool mark(const struct tt_stack_world *world, const struct tt_part *part,
             tt_json_put_str(doc, annotations, TT_STR(TT_STACK_BACK), TT_STR("true")));
 }
 
+static bool is_unknown(yyjson_mut_val *val)
+{
+    return tt_str_starts(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN));
+}
+
+/* A Secret's stringData goes into data as base64, in which nobody would see that it is unknown. */
+static bool fold_unknown(const struct tt_object *wish)
+{
+    yyjson_mut_val *texts =
+        tt_kind_holds_secrets(wish->kind) ? yyjson_mut_obj_get(wish->root, "stringData") : NULL;
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(texts);
+    bool ok = true;
+    for (yyjson_mut_val *key; ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
+        if (!is_unknown(yyjson_mut_obj_iter_get_val(key))) {
+            continue;
+        }
+        yyjson_mut_val *data = yyjson_mut_obj_get(wish->root, "data");
+        if (!yyjson_mut_is_obj(data)) { /* it is unknown as a whole, if anything */
+            data = yyjson_mut_obj(wish->doc);
+            ok = tt_json_put(wish->doc, wish->root, TT_STR("data"), data);
+        }
+        ok =
+            ok && tt_json_put(wish->doc, data, tt_json_mut_str_of(key),
+                              tt_json_copy_values(wish->doc, yyjson_mut_obj_iter_remove(&members)));
+    }
+    return ok;
+}
+
 /* The object as the stack wants it, with the memory of what it wants. */
 static int make_wish(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
 {
@@ -119,6 +147,9 @@ static int make_wish(const struct tt_stack_world *world, struct tt_step *step, s
     if (r == TT_OK) {
         yyjson_mut_doc_set_root(wish->doc, wish->root);
         r = tt_applied_set(wish->doc, wish->root, err);
+    }
+    if (r == TT_OK && step->unknown_count > 0 && !fold_unknown(wish)) {
+        r = no_room(err);
     }
     return r == TT_OK && !tt_object_fold(wish->kind, wish->doc, wish->root) ? no_room(err) : r;
 }
@@ -397,47 +428,79 @@ bool tt_step_needs_whole(const struct tt_step *step)
 
 /* ---- with unknown values ---- */
 
-static bool is_unknown(yyjson_mut_val *val)
+/* It is one, or holds one. Bounded by the depth of documents. */
+static bool holds_unknown(yyjson_mut_val *val)
 {
-    return tt_str_starts(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN));
-}
-
-/* It is one, or holds one; with is_dropping those within it go. Bounded by the depth of documents.
- */
-static bool find_unknown(yyjson_mut_val *val, bool is_dropping)
-{
-    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(val);
-    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(val);
     bool is_found = is_unknown(val);
-    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
-        is_found |= find_unknown(yyjson_mut_obj_iter_get_val(key), is_dropping);
-        if (is_dropping && is_unknown(yyjson_mut_obj_iter_get_val(key))) {
-            (void)yyjson_mut_obj_iter_remove(&members); /* the value is not needed */
-        }
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        is_found = is_found || holds_unknown(item);
     }
-    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
-        is_found |= find_unknown(item, is_dropping);
-        if (is_dropping && is_unknown(item)) {
-            tt_json_remove_item(&items);
-        }
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        is_found = is_found || holds_unknown(item);
     }
     return is_found;
 }
 
-/* Adds to text those fields of object that cannot be changed and differ, and that do, or do not,
- * hold something unknown in the step's wanted. */
-static void list_fixed(const struct tt_step *step, const struct tt_object *object, bool has_unknown,
-                       struct tt_buf *text)
+/* The field holds something unknown, or lies within what is. */
+static bool is_in_doubt(yyjson_mut_val *val, struct tt_str field)
+{
+    struct tt_str member;
+    while (!is_unknown(val) && tt_path_next(&field, &member)) {
+        val = tt_json_member(val, member);
+    }
+    return holds_unknown(val);
+}
+
+/* A copy of val in which all that is unknown has turned out as it was, or is left out where nothing
+ * was. NULL: so is val itself; or *ret_is_full. Bounded by the depth of documents. */
+static yyjson_mut_val *as_before(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
+                                 bool *ret_is_full)
+{
+    if (is_unknown(val) && was == NULL) {
+        return NULL;
+    }
+    yyjson_mut_val *copy = yyjson_mut_is_obj(val) ? yyjson_mut_obj(doc)
+                           : yyjson_mut_is_arr(val)
+                               ? yyjson_mut_arr(doc)
+                               : tt_json_copy_values(doc, is_unknown(val) ? was : val);
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(was);
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(was);
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    *ret_is_full |= copy == NULL;
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        yyjson_mut_val *old =
+            holds_unknown(item) ? yyjson_mut_obj_iter_getn(&members, name.ptr, name.len) : NULL;
+        yyjson_mut_val *member = as_before(doc, item, old, ret_is_full);
+        *ret_is_full |=
+            member != NULL && !yyjson_mut_obj_add(copy, tt_json_copy_values(doc, key), member);
+    }
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        yyjson_mut_val *next = as_before(doc, item, yyjson_mut_arr_iter_next(&items), ret_is_full);
+        *ret_is_full |= next != NULL && !yyjson_mut_arr_append(copy, next);
+    }
+    return copy;
+}
+
+/* Adds to text the fields of object that cannot be changed and differ; with only_in_doubt those of
+ * them that depend on what is unknown. */
+static void list_fixed(const struct tt_object *object, const struct tt_object *old,
+                       bool only_in_doubt, struct tt_buf *text)
 {
     struct tt_issues causes;
     tt_issues_init(&causes, object->arena);
-    tt_object_check_fixed(object, &step->old, &causes);
+    tt_object_check_fixed(object, old, &causes);
     for (size_t i = 0; i < causes.count; i++) {
         struct tt_str field = causes.items[i].field;
-        const char *path = tt_arena_strndup(object->arena, field.ptr, field.len);
-        if (path != NULL &&
-            find_unknown(tt_json_mut_get(step->wanted.root, path), false) == has_unknown) {
-            tt_buf_printf(text, "%s%s", text->len > 0 ? ", " : "", path);
+        if (!only_in_doubt || is_in_doubt(object->root, field)) {
+            tt_buf_printf(text, "%s%.*s", text->len > 0 ? ", " : "", TT_STR_ARG(field));
         }
     }
 }
@@ -452,19 +515,19 @@ int tt_step_foresee(const struct tt_stack_world *world, struct tt_step *step, st
     }
     tt_buf_init(&fields, WHY_MAX);
     tt_issues_init(&issues, world->arena);
-    known.root = tt_json_copy_values(known.doc, known.root);
-    if (known.root == NULL) {
+    bool is_full = false;
+    known.root = as_before(known.doc, known.root, step->old.root, &is_full);
+    if (is_full) {
         return no_room(err);
     }
-    (void)find_unknown(known.root, true); /* there are some */
     if (tt_object_adopt(&known, TT_FIELDS_WARN, &issues, NULL) == TT_OK &&
         tt_object_prepare_update(&known, &step->old, TT_PART_MAIN, NULL) == TT_OK) {
-        list_fixed(step, &known, false, &fields); /* as they will be stored, not as written */
+        list_fixed(&known, &step->old, false, &fields); /* as they will be stored, not as written */
     }
     if (fields.len > 0) {
         return replace_for(world, step, tt_buf_view(&fields), err);
     }
-    list_fixed(step, &step->wanted, true, &fields);
+    list_fixed(&step->wanted, &step->old, true, &fields);
     if (fields.len == 0) {
         return TT_OK;
     }

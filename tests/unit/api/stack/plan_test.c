@@ -460,6 +460,65 @@ static void an_unknown_value_hides_no_replacement(void **state)
                "update default/shop r DNSRecordSet r spec.name cannot be changed, and"));
 }
 
+/* The shop's "f", which cannot be changed, is to hold this; beside "new", which is not there yet.
+ */
+static void assert_fixed(struct fixture *fixture, const char *kind, const char *data,
+                         const char *why)
+{
+    const char *text = plan(
+        fixture,
+        tt_arena_printf(fixture->arena,
+                        SHOP(PART_MAP("new", "") "," PART(
+                            "f", "{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"immutable\":true,%s}")),
+                        kind, data));
+    const char *line =
+        tt_arena_printf(fixture->arena, "replace default/shop f %s f %s ", kind, why);
+    if (strstr(text, line) == NULL) {
+        fail_msg("no \"%s\" in\n%s", line, text);
+    }
+}
+
+static void what_is_certain_is_told_from_what_is_known_later(void **state)
+{
+#define LATER "\"${new.metadata.uid}\""
+    static const char maybe[] = "data, unless what is known later is as before";
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/f",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
+            "f", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\",\"b\":\"x\"}}");
+    put(fixture, "o/core/secrets/default/f",
+        "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"," META(
+            "f", MARK) ",\"type\":\"Opaque\",\"immutable\":true,\"data\":{\"a\":\"MQ==\",\"b\":"
+                       "\"eA==\"}}");
+    assert_fixed(fixture, "ConfigMap", "\"data\":{\"a\":\"2\",\"b\":" LATER "}", "data");
+    assert_fixed(fixture, "ConfigMap", "\"data\":{\"a\":\"1\",\"b\":" LATER "}", maybe);
+    assert_fixed(fixture, "ConfigMap", "\"data\":\"${configmap/none:data}\"", maybe);
+    assert_fixed(fixture, "Secret", "\"stringData\":{\"a\":\"2\",\"b\":" LATER "}", "data");
+    assert_fixed(fixture, "Secret", "\"stringData\":{\"b\":" LATER ",\"a\":\"1\"}", maybe);
+#undef LATER
+}
+
+/* No resource of the shop needs "k". */
+static void a_change_reaches_another_stack_by_way_of_an_output(void **state)
+{
+#define OUTPUTS "\"outputs\":{\"o\":\"${k.data.a}\"},"
+#define FIRST   STACK("shop", OUTPUTS RESOURCES(PART_MAP("k", "\"a\":\"2\"")))
+#define SECOND  STACK("two", RESOURCES(PART_MAP("u", "\"a\":\"${stack/shop:status.outputs.o}\"")))
+    struct fixture *fixture = *state;
+    put_stack(fixture, "shop", "", OUTPUTS RESOURCES(PART_MAP("k", "\"a\":\"1\"")),
+              "\"outputs\":{\"o\":\"1\"}");
+    put(fixture, "o/core/configmaps/default/k",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META("k",
+                                                              MARK) ",\"data\":{\"a\":\"1\"}}");
+    assert_non_null(strstr(plan(fixture, "[" FIRST "," SECOND "]"),
+                           "ConfigMap u - -\n  data[a] after=\"2\"\n"));
+    assert_non_null(
+        strstr(plan(fixture, "[" SECOND "," FIRST "]"), "ConfigMap k a stack before it"));
+#undef SECOND
+#undef FIRST
+#undef OUTPUTS
+}
+
 static void a_change_that_an_earlier_stack_has_not_seen_says_so(void **state)
 {
 #define USER STACK("shop", RESOURCES(PART_MAP("user", "\"a\":\"${configmap/given:data.a}\"")))
@@ -553,6 +612,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(an_edit_of_all_resources_of_the_largest_stack_has_room,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(what_is_certain_is_told_from_what_is_known_later, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_change_reaches_another_stack_by_way_of_an_output, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
