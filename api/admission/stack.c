@@ -344,7 +344,7 @@ static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyj
 static int check(const struct judge *judge, const struct tt_object *object,
                  const struct judge *before, yyjson_val *outputs, struct tt_err *err)
 {
-    const bool *is_edited = /* without room all count as edited */
+    const bool *is_edited = /* in doubt all are */
         before ? tt_edit_find(object, &before->graph, &judge->graph, judge->scratch) : NULL;
     struct tt_issues issues;
     tt_issues_init(&issues, judge->scratch);

@@ -329,8 +329,8 @@ static void write_sorted_object(struct tt_buf *buf, yyjson_mut_val *obj)
         count > FEW_MEMBERS_MAX ? tt_xcalloc(count, sizeof *many) : NULL;
     struct member *members = many != NULL ? many : few;
     yyjson_mut_obj_iter iter = yyjson_mut_obj_iter_with(obj);
-    yyjson_mut_val *key;
-    for (size_t i = 0; (key = yyjson_mut_obj_iter_next(&iter)) != NULL; i++) {
+    for (size_t i = 0; i < count; i++) {
+        yyjson_mut_val *key = yyjson_mut_obj_iter_next(&iter);
         members[i] = (struct member){key_of(key), yyjson_mut_obj_iter_get_val(key)};
     }
     sort_members(members, count);

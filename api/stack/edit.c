@@ -191,7 +191,9 @@ const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *b
     {
         struct tt_str name = tt_json_mut_get_str(resource, "name");
         const struct tt_part *was = tt_graph_part(before, name), *is = tt_graph_part(after, name);
-        TT_ASSERT(is != NULL);
+        if (is == NULL) {
+            return NULL;
+        }
         is_edited[is - after->parts] =
             was == NULL || !tt_json_same(yyjson_mut_obj_get(resource, "object"), was->object);
     }

@@ -22,7 +22,7 @@ struct tt_stack_edit {
 int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_object *ret_old,
                  struct tt_str *ret_kept, struct tt_err *err) TT_MUST_USE;
 /* For tt_graph_check: which objects of `after` are not in `before` as they are now. stack, before:
- * both whole or both pared; after: whole. In the arena; NULL: no room. */
+ * both whole or both pared; after: whole. In the arena; NULL: it cannot be told. */
 const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *before,
                          const struct tt_graph *after, struct tt_arena *arena) TT_MUST_USE;
 
