@@ -4,9 +4,14 @@
 Most tests have a provider of their own, whose machines are files; one has real ones, with sshd in
 network namespaces (docs/examples/servers), where this machine can.
 
+Most of the time they wait for what comes on a schedule: the next look after 30 s, the next try
+after 10. So each class has a cluster of its own, and the classes run side by side.
+
 Usage: servers_test.py [--seed N] [--long N] [unittest arguments]
 """
+import concurrent.futures
 import http.server
+import io
 import os
 import random
 import shutil
@@ -16,7 +21,7 @@ import tempfile
 import threading
 import unittest
 
-from cluster import ROOT, Cluster, Settings, run_tests, wait_for
+from cluster import ROOT, Cluster, Settings, free_ports, run_tests, wait_for
 
 PATH = "/apis/infra.tutti.dev/v1/namespaces/default/servers"
 POOLS = "/apis/infra.tutti.dev/v1/namespaces/default/serverpools"
@@ -110,6 +115,13 @@ def can_make_namespaces():
     return made.returncode == 0
 
 
+def cards(*which):
+    """The MAC addresses of these links."""
+    said = subprocess.run(["ip", "-brief", "link", "show", *which], capture_output=True, text=True,
+                          check=True).stdout  # fmt: skip
+    return [line.split()[2] for line in said.splitlines()]
+
+
 def link_local(address):
     """The IPv6 address that a neighbour gave itself, out of its MAC address."""
     said = subprocess.run(["ip", "neigh", "show", address], capture_output=True, text=True,
@@ -119,7 +131,9 @@ def link_local(address):
     return "fe80::" + ":".join(f"{own[i]:02x}{own[i + 1]:02x}" for i in range(0, 8, 2))
 
 
-class Servers(unittest.TestCase):
+class ServerTest(unittest.TestCase):
+    """A cluster, and the providers in its folder."""
+
     @classmethod
     def setUpClass(cls):
         cls.dir = tempfile.mkdtemp(prefix="tutti-providers-")
@@ -169,6 +183,12 @@ class Servers(unittest.TestCase):
         path = f"{self.dir}/machines/{uid}"
         return os.path.exists(path) and path
 
+    def reason(self, name, path=SOFTWARE):
+        status = self.call("GET", f"{path}/{name}")["status"]
+        return next((c["reason"] for c in status.get("conditions", [])), "")
+
+
+class Leaders(ServerTest):
     def test_there_is_one_machine_whenever_the_leader_dies_and_none_afterwards(self):
         lost = server("lost")
         lost_uid = self.make(lost)
@@ -203,6 +223,8 @@ class Servers(unittest.TestCase):
         self.remove(lost)
         self.remove(left)
 
+
+class Providers(ServerTest):
     def test_a_failure_is_told_in_the_programs_words_and_tried_again(self):
         wish = server("ill", settings={"broken": "yes"})
         uid = self.make(wish)
@@ -256,89 +278,65 @@ class Servers(unittest.TestCase):
             self.remove(wish)
         self.call("POST", PATH, server("outside", "../files"), (422,))
 
+
+class HealthChecks(ServerTest):
+    @staticmethod
+    def pool(**check):
+        check.update(periodSeconds=1, failureThreshold=2)
+        spec = {"replicas": 1, "failureSeconds": 0, "healthCheck": check,
+                "server": {"provider": "files", "settings": {"address": "127.0.0.1"}}}
+        return {"apiVersion": "infra.tutti.dev/v1", "kind": "ServerPool",
+                "metadata": {"name": "asked"}, "spec": spec}  # fmt: skip
+
+    def members(self):
+        members = self.call("GET", f"{POOLS}/asked")["status"].get("members", [])
+        return {m["name"]: (m["step"], m.get("message", "")) for m in members}
+
+    def serves(self, pool):
+        """The name of its only server."""
+        self.call("POST", POOLS, pool, (201,))
+        wait_for("it serves", lambda: ("Serving", "") in self.members().values())
+        (first,) = self.members()
+        return first
+
+    def fails(self, first):
+        """Why it does, and its successor as well."""
+        wait_for("it fails", lambda: self.members()[first][0] == "Failed")
+        why = self.members()[first][1]
+        wait_for("another is no better", lambda: ("Joining", why) in self.members().values())
+        return why
+
+    def recovers_and_goes(self):
+        wait_for("one is enough", lambda: list(self.members().values()) == [("Serving", "")])
+        self.call("DELETE", f"{POOLS}/asked")
+        wait_for("all are gone", lambda: not self.call("GET", PATH)["items"])
+        wait_for("the pool, too", lambda: not self.call("GET", POOLS)["items"])
+
     def test_a_pool_asks_its_servers_and_replaces_only_by_one_that_answers(self):
         page = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
         self.addCleanup(page.server_close)
         self.addCleanup(page.shutdown)
         threading.Thread(target=page.serve_forever, daemon=True).start()
-        check = {"port": page.server_port, "path": "/fine", "periodSeconds": 1,
-                 "failureThreshold": 2}  # fmt: skip
-        spec = {"replicas": 1, "failureSeconds": 0, "healthCheck": check,
-                "server": {"provider": "files", "settings": {"address": "127.0.0.1"}}}
-        pool = {"apiVersion": "infra.tutti.dev/v1", "kind": "ServerPool",
-                "metadata": {"name": "asked"}, "spec": spec}  # fmt: skip
-        self.call("POST", POOLS, {**pool, "spec": {**spec, "healthCheck": {"path": "/"}}}, (422,))
-        self.call("POST", POOLS, pool, (201,))
-
-        def members():
-            members = self.call("GET", f"{POOLS}/asked")["status"].get("members", [])
-            return {m["name"]: (m["step"], m.get("message", "")) for m in members}
-
-        wait_for("it serves", lambda: ("Serving", "") in members().values())
-        (first,) = members()
+        self.call("POST", POOLS, self.pool(path="/"), (422,))
+        first = self.serves(self.pool(port=page.server_port, path="/fine"))
         Page.status = 500
-        why = "it answers with status 500"
-        wait_for("it fails", lambda: members()[first] == ("Failed", why))
-        wait_for("another is no better", lambda: ("Joining", why) in members().values())
+        self.assertEqual(self.fails(first), "it answers with status 500")
         Page.status = 200
-        wait_for("one is enough", lambda: list(members().values()) == [("Serving", "")])
-        self.call("DELETE", f"{POOLS}/asked")
-        wait_for("all are gone", lambda: not self.call("GET", PATH)["items"])
+        self.recovers_and_goes()
 
-    def keeps_out(self, address):
-        """A rule that lets in somebody else keeps us out, at once; without it we may come again."""
-        def may_come(*place):
-            with socket.socket(socket.AF_INET6 if place else socket.AF_INET) as caller:
-                caller.settimeout(0.3)
-                return caller.connect_ex(place or (address, 22)) == 0
+    def test_without_a_path_it_is_enough_that_a_server_accepts_connections(self):
+        (port,) = free_ports(1)
+        with socket.create_server(("127.0.0.1", port)) as silent:
+            first = self.serves(self.pool(port=port))
+            silent.settimeout(10)
+            with silent.accept()[0] as asked:
+                self.assertEqual(asked.recv(1), b"", "it hangs up without a word")
+        self.assertIn("refused", self.fails(first))
+        with socket.create_server(("127.0.0.1", port)):
+            self.recovers_and_goes()
 
-        rule = {"apiVersion": "infra.tutti.dev/v1", "kind": "FirewallRule",
-                "metadata": {"name": "login"},
-                "spec": {"servers": {}, "ports": [22], "from": ["10.177.0.0/16"]}}  # fmt: skip
-        rules = PATH.replace("servers", "firewallrules")
-        self.call("POST", rules, rule, (201,))
-        wait_for("it is in force", lambda: self.reason("login", rules) == "InForce", 10)
-        self.assertTrue(may_come())
-        rule = self.call("GET", f"{rules}/login")
-        rule["spec"]["from"] = ["192.0.2.7"]
-        self.call("PUT", f"{rules}/login", rule)
-        wait_for("we are kept out", lambda: not may_come(), 10)
-        rule = self.call("GET", f"{rules}/login")
-        rule["spec"]["from"] = ["fe80::/10"]
-        self.call("PUT", f"{rules}/login", rule)
-        bridge = socket.if_nametoindex("tutti-netns")
-        wait_for("we may come over IPv6", lambda: may_come(link_local(address), 22, 0, bridge), 10)
-        self.assertFalse(may_come())
-        self.call("DELETE", f"{rules}/login")
-        wait_for("we may come", may_come, 10)
-        self.loses_its_rules(rule, may_come)
 
-    def loses_its_rules(self, rule, may_come):
-        """Somebody empties the firewall by hand: one rule comes back, the other is only told."""
-        rules = PATH.replace("servers", "firewallrules")
-        policies = {"login": "repair", "web": "report"}
-        for name, policy in policies.items():
-            spec = {"servers": {}, "ports": [22 if name == "login" else 80], "driftPolicy": policy}
-            self.call("POST", rules, {**rule, "metadata": {"name": name}, "spec": spec}, (201,))
-        for name in policies:
-            wait_for("it is in force", lambda name=name: self.reason(name, rules) == "InForce", 10)
-        number = int(self.call("GET", f"{PATH}/web")["status"]["address"].split(".")[-1])
-        subprocess.run(["ip", "netns", "exec", f"tutti-{number}", "nft", "flush", "chain", "inet",
-                        "tutti", "input"], check=True)  # fmt: skip
-        self.assertFalse(may_come())
-        wait_for("we may come again", may_come, 45)
-        wait_for("it is told", lambda: self.reason("web", rules) == "Drifted", 10)
-        wait_for("it is back", lambda: self.reason("login", rules) == "InForce", 10)
-        gone = {"FirewallRule/web": {"ports on web": (None, "[80]")}}
-        self.assertEqual(self.cluster.drift(), gone)
-        changed = self.call("GET", f"{rules}/web")
-        changed["spec"]["ports"] = [81]
-        self.call("PUT", f"{rules}/web", changed)
-        wait_for("a change is applied", lambda: self.reason("web", rules) == "InForce", 10)
-        self.assertIn("All is as wanted", self.cluster.ctl("drift"))
-        for name in policies:
-            self.call("DELETE", f"{rules}/{name}")
-
+class Software(ServerTest):
     def software(self, name, version):
         return {"apiVersion": "infra.tutti.dev/v1", "kind": "Software", "metadata": {"name": name},
                 "spec": {"server": "host", "provider": "lines", "playbook": name,
@@ -394,11 +392,63 @@ class Servers(unittest.TestCase):
         wait_for("its program, too", lambda: not processes_of(f"{self.dir}/lines"), 10)
         self.remove(host)
 
-    def reason(self, name, path=SOFTWARE):
-        status = self.call("GET", f"{path}/{name}")["status"]
-        return next((c["reason"] for c in status.get("conditions", [])), "")
 
-    @unittest.skipUnless(can_make_namespaces(), "needs root, ip, ssh and sshd")
+@unittest.skipUnless(can_make_namespaces(), "needs root, ip, ssh and sshd")
+class RealMachines(ServerTest):
+    def keeps_out(self, address):
+        """A rule that lets in somebody else keeps us out, at once; without it we may come again."""
+        def may_come(*place):
+            with socket.socket(socket.AF_INET6 if place else socket.AF_INET) as caller:
+                caller.settimeout(0.3)
+                return caller.connect_ex(place or (address, 22)) == 0
+
+        rule = {"apiVersion": "infra.tutti.dev/v1", "kind": "FirewallRule",
+                "metadata": {"name": "login"},
+                "spec": {"servers": {}, "ports": [22], "from": ["10.177.0.0/16"]}}  # fmt: skip
+        rules = PATH.replace("servers", "firewallrules")
+        self.call("POST", rules, rule, (201,))
+        wait_for("it is in force", lambda: self.reason("login", rules) == "InForce", 10)
+        self.assertTrue(may_come())
+        rule = self.call("GET", f"{rules}/login")
+        rule["spec"]["from"] = ["192.0.2.7"]
+        self.call("PUT", f"{rules}/login", rule)
+        wait_for("we are kept out", lambda: not may_come(), 10)
+        rule = self.call("GET", f"{rules}/login")
+        rule["spec"]["from"] = ["fe80::/10"]
+        self.call("PUT", f"{rules}/login", rule)
+        bridge = socket.if_nametoindex("tutti-netns")
+        wait_for("we may come over IPv6", lambda: may_come(link_local(address), 22, 0, bridge), 10)
+        self.assertFalse(may_come())
+        self.call("DELETE", f"{rules}/login")
+        wait_for("we may come", may_come, 10)
+        self.loses_its_rules(rule, may_come)
+
+    def loses_its_rules(self, rule, may_come):
+        """Somebody empties the firewall by hand: one rule comes back, the other is only told."""
+        rules = PATH.replace("servers", "firewallrules")
+        policies = {"login": "repair", "web": "report"}
+        for name, policy in policies.items():
+            spec = {"servers": {}, "ports": [22 if name == "login" else 80], "driftPolicy": policy}
+            self.call("POST", rules, {**rule, "metadata": {"name": name}, "spec": spec}, (201,))
+        for name in policies:
+            wait_for("it is in force", lambda name=name: self.reason(name, rules) == "InForce", 10)
+        number = int(self.call("GET", f"{PATH}/web")["status"]["address"].split(".")[-1])
+        subprocess.run(["ip", "netns", "exec", f"tutti-{number}", "nft", "flush", "chain", "inet",
+                        "tutti", "input"], check=True)  # fmt: skip
+        self.assertFalse(may_come())
+        wait_for("we may come again", may_come, 45)
+        wait_for("it is told", lambda: self.reason("web", rules) == "Drifted", 10)
+        wait_for("it is back", lambda: self.reason("login", rules) == "InForce", 10)
+        gone = {"FirewallRule/web": {"ports on web": (None, "[80]")}}
+        self.assertEqual(self.cluster.drift(), gone)
+        changed = self.call("GET", f"{rules}/web")
+        changed["spec"]["ports"] = [81]
+        self.call("PUT", f"{rules}/web", changed)
+        wait_for("a change is applied", lambda: self.reason("web", rules) == "InForce", 10)
+        self.assertIn("All is as wanted", self.cluster.ctl("drift"))
+        for name in policies:
+            self.call("DELETE", f"{rules}/{name}")
+
     def test_a_real_one_can_be_logged_in_to_and_goes_with_its_object(self):
         key = f"{self.dir}/key"
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
@@ -412,9 +462,35 @@ class Servers(unittest.TestCase):
                "-o", "UserKnownHostsFile=/dev/null", f"root@{address}", "hostname"]  # fmt: skip
         said = subprocess.run(ssh, capture_output=True, text=True, timeout=60, check=True)
         self.assertEqual(said.stdout, "web\n")
+        self.assertNotIn(cards("tutti-netns")[0], cards("master", "tutti-netns"),
+                         "the bridge would change its address when this server goes")  # fmt: skip
         self.keeps_out(address)
         self.remove(wish)
         self.assertFalse(os.path.exists(f"/run/tutti-netns/{uid}"))
+
+
+class SideBySide(unittest.TestSuite):
+    """Each of its suites has a thread; what they tell is not mixed."""
+
+    def run(self, result, debug=False):
+        def run_one(suite):
+            told = io.StringIO()
+            return unittest.TextTestRunner(told, verbosity=2).run(suite), told.getvalue()
+
+        suites = [suite for suite in self if suite.countTestCases()]
+        with concurrent.futures.ThreadPoolExecutor(max(len(suites), 1)) as threads:
+            for own, told in threads.map(run_one, suites):
+                result.stream.writeln(told)
+                result.testsRun += own.testsRun
+                result.failures += own.failures
+                result.errors += own.errors
+                result.skipped += own.skipped
+        return result
+
+
+def load_tests(_loader, suites, _pattern):
+    """Asked by unittest, unless tests are named."""
+    return SideBySide(suites)
 
 
 if __name__ == "__main__":
