@@ -66,7 +66,9 @@ static const char *state_of(const struct tt_str cells[COLUMNS])
         return "Up";
     }
     if (tt_str_starts(cells[STATUS], TT_STR("DOWN"))) {
-        bool is_rising = cells[STATUS].len > 4 || tt_str_eq_c(cells[CHECK], "INI");
+        /* A star: a check is under way, here the first one. */
+        bool is_rising = cells[STATUS].len > 4 || tt_str_eq_c(cells[CHECK], "INI") ||
+                         tt_str_eq_c(cells[CHECK], "* INI");
         return is_rising ? "Starting" : "Down";
     }
     return "Out";

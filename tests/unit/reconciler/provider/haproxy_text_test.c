@@ -31,7 +31,8 @@ static void each_server_is_as_the_table_says(void **state)
                "web,e,0,0,DOWN 1/2,1,L7OK,,Layer7 check passed,10.0.0.5:80,0,1,\n"
                "web,f,0,2,MAINT,1,,,,10.0.0.6:80,0,1,\n"
                "web,g,0,0,MAINT,1,,,,10.0.0.7:80,0,1,\n"
-               "web,h,0,0,no check,1,,,,10.0.0.8:80,4,1,\n\n",
+               "web,h,0,0,no check,1,,,,10.0.0.8:80,4,1,\n"
+               "web,i,0,0,DOWN,1,* INI,,Initializing,10.0.0.9:80,0,1,\n\n",
         &json);
     const char *expected =
         "{\"servers\":["
@@ -45,7 +46,8 @@ static void each_server_is_as_the_table_says(void **state)
         "{\"name\":\"g\",\"address\":\"10.0.0.7:80\",\"weight\":1,\"state\":\"Out\","
         "\"busy\":false},"
         "{\"name\":\"h\",\"address\":\"10.0.0.8:80\",\"weight\":1,\"state\":\"Out\","
-        "\"busy\":true}]}";
+        "\"busy\":true},"
+        "{\"name\":\"i\",\"address\":\"10.0.0.9:80\",\"weight\":1,\"state\":\"Starting\"}]}";
     assert_string_equal(got.ptr, expected);
 }
 
