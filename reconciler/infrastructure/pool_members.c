@@ -267,6 +267,19 @@ static bool is_stuck(struct pool *pool, const struct member *member, uint64_t pa
     return true;
 }
 
+/* Nothing speaks against it, but the load balancer has yet to get it, or to check it: the pool had
+ * none before, or it has lost its servers. A successor would have to wait for the same. */
+static bool awaits_balancer(const struct pool *pool, const struct member *member)
+{
+    struct tt_str reason = said(&member->backend, "reason");
+    if (yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !member->is_well ||
+        !pool_has_ip(member)) {
+        return false;
+    }
+    return member->backend.item == NULL || pool_is_behind(&member->backend) ||
+           tt_str_eq_c(reason, "Joining") || tt_str_eq_c(reason, "Starting");
+}
+
 /* Since when it has not served, if it does not; how long that may last decides about it. */
 static void judge(struct pool *pool, struct member *member, yyjson_val *known)
 {
@@ -277,14 +290,14 @@ static void judge(struct pool *pool, struct member *member, yyjson_val *known)
     (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* none: never */
     (void)tt_time_parse(tt_json_get_str(known, "unnamedTime"), &member->unnamed_ms); /* likewise */
     uint64_t end_ms = (was_failing ? failed_ms : now) + patience_ms;
-    sight.is_patience_over = now >= end_ms;
+    sight.is_patience_over = now >= end_ms && (sight.had_failed || !awaits_balancer(pool, member));
     member->is.step = pool_step(&sight);
     member->is.is_doubtful = !sight.is_known;
     member->is.has_served = sight.has_served || member->is.step == POOL_SERVING;
     bool is_failing = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
     member->is.failed_ms = is_failing && !was_failing ? now : failed_ms;
     member->is.is_stuck = is_stuck(pool, member, patience_ms);
-    if (member->is.step == POOL_FAILING && !sight.is_patience_over) {
+    if (member->is.step == POOL_FAILING && now < end_ms) {
         pool_look_again(pool, end_ms - now);
     }
 }

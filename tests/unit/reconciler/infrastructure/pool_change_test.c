@@ -164,6 +164,63 @@ static void old_servers_get_requests_at_the_port_they_served_with(void **state)
     assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), 1);
 }
 
+static void add_balancer_without_patience(struct tt_object *pool)
+{
+    assert_true(tt_json_set_str(pool->doc, pool->root, "spec.loadBalancer.name", TT_STR("lb")));
+    set_number(pool, "spec.loadBalancer.port", 80);
+    set_number(pool, "spec.failureSeconds", 0);
+}
+
+static const char *backend_reason; /* what `give_reason` says */
+
+static void give_reason(struct tt_object *backend)
+{
+    const struct tt_condition ready = {"Ready", "False", backend_reason, TT_STR("so")};
+    ready_status = "False";
+    answer(backend);
+    assert_true(tt_object_set_condition(backend, &ready, 0, false));
+}
+
+/* No backend is ready, for this reason, and a minute passes. */
+static void backends_say(struct world *world, const char *reason)
+{
+    const struct found found = find(world, INFRA, "loadbalancerbackends");
+    backend_reason = reason;
+    for (size_t i = 0; i < found.count; i++) {
+        world_edit(world, world_ref(INFRA, "loadbalancerbackends", "default", found.names[i]),
+                   give_reason);
+    }
+    world->now_ms += 60000;
+    world_settle(world);
+}
+
+static void a_load_balancer_that_is_added_replaces_nobody(void **state)
+{
+    struct world *world = *state;
+    update(world, drop_balancer);
+    bring_up(world);
+    update(world, add_balancer_without_patience);
+    assert_string_equal(steps(world), "Failing Failing");
+    backends_say(world, "Joining");
+    assert_string_equal(steps(world), "Failing Failing");
+    backends_say(world, "Starting");
+    assert_string_equal(steps(world), "Failing Failing");
+    answers(world, "loadbalancerbackends", "True", "");
+    assert_string_equal(steps(world), "Serving Serving");
+}
+
+static void servers_that_a_new_load_balancer_finds_down_have_failed(void **state)
+{
+    struct world *world = *state;
+    update(world, drop_balancer);
+    bring_up(world);
+    update(world, add_balancer_without_patience);
+    backends_say(world, "Down");
+    assert_string_equal(steps(world), "Creating Failed Failed");
+    backends_say(world, "Starting");
+    assert_string_equal(steps(world), "Creating Failed Failed");
+}
+
 static void check_port(struct tt_object *pool)
 {
     set_number(pool, "spec.healthCheck.port", 80);
@@ -373,6 +430,8 @@ int main(void)
         TEST(software_that_is_added_comes_with_new_servers),
         TEST(software_that_is_removed_goes_with_the_old_servers),
         TEST(old_servers_get_requests_at_the_port_they_served_with),
+        TEST(a_load_balancer_that_is_added_replaces_nobody),
+        TEST(servers_that_a_new_load_balancer_finds_down_have_failed),
         TEST(old_servers_are_checked_where_they_were),
         TEST(old_servers_are_spared_checks_that_come_with_new_software),
         TEST(ports_that_change_alone_change_in_place),
