@@ -9,15 +9,21 @@ What is held: no request fails, from before the server dies until its successor 
 HAProxy repeats those that the dead server had not begun to answer; so these are of a kind whose
 answer comes in one piece (HEAD), for nobody can repeat half an answer.
 
+Each step is held until the leader has been killed in it. None may take as long as the schedules on
+which all is looked at again anyway, or these would hide that a new leader has overlooked something.
+
 Usage: pool_test.py [--seed N] [unittest arguments]
 """
+import base64
+import concurrent.futures
 import contextlib
 import csv
+import glob
 import http.client
 import itertools
 import json
 import os
-import queue
+import pathlib
 import shutil
 import signal
 import socket
@@ -25,30 +31,62 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
-from api_server import Watch
 from balancer_test import Balancer
 from bind import PATH as RECORDS
-from bind import ZONE, Bind
+from bind import ZONE, Bind, Way
 from cluster import ROOT, SKIP, Cluster, run_tests, wait_for
 from servers_test import PATH as SERVERS
-from servers_test import POOLS, can_make_namespaces
+from servers_test import POOLS, SOFTWARE, can_make_namespaces
 
 GROUP = "/apis/infra.tutti.dev/v1"
+BACKENDS = f"{GROUP}/namespaces/default/loadbalancerbackends"
+SECRETS = "/api/v1/namespaces/default/secrets"
+EVENTS = "/api/v1/namespaces/default/events"
 EXAMPLE = f"{ROOT}/docs/examples/self-healing-web/providers"
 MACHINES = "/run/tutti-netns"  # of the provider: a folder for each, called by the Server's uid
 PORT = 8080
-PLAYBOOK = f"""
-- hosts: all
-  gather_facts: false
-  tasks:
-    - name: service
-      command: >-
-        start-stop-daemon --start --oknodo --background --make-pidfile --pidfile /run/web.pid
-        --exec /usr/bin/python3 -- -m http.server {PORT} -d /srv
+# SHARED stands for a folder that the test and all machines see. A file hold-… there holds a step.
+PLAYBOOK = {
+    "site.yml": "- {hosts: all, gather_facts: false, roles: [service]}",
+    "variables.yml": "version: 1",
+    "roles/service/defaults/main.yml": "motto: first",
+    "roles/service/tasks/main.yml": f"""
+- name: start it, {{{{ motto }}}}
+  shell: >-
+    echo {{{{ motto }}}} >>SHARED/runs-{{{{ inventory_hostname }}}} &&
+    start-stop-daemon --start --oknodo --background --make-pidfile --pidfile /run/web.pid
+    --exec /usr/bin/python3 -- SHARED/web.py {PORT}
+""",
+}
+# The real one does its work, but nobody hears of that while it is held.
+PROVIDER = """#!/bin/sh
+"$0.real" "$@" || exit
+while [ -e "SHARED/hold-${0##*/}-$1" ]; do sleep 0.02; done
 """
-LONG_S = 90  # Ansible, on a machine that has much else to do
+# Says its name; /slow takes as long as it is held.
+SERVICE = """
+import http.server, os, socket, sys, time
+NAME = socket.gethostname()
+class Page(http.server.BaseHTTPRequestHandler):
+    def do_HEAD(self):
+        self.send_response(503 if os.path.exists(f"SHARED/hold-{NAME}") else 200)
+        self.end_headers()
+    def do_GET(self):
+        if self.path == "/slow":
+            with open("SHARED/slow", "a") as file:
+                print(NAME, file=file)
+            while os.path.exists("SHARED/hold-slow"):
+                time.sleep(0.02)
+        self.do_HEAD()
+        self.wfile.write(NAME.encode())
+http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Page).serve_forever()
+"""
+STEP_S = 20  # less than the 30 s after which servers and records are looked at again
+ANSIBLE_S = 45  # for each run, on a machine that has much else to do
+HOLD = "example.test/hold"  # a finalizer
 # Where the failed server is and where its successor is, all the way.
 WAY = [
     "Failing",
@@ -82,26 +120,33 @@ class Visitor(threading.Thread):
                 self.failed.append(status)
 
 
-class Herald(threading.Thread):
-    """Puts into `news` what one server of the cluster tells of pools, as soon as it does, and goes
-    on when it was killed and is back."""
+class Onlooker(threading.Thread):
+    """Keeps the command lines of all processes that it sees, as any user of the machine could."""
 
-    def __init__(self, server, news):
-        super().__init__(daemon=True)
-        self.server = server
-        self.news = news
+    def __init__(self):
+        super().__init__()
         self.is_over = threading.Event()
+        self.seen = set()
 
     def run(self):
-        while not self.is_over.wait(0.01):
-            with contextlib.suppress(OSError, http.client.HTTPException):
-                self.follow(Watch(self.server.client(timeout_s=LONG_S).open(), f"{POOLS}?watch=1"))
+        while not self.is_over.wait(0.05):
+            for path in glob.glob("/proc/[0-9]*/cmdline"):
+                with contextlib.suppress(OSError), open(path, "rb") as file:  # it may have ended
+                    self.seen.add(file.read().decode(errors="replace"))
 
-    def follow(self, watch):
-        with contextlib.closing(watch):
-            is_heard = watch.response.status == 200  # else it has no leader yet
-            while is_heard and not self.is_over.is_set() and (event := watch.next()):
-                self.news.put(event["object"])
+
+def reach(what, condition, timeout_s=STEP_S):
+    """Waits for a step, and tells how long that took."""
+    begun = time.monotonic()
+    wait_for(what, condition, timeout_s, 0.05)
+    print(f"{time.monotonic() - begun:5.1f} s  {what}", flush=True)
+
+
+def run_beside(thread, add_cleanup):
+    thread.start()
+    add_cleanup(thread.join)
+    add_cleanup(thread.is_over.set)
+    return thread
 
 
 def members_of(pool):
@@ -130,11 +175,17 @@ class Pools(unittest.TestCase):
     def setUpClass(cls):
         cls.dir = tempfile.mkdtemp(prefix="tutti-pool-")
         cls.addClassCleanup(shutil.rmtree, cls.dir, True)
+        cls.shared = pathlib.Path(tempfile.mkdtemp(prefix="tutti-pool-", dir="/dev/shm"))
+        cls.addClassCleanup(shutil.rmtree, cls.shared, True)
         cls.write_providers()
         cls.bind = cls.enterClassContext(Bind())
+        cls.way = cls.enterClassContext(Way(cls.bind.port))
         cls.balancer = cls.enterClassContext(Balancer())
         cls.cluster = cls.enterClassContext(Cluster(options=["--providers", cls.dir]))
         key = {"keyname": "tutti", "secret": cls.bind.tool("bind_secret", cls.bind.dir)}
+        cls.zone_key = key["secret"]
+        cls.onlooker = run_beside(Onlooker(), cls.addClassCleanup)
+        cls.first_revision = cls.cluster.call("GET", POOLS)["metadata"]["resourceVersion"]
         cls.make("namespaces/default/secrets", "Secret", "zone-key", stringData=key)
         cls.make("loadbalancers", "LoadBalancer", "web", spec={
             "server": f"127.0.0.1:{cls.balancer.api}", "section": "web", "namespaces": ["*"]})
@@ -144,11 +195,18 @@ class Pools(unittest.TestCase):
     def write_providers(cls):
         """Those of the example, and a playbook that is soon done."""
         for name in ("ansible", "netns"):
-            os.symlink(f"{EXAMPLE}/{name}", f"{cls.dir}/{name}")
-        os.makedirs(f"{cls.dir}/playbooks/web")
-        for name, text in (("site", PLAYBOOK), ("variables", "version: 1")):
-            with open(f"{cls.dir}/playbooks/web/{name}.yml", "w", encoding="ascii") as file:
-                file.write(text)
+            os.symlink(f"{EXAMPLE}/{name}", f"{cls.dir}/{name}.real")
+            cls.write(f"{cls.dir}/{name}", PROVIDER, 0o755)
+        for name, text in PLAYBOOK.items():
+            cls.write(f"{cls.dir}/playbooks/web/{name}", text)
+        cls.write(cls.shared / "web.py", SERVICE)
+
+    @classmethod
+    def write(cls, path, text, mode=0o644):
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(path, "w", encoding="ascii") as file:
+            file.write(text.replace("SHARED", str(cls.shared)))
+        os.chmod(path, mode)
 
     @classmethod
     def make(cls, path, kind, name, **rest):
@@ -163,8 +221,9 @@ class Pools(unittest.TestCase):
                        check=True)  # fmt: skip
         with (open(f"{cls.dir}/key", encoding="ascii") as own,
               open(f"{cls.dir}/key.pub", encoding="ascii") as public):  # fmt: skip
+            cls.login_key = own.read()
             cls.make("namespaces/default/secrets", "Secret", "login", type="kubernetes.io/ssh-auth",
-                     stringData={"ssh-privatekey": own.read()})  # fmt: skip
+                     stringData={"ssh-privatekey": cls.login_key})  # fmt: skip
             return public.read().strip()
 
     @classmethod
@@ -176,16 +235,16 @@ class Pools(unittest.TestCase):
             "server": {"provider": "netns", "authorizedKeys": [key]},
             "software": {"playbook": "web", "sshKeySecretRef": {"name": "login"}},
             "loadBalancer": {"name": "web", "port": PORT},
-            "records": {"server": f"127.0.0.1:{cls.bind.port}", "zone": ZONE, "name": "web",
+            "records": {"server": cls.way.server, "zone": ZONE, "name": "web",
                         "ttl": 1,  # so long one that still works waits
                         "tsigSecretRef": {"name": "zone-key"}}})  # fmt: skip
-        wait_for("two serve", cls.is_whole, LONG_S)
+        reach("two serve", cls.is_whole, ANSIBLE_S)
 
     @classmethod
     def remove_pool(cls):
         """It goes with all that it made."""
         cls.cluster.call("DELETE", f"{POOLS}/web", codes=(200, 404))
-        wait_for("the pool is gone", lambda: cls.cluster.call(
+        reach("the pool is gone", lambda: cls.cluster.call(
             "GET", f"{POOLS}/web", codes=(200, 404))["kind"] == "Status")  # fmt: skip
         left = [cls.cluster.call("GET", f"{GROUP}/namespaces/default/{kind}")["items"]
                 for kind in ("servers", "software", "loadbalancerbackends")]  # fmt: skip
@@ -202,11 +261,42 @@ class Pools(unittest.TestCase):
 
     def setUp(self):
         """Somebody asks for pages all the time."""
-        self.visitor = Visitor(self.balancer)
-        self.visitor.start()
-        self.addCleanup(self.visitor.join)
-        self.addCleanup(self.visitor.is_over.set)
+        self.visitor = run_beside(Visitor(self.balancer), self.addCleanup)
         self.revision = self.cluster.call("GET", POOLS)["metadata"]["resourceVersion"]
+
+    def patch(self, path, **change):
+        return self.cluster.call("PATCH", path, change,
+                                 {"Content-Type": "application/merge-patch+json"})  # fmt: skip
+
+    def hold(self, what):
+        """What lets it go on."""
+        path = self.shared / f"hold-{what}"
+        path.touch()
+        self.addCleanup(path.unlink, missing_ok=True)
+        return path.unlink
+
+    def keep(self, path):
+        """An object stays, though it is deleted. What lets it go."""
+        def let_go():
+            there = self.cluster.call("GET", path, codes=(200, 404))["metadata"]
+            if HOLD not in there.get("finalizers", []):
+                return True
+            change = {"resourceVersion": there["resourceVersion"],
+                      "finalizers": [one for one in there["finalizers"] if one != HOLD]}
+            return self.cluster.call(
+                "PATCH", path, {"metadata": change},
+                {"Content-Type": "application/merge-patch+json"}, (200, 409))["kind"] != "Status"
+
+        self.cluster.call("PATCH", path,
+                          [{"op": "add", "path": "/metadata/finalizers/-", "value": HOLD}],
+                          {"Content-Type": "application/json-patch+json"})  # fmt: skip
+        self.addCleanup(wait_for, "it is let go", let_go)
+        return lambda: wait_for("it is let go", let_go)
+
+    def lines(self, name):
+        """Of a file that the machines write."""
+        path = self.shared / name
+        return path.read_text(encoding="ascii").split() if path.exists() else []
 
     def nobody_noticed(self):
         self.visitor.is_over.set()
@@ -214,11 +304,12 @@ class Pools(unittest.TestCase):
         self.assertEqual(self.visitor.failed, [])
         self.assertGreater(self.visitor.answered, 100)
 
-    def history(self, path):
-        """All that has become of objects since the test began: what happened, and to which."""
+    def history(self, path, revision=None):
+        """All that has become of objects since then, or since the test began: what happened, and to
+        which."""
         with self.cluster.client() as client:
             told = client.call("GET", f"{path}?watch=1&timeoutSeconds=1&resourceVersion="
-                                      f"{self.revision}").text  # fmt: skip
+                                      f"{revision or self.revision}").text  # fmt: skip
         return [(event["type"], event["object"]) for event in map(json.loads, told.splitlines())]
 
     @staticmethod
@@ -262,38 +353,146 @@ class Pools(unittest.TestCase):
         left = next(pool for place, pool in pools if place.startswith("Leaving"))
         self.assertLess(*(int(one["metadata"]["resourceVersion"]) for one in (named, left)))
 
+    def plans(self):
+        """Of changing both credentials, and of copying them."""
+        wishes = []
+        for name, entry in (("login", "ssh-privatekey"), ("zone-key", "secret")):
+            there = self.cluster.call("GET", f"{SECRETS}/{name}")
+            changed = {**there["data"], entry: base64.b64encode(b"another").decode()}
+            wishes += [{**there, "metadata": {"name": f"{name}-copy"}},
+                       {**there, "metadata": {"name": name}, "data": changed}]  # fmt: skip
+        path = f"{self.cluster.dir}/secrets.json"
+        self.write(path, json.dumps({"apiVersion": "v1", "kind": "List", "items": wishes}))
+        saved = pathlib.Path(f"{path}.plan")
+        told = [self.cluster.ctl("plan", "-f", path, *how, code=2)
+                for how in (("--out", str(saved)), ("-o", "json"))]  # fmt: skip
+        return "".join([*told, saved.read_text(encoding="utf-8")])
+
+    def check_credentials(self):
+        """Neither has shown anywhere since the pool was made, as it is or as a Secret has it."""
+        stored = [base64.b64encode(key.encode()).decode()
+                  for key in (self.login_key, self.zone_key)]  # fmt: skip
+        self.assertTrue(all(key in str(self.cluster.call("GET", SECRETS)) for key in stored))
+        own_lines = self.login_key.splitlines()[2:-2]  # all keys begin and end alike
+        pieces = [*stored, self.zone_key, *own_lines]
+        kinds = {POOLS: "sshKeySecretRef", SERVERS: "hostKeys", SOFTWARE: "PLAY RECAP",
+                 BACKENDS: "drainSeconds", RECORDS: "tsigSecretRef", EVENTS: "Installing"}
+        with concurrent.futures.ThreadPoolExecutor(len(kinds)) as threads:
+            told = threads.map(lambda path: str(self.history(path, self.first_revision)), kinds)
+        # Each with what shows that the right place is searched.
+        places = [*zip(kinds, kinds.values(), told),
+                  ("plans", "ssh-privatekey", self.plans()),
+                  ("command lines", "--private-key", "\n".join(self.onlooker.seen.copy())),
+                  *((one.log_path, '"level"', one.log()) for one in self.cluster.servers.values())]
+        for place, sign, text in places:
+            self.assertTrue(sign in text, f"{place}: no {sign}")
+            self.assertFalse(any(piece in text for piece in pieces), f"{place}: a credential")
+
+    def kill_leader_at(self, replacement, step, timeout_s=STEP_S):
+        """The step is held: the next leader finds the pool where the last one has left it."""
+        def place():
+            return replacement.place(self.cluster.call("GET", f"{POOLS}/web"))
+
+        reach(step, lambda: place() == step, timeout_s)
+        leader = self.cluster.leader()
+        leader.kill()
+        leader.start()
+        self.cluster.leader()
+        self.assertEqual(place(), step)
+
     def test_a_failed_server_is_replaced_whoever_leads(self):
         before = self.members()
         replacement = Replacement(before.keys(), min(before))
-        news = queue.Queue()
-        for server in self.cluster.servers.values():
-            herald = Herald(server, news)
-            herald.start()
-            self.addCleanup(herald.is_over.set)
-        leader = self.cluster.leader()
         old = self.cluster.call("GET", f"{SERVERS}/{replacement.old}")
+        create, install, delete = map(self.hold, ("netns-apply", "ansible-apply", "netns-delete"))
+        detach = self.keep(f"{BACKENDS}/{replacement.old}")
+        self.patch(f"{POOLS}/web", spec={"failureSeconds": 3600})
         self.end_machine(old["metadata"]["uid"])
-        for step in WAY:
-            while replacement.place(news.get(timeout=LONG_S)) != step:
-                pass
-            leader.kill()
-            leader.start()
-            leader = self.cluster.leader()
-        wait_for("the old one is gone", lambda: len(self.members()) == 2 and self.is_whole())
+        steps = iter(WAY)
+        self.kill_leader_at(replacement, next(steps))
+        self.patch(f"{POOLS}/web", spec={"failureSeconds": 1})
+        self.kill_leader_at(replacement, next(steps))
+        (new,) = self.members().keys() - before.keys()
+        join = self.hold(new)
+        create()
+        self.kill_leader_at(replacement, next(steps))
+        install()
+        self.kill_leader_at(replacement, next(steps), ANSIBLE_S)
+        reach("the old one is not named", lambda: len(self.bind.ask(f"web.{ZONE}")) == 1)
+        update = self.way.stop("arrived", "update")
+        self.addCleanup(update.go_on)
+        join()
+        reach("the name server is told", update.is_there.is_set)
+        again = self.way.stop("arrived", "update")  # that of the next leader
+        self.addCleanup(again.go_on)
+        self.kill_leader_at(replacement, next(steps))
+        update.lose()
+        again.go_on()
+        self.kill_leader_at(replacement, next(steps))
+        detach()
+        self.kill_leader_at(replacement, next(steps))
+        delete()
+        reach("the old one is gone", self.is_whole)
         self.nobody_noticed()
         self.check_order(replacement)
         servers = self.history(SERVERS)
         self.check_end(servers)
         made = {one["metadata"]["name"] for what, one in servers if what == "ADDED"}
-        self.assertEqual(made, self.members().keys() - before.keys())
+        self.assertEqual(made, {new})
+        self.check_credentials()
 
     def test_another_version_replaces_one_server_after_the_other(self):
         before = self.members().keys()
-        pool = self.cluster.call("GET", f"{POOLS}/web")
-        pool["spec"]["software"]["variables"] = {"version": "2"}
-        self.cluster.call("PUT", f"{POOLS}/web", pool)
-        wait_for("both are new", lambda: self.is_whole() and not self.members().keys() & before,
-                 2 * LONG_S)  # fmt: skip
+        self.patch(f"{POOLS}/web", spec={"software": {"variables": {"version": "2"}}})
+        reach("both are new", lambda: self.is_whole() and not self.members().keys() & before,
+              2 * ANSIBLE_S)  # fmt: skip
+        self.nobody_noticed()
+        self.check_end(self.history(SERVERS))
+
+    def look_after(self, name, timeout_s):
+        """The status of each server's Software is renewed by a change; that of one of them."""
+        def are_renewed():
+            return all(one["spec"]["timeoutSeconds"] == timeout_s
+                       and one["status"]["observedGeneration"] == one["metadata"]["generation"]
+                       for one in self.cluster.call("GET", SOFTWARE)["items"])  # fmt: skip
+
+        self.patch(f"{POOLS}/web", spec={"software": {"timeoutSeconds": timeout_s}})
+        reach("the software is looked after", are_renewed, ANSIBLE_S)
+        return self.cluster.call("GET", f"{SOFTWARE}/{name}")["status"]
+
+    def test_software_runs_again_only_when_a_file_of_its_role_has_changed(self):
+        name = min(self.members())
+        runs = self.lines(f"runs-{name}")
+        first = self.cluster.call("GET", f"{SOFTWARE}/{name}")["status"]
+        self.assertRegex(first["hash"], "^[0-9a-f]{64}$")
+        self.assertIn("TASK [service : start it, first]", first["output"])
+        same = self.look_after(name, 601)
+        self.assertEqual(self.lines(f"runs-{name}"), runs)
+        self.assertEqual((same["hash"], same["output"]), (first["hash"], first["output"]))
+        self.write(f"{self.dir}/playbooks/web/roles/service/defaults/main.yml", "motto: other")
+        changed = self.look_after(name, 602)
+        self.assertEqual(self.lines(f"runs-{name}"), [*runs, "other"])
+        self.assertNotEqual(changed["hash"], first["hash"])
+        self.assertIn("TASK [service : start it, other]", changed["output"])
+
+    # By its name the last one: it leaves the pool with one server.
+    def test_with_fewer_replicas_one_leaves_once_it_has_answered(self):
+        before = self.members()
+        threads = self.enterContext(concurrent.futures.ThreadPoolExecutor(64))
+        answer, asked = self.hold("slow"), []
+        while set(self.lines("slow")) != before.keys():  # whichever leaves has one
+            asked.append(threads.submit(self.balancer.get, "/slow"))
+            wait_for("it has arrived", lambda: len(self.lines("slow")) == len(asked))
+        self.patch(f"{POOLS}/web", spec={"replicas": 1})
+        reach("one gets no new requests", lambda: "MAINT" in self.balanced().values())
+        answered = self.visitor.answered
+        reach("the other answers them", lambda: self.visitor.answered > answered + 100)
+        leaving = [one["message"] for one in self.members().values() if one["step"] == "Leaving"]
+        self.assertEqual(leaving, ["its connections end"])
+        answer()
+        self.assertEqual([one.result() for one in asked],
+                         [(200, name) for name in self.lines("slow")])  # fmt: skip
+        reach("it is gone", lambda: len(self.members()) == 1)
         self.nobody_noticed()
         self.check_end(self.history(SERVERS))
 
