@@ -184,7 +184,7 @@ class StatesTest(StatesCase):
 
     def test_times_are_told_to_the_millisecond(self):
         arn = self.machine("Times", task("people"))
-        starts, begin = [], time.time()
+        starts, begin = [], time.time_ns() // 10**6 / 1000  # cut off, as servers do; not rounded
         for _ in range(4):
             started = self.states.good("StartExecution", stateMachineArn=arn)
             execution = {"executionArn": started["executionArn"]}
