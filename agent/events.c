@@ -8,8 +8,8 @@
 #include <stdio.h>
 
 #include "agent/request.h"
-#include "api/kinds/event_book.h"
 #include "base/log.h"
+#include "model/kinds/core/event_aggregator.h"
 
 enum { FLUSH_MS = 100, RETRY_MS = 2000, REQUESTS_MAX = 4, TEXT_MAX = 16 << 10 };
 #define COMPONENT "tutti-agent"

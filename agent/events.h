@@ -1,13 +1,13 @@
 /* The agent's recorder of Events: what happened to its pods and its node, told to the servers.
  *
- * Notes are counted and queued (api/kinds/event_book.h) and written a moment later, a few requests
+ * Notes are counted and queued (model/kinds/core/event_aggregator.h) and written a moment later, a few requests
  * at a time. While the servers are away they wait; what is too much is dropped. Nothing ever waits
  * for an Event.
  * Ownership: keeps the client; notes are copied. Thread: that of the loop. Errors: none. */
 #ifndef AGENT_EVENTS_H
 #define AGENT_EVENTS_H
 
-#include "agent/pod.h"
+#include "agent/pod/pod.h"
 #include "api/client/api_client.h"
 #include "base/clock.h"
 #include "base/loop.h"

@@ -8,14 +8,14 @@
 
 #include "agent/request.h"
 #include "agent/revoked.h"
-#include "api/json/json.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "server/tls/context.h"
-#include "server/tls/join_token.h"
-#include "server/tls/pki.h"
+#include "lib/json/json.h"
+#include "lib/tls/context.h"
+#include "lib/tls/join_token.h"
+#include "lib/tls/pki.h"
 
 enum {
     BODY_MAX = 64 << 10,

@@ -10,7 +10,7 @@
 
 #include "agent/agent_options.h"
 #include "api/client/api_client.h"
-#include "server/tls/identity.h"
+#include "lib/tls/identity.h"
 
 /* Whose certificate it is, and where it lies. Texts are kept. */
 struct identity_files {

@@ -12,12 +12,12 @@
 
 #include "agent/request.h"
 #include "api/client/informer.h"
-#include "api/json/json.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "lib/json/json.h"
 
 enum {
     LEASE_SECONDS = 10,

@@ -8,7 +8,7 @@
 #ifndef AGENT_NODE_H
 #define AGENT_NODE_H
 
-#include "agent/sync.h"
+#include "agent/pod/sync.h"
 #include "api/client/api_client.h"
 
 struct node;

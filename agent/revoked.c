@@ -11,11 +11,11 @@
 #include <unistd.h>
 
 #include "agent/request.h"
-#include "api/json/json.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "lib/json/json.h"
 
 enum {
     ASK_MS = 2000,

@@ -9,7 +9,7 @@
 #define AGENT_REVOKED_H
 
 #include "api/client/api_client.h"
-#include "server/tls/context.h"
+#include "lib/tls/context.h"
 
 struct revoked {
     struct tt_api_client *client;      /* kept; carries the question */

@@ -1,4 +1,4 @@
-/* Writing JSON text into a tt_buf: enough for logs and small bodies. Parsing is api/json (yyjson).
+/* Writing JSON text into a tt_buf: enough for logs and small bodies. Parsing is lib/json (yyjson).
  *
  * A writer tracks nesting and commas. Ownership: borrows the buffer. Thread: one. Errors: those of
  * the buffer. */

@@ -1,15 +1,25 @@
-# Compiler and linker flags of STYLE: every warning is an error, hardening is always on.
+# Compiler and linker flags: every warning is an error, and hardening is always on.
 include(CheckCCompilerFlag)
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
-# gcc 12 moves loads of a list's head past stores to it (docs/adr/0032): types prove nothing about aliasing here.
+# With strict aliasing, gcc 12 moves loads of a list head past stores to it (ADR 0032).
 add_compile_options(-fno-strict-aliasing)
 set(TT_SANITIZE "" CACHE STRING "address,undefined | thread | empty")
 option(TT_COVERAGE "instrument for coverage" OFF)
 option(TT_FUZZ "build the fuzzers (clang, libFuzzer)" OFF)
+
+# Optional tools that shorten rebuilds. Release builds use the default linker.
+find_program(TT_CCACHE ccache)
+if(TT_CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
+  set(CMAKE_C_COMPILER_LAUNCHER ${TT_CCACHE})
+endif()
+find_program(TT_MOLD mold)
+if(TT_MOLD AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_link_options(-fuse-ld=mold)
+endif()
 
 add_library(tt_flags INTERFACE)
 target_include_directories(tt_flags INTERFACE ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
@@ -25,7 +35,7 @@ foreach(flag
     target_compile_options(tt_flags INTERFACE ${flag})
   endif()
 endforeach()
-# Warnings are errors with the compilers that the sources are written against; other versions warn of other things.
+# Warnings are errors only with the reference compilers, because other versions have other warnings.
 if((CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 13) OR
    (CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 15))
   target_compile_options(tt_flags INTERFACE -Werror)
@@ -40,17 +50,17 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
   endif()
 else()
   target_compile_options(tt_flags INTERFACE -Wno-gnu-statement-expression -Wno-gnu-zero-variadic-macro-arguments -Wno-unknown-warning-option
-    # gcc is the reference for these two: clang looks into macros of OpenSSL and at asserted texts.
+    # gcc is the reference for these two: clang also reports OpenSSL macros and assertion messages.
     -Wno-cast-qual -Wno-string-conversion)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" OR CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
-  # No path of the machine: the same sources give the same bytes wherever they lie.
-  # The link, which compiles again, is told as well: the build's id is made of all that it writes.
+  # Omit local paths, so that the build is reproducible in any directory.
+  # The link step needs the option too: it recompiles (LTO), and its output determines the build ID.
   set(prefix_map -ffile-prefix-map=${CMAKE_SOURCE_DIR}=. -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
   add_compile_options(${prefix_map})
   add_link_options(${prefix_map})
-  # Across files: 5 to 10 % less CPU per write. -O3 on top of it gains nothing.
+  # Link-time optimisation saves 5 to 10 % of CPU per write. -O3 adds nothing to that.
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
   target_compile_definitions(tt_flags INTERFACE _FORTIFY_SOURCE=3)
 endif()

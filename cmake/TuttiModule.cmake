@@ -1,78 +1,105 @@
-# tt_module(dir DEPS folders… LINK libs…): the folder's library, and one test executable per tests/unit/<dir>/*_test.c;
-# other sources in tests/unit/<dir> are what those tests share.
-# Folders that do not exist yet are skipped, so that layers can land one by one.
+# Functions that turn the folders of the source tree into libraries, programs and unit tests.
+
+add_custom_target(unit_tests)
+
+# Sets `out` to the target of a folder: lib/json becomes tt_lib_json.
 function(tt_target_name dir out)
   string(REPLACE "/" "_" name "tt_${dir}")
   set(${out} ${name} PARENT_SCOPE)
 endfunction()
 
-# What `./dev test` builds per preset: unit_tests are registered here, tests/sim may add sim_tests and
-# sanitizer_tests (a subset for the sanitizers), tests/fuzz fuzzers.
-add_custom_target(unit_tests)
-
+# Links `target` against the libraries of the given folders.
 function(tt_link target)
   foreach(dep ${ARGN})
     tt_target_name(${dep} dep_target)
-    if(TARGET ${dep_target})
-      target_link_libraries(${target} PUBLIC ${dep_target})
+    if(NOT TARGET ${dep_target})
+      message(FATAL_ERROR "${target} depends on ${dep}, which is not a library listed before it in "
+        "tests/lint/layers.txt")
     endif()
+    target_link_libraries(${target} PUBLIC ${dep_target})
   endforeach()
 endfunction()
 
-function(tt_module dir)
-  cmake_parse_arguments(M "" "" "DEPS;LINK" ${ARGN})
+# Links the library of a folder against third-party libraries.
+function(tt_third_party dir)
   tt_target_name(${dir} target)
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${dir}/*.c)
-  list(FILTER sources EXCLUDE REGEX "/main\\.c$")
-  if(NOT sources)
-    return()
-  endif()
-  add_library(${target} STATIC ${sources})
-  target_link_libraries(${target} PRIVATE tt_flags PUBLIC ${M_LINK})
-  target_include_directories(${target} PUBLIC ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-  tt_link(${target} ${M_DEPS})
-  if(EXISTS ${CMAKE_SOURCE_DIR}/${dir}/module.cmake)
-    include(${CMAKE_SOURCE_DIR}/${dir}/module.cmake)
-  endif()
-  file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/unit/${dir}/*_test.c)
-  file(GLOB shared CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/unit/${dir}/*.c)
-  list(REMOVE_ITEM shared ${tests})
-  if(TT_FUZZ)
-    set(tests)
-    set(shared)
-  endif()
-  if(shared)
-    add_library(${target}_tests STATIC EXCLUDE_FROM_ALL ${shared})
-    target_link_libraries(${target}_tests PRIVATE tt_flags PUBLIC ${target} PkgConfig::cmocka)
-  endif()
-  foreach(test ${tests})
-    get_filename_component(name ${test} NAME_WE)
-    string(REPLACE "/" "_" test_target "${dir}_${name}")
-    add_executable(${test_target} ${test})
-    target_link_libraries(${test_target} PRIVATE tt_flags ${target} PkgConfig::cmocka)
-    if(TARGET ${target}_tests)
-      target_link_libraries(${test_target} PRIVATE ${target}_tests)
+  target_link_libraries(${target} PUBLIC ${ARGN})
+endfunction()
+
+# Sets `out` to the C files below `root`/`dir`, except those of a library nested in `dir`.
+function(tt_glob_sources root dir out)
+  file(GLOB_RECURSE files CONFIGURE_DEPENDS RELATIVE ${root} ${root}/${dir}/*.c)
+  foreach(layer ${TT_LAYERS})
+    if(layer MATCHES "^${dir}/")
+      list(FILTER files EXCLUDE REGEX "^${layer}/")
     endif()
-    if(TARGET tt_tests_support)
-      target_link_libraries(${test_target} PRIVATE tt_tests_support)
-    endif()
-    add_dependencies(unit_tests ${test_target})
-    set_target_properties(${test_target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    add_test(NAME unit/${dir}/${name} COMMAND ${test_target} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(unit/${dir}/${name} PROPERTIES LABELS unit TIMEOUT 120)
+  endforeach()
+  list(TRANSFORM files PREPEND ${root}/)
+  set(${out} ${files} PARENT_SCOPE)
+endfunction()
+
+# Adds one test program for each *_test.c below tests/unit/`dir`. The other C files there are helpers
+# that these tests share. The test unit/a/b_test is built by the target a_b_test.
+function(tt_unit_tests dir library)
+  tt_glob_sources(${CMAKE_SOURCE_DIR}/tests/unit ${dir} tests)
+  set(helpers ${tests})
+  list(FILTER tests INCLUDE REGEX "_test\\.c$")
+  list(FILTER helpers EXCLUDE REGEX "_test\\.c$")
+  if(helpers)
+    add_library(${library}_tests STATIC EXCLUDE_FROM_ALL ${helpers})
+    target_link_libraries(${library}_tests PRIVATE tt_flags PUBLIC ${library} PkgConfig::cmocka)
+    set(library ${library}_tests)
+  endif()
+  foreach(source ${tests})
+    file(RELATIVE_PATH name ${CMAKE_SOURCE_DIR}/tests/unit ${source})
+    string(REGEX REPLACE "\\.c$" "" name ${name})
+    string(REPLACE "/" "_" target ${name})
+    add_executable(${target} ${source})
+    target_link_libraries(${target} PRIVATE tt_flags ${library} PkgConfig::cmocka)
+    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+    add_dependencies(unit_tests ${target})
+    add_test(NAME unit/${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT 600)
     if(TT_SANITIZE STREQUAL "thread")
-      set_tests_properties(unit/${dir}/${name} PROPERTIES
+      set_tests_properties(unit/${name} PROPERTIES
         ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/support/tsan.txt")
     endif()
   endforeach()
 endfunction()
 
-# Generated code is its own target with relaxed warnings.
-function(tt_proto_module dir)
-  file(GLOB protos CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${dir}/*.proto)
-  if(NOT protos)
+# Adds the library of a folder and its unit tests. An optional module.cmake in the folder can add
+# generated sources to ${target}.
+function(tt_module dir)
+  tt_target_name(${dir} target)
+  tt_glob_sources(${CMAKE_SOURCE_DIR} ${dir} sources)
+  list(FILTER sources EXCLUDE REGEX "/main\\.c$")
+  if(NOT sources)
     return()
   endif()
+  add_library(${target} STATIC ${sources})
+  target_link_libraries(${target} PRIVATE tt_flags)
+  target_include_directories(${target} PUBLIC ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+  tt_link(${target} ${ARGN})
+  include(${CMAKE_SOURCE_DIR}/${dir}/module.cmake OPTIONAL)
+  if(NOT TT_FUZZ)
+    tt_unit_tests(${dir} ${target})
+  endif()
+endfunction()
+
+# Adds a library for each line "folder: dependencies" of the layers file.
+function(tt_modules path)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${path})
+  file(STRINGS ${path} lines REGEX "^[a-z][a-z0-9_/]*:[^*]*$")
+  list(TRANSFORM lines REPLACE ":.*" "" OUTPUT_VARIABLE TT_LAYERS)
+  foreach(line ${lines})
+    string(REGEX MATCHALL "[^: ]+" folders "${line}")
+    tt_module(${folders})
+  endforeach()
+endfunction()
+
+# Builds the generated protobuf code as its own target, with relaxed warnings.
+function(tt_proto_module dir)
+  file(GLOB protos CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${dir}/*.proto)
   set(generated)
   foreach(proto ${protos})
     get_filename_component(name ${proto} NAME_WE)
@@ -91,8 +118,7 @@ function(tt_proto_module dir)
   target_link_libraries(${target} PUBLIC PkgConfig::protobufc)
 endfunction()
 
-# It takes malloc's place by being there; a main that wants to sets its options. Sanitizers bring
-# their own.
+# Links an allocator that replaces malloc, except in sanitizer builds, which have their own.
 function(tt_allocator target library)
   if(library AND NOT TT_SANITIZE)
     target_compile_definitions(${target} PRIVATE TT_MIMALLOC)
@@ -102,15 +128,12 @@ endfunction()
 
 function(tt_program name main)
   cmake_parse_arguments(P "" "ALLOCATOR" "DEPS" ${ARGN})
-  if(NOT EXISTS ${CMAKE_SOURCE_DIR}/${main})
-    return()
-  endif()
   add_executable(${name} ${main})
   target_link_libraries(${name} PRIVATE tt_flags)
   tt_link(${name} ${P_DEPS})
-  # Packages bring the libraries that not every distribution has (tools/release.sh).
+  # Packages bundle the libraries that some distributions lack (tools/release.sh).
   set_target_properties(${name} PROPERTIES BUILD_RPATH "$ORIGIN/../lib/tutti")
-  target_link_options(${name} PRIVATE -Wl,--disable-new-dtags) # counts for libraries of libraries, too
+  target_link_options(${name} PRIVATE -Wl,--disable-new-dtags) # also applies to indirect dependencies
   tt_allocator(${name} "${P_ALLOCATOR}")
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 endfunction()

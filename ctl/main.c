@@ -7,8 +7,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "ctl/command.h"
-#include "ctl/output.h"
+#include "ctl/common/command.h"
+#include "ctl/common/output.h"
 
 /* In the order of the help. */
 static const struct {
@@ -62,7 +62,7 @@ static void usage(FILE *out)
         }
     }
     (void)fprintf(out, "\nEach takes --help, with its options and examples. "
-                       "Exit codes: docs/ctl.md.\n");
+                       "Exit codes: docs/guides/tuttictl.md.\n");
 }
 
 /* A command of one or two words; *ret_used tells how many. */

@@ -11,8 +11,8 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "raft/peer_codec.h"
 #include "raft/replica_core.h"
+#include "raft/transport/peer_codec.h"
 
 enum {
     CORE_MAILBOX_MAX = 1 << 16,

@@ -1,6 +1,6 @@
 /* The replica: one raft member in production. Wires the pure node to its log thread, transport,
  * snapshot files and store, on the core thread, and offers them to the rest of the program as a
- * proposer and a cluster (server/store/proposer.h).
+ * proposer and a cluster (store/proposer.h).
  *
  *   new (blocking: lock, log, newest snapshot into the store) → start → … → stop → free
  *
@@ -14,9 +14,9 @@
 #include "base/clock.h"
 #include "base/loop.h"
 #include "base/work.h"
-#include "raft/log_thread.h"
-#include "raft/node.h"
-#include "raft/transport.h"
+#include "raft/node/node.h"
+#include "raft/transport/transport.h"
+#include "raft/wal/log_thread.h"
 
 struct tt_replica_config {
     const char *data_dir;              /* all strings are copied */

@@ -19,14 +19,14 @@
 #include "base/cell.h"
 #include "base/pace.h"
 #include "base/work.h"
-#include "raft/datadir.h"
-#include "raft/membership.h"
-#include "raft/node_load.h"
-#include "raft/node_store.h"
-#include "raft/peer_book.h"
+#include "raft/node/membership.h"
+#include "raft/node/node_load.h"
+#include "raft/node/node_store.h"
 #include "raft/replica.h"
 #include "raft/replica_faults.h"
-#include "raft/snapshot_file.h"
+#include "raft/storage/datadir.h"
+#include "raft/storage/snapshot_file.h"
+#include "raft/transport/peer_directory.h"
 
 enum { REPLICA_REPLY_BOXES_MAX = 64 }; /* mailboxes that ops of one turn answer to */
 

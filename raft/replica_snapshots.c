@@ -11,7 +11,7 @@
  * arrive and are only freed. */
 #include "base/intmath.h"
 #include "base/log.h"
-#include "raft/burst.h"
+#include "raft/node/burst.h"
 #include "raft/replica_core.h"
 
 enum { ENCODE_PIECE = 64 << 10, KEEP_SNAPSHOTS = 2 };

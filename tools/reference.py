@@ -44,10 +44,10 @@ def commands_of(program):
 
 
 def exit_codes():
-    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../docs/ctl.md")
+    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../docs/guides/tuttictl.md")
     with open(path, encoding="utf-8") as handle:
         found = [match.groups() for match in map(EXIT_CODE.match, handle) if match]
-    assert found, "docs/ctl.md has no table of exit codes"
+    assert found, "docs/guides/tuttictl.md has no table of exit codes"
     return found
 
 

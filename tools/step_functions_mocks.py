@@ -1,10 +1,10 @@
-"""Writes api/states/answer_shapes.c: what services answer, for the mocks of TestState.
+"""Writes api/stepfunctions/mock_shapes.c: what services answer, for the mocks of TestState.
 
     pip download --no-deps botocore==1.41.2 -d /tmp
     python3 tools/step_functions_mocks.py /tmp/botocore-*.whl
 
 That version is of the days in which the mocks of our tests were recorded. Kept are the operations
-that state machines call most; api/states/answer.c explains the notation."""
+that state machines call most; api/stepfunctions/mock.c explains the notation."""
 import gzip
 import json
 import os
@@ -30,7 +30,7 @@ LETTERS = {"string": "s", "blob": "s", "boolean": "b", "timestamp": "a"}
 HEAD = """/* What services answer; written by tools/step_functions_mocks.py from botocore %s.
  *
  * answer.c explains the notation. */
-#include "api/states/answer.h"
+#include "api/stepfunctions/mock.h"
 
 /* clang-format off */
 const struct states_shape states_shapes[] = {
@@ -90,7 +90,7 @@ def entry(name, text):
 
 def main():
     wheel = zipfile.ZipFile(sys.argv[1])
-    with open("api/states/answer_shapes.c", "w", encoding="ascii") as out:
+    with open("api/stepfunctions/mock_shapes.c", "w", encoding="ascii") as out:
         out.write(HEAD % os.path.basename(sys.argv[1]).split("-")[1])
         for name, operations in OPERATIONS.items():
             found = model(wheel, name)

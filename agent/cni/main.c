@@ -15,8 +15,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "api/json/json.h"
 #include "base/json.h"
+#include "lib/json/json.h"
 
 enum { CONFIG_MAX = 128 << 10, REQUEST_MAX = 192 << 10, ANSWER_MAX = 64 << 10 };
 

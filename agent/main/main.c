@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
-#include "agent/site/link.h"
+#include "agent/site/site_agent.h"
 #include "base/log.h"
-#include "server/tls/seal.h"
+#include "lib/tls/seal.h"
 
 enum { EXIT_USAGE = 2, HELP_MAX = 64 << 10, MAPPED_SIZE_MIN = 64 << 10 };
 

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "api/json/build.h"
-#include "api/kinds/service_range.h"
+#include "lib/json/build.h"
+#include "model/kinds/core/service_range.h"
 
 enum { ARENA_MAX = 1 << 20, NAME_SIZE = 32, PORT = 443 };
 

@@ -8,8 +8,8 @@
 #ifndef AGENT_NETWORK_ATTACHMENTS_H
 #define AGENT_NETWORK_ATTACHMENTS_H
 
-#include "api/json/json.h"
 #include "base/cidr.h"
+#include "lib/json/json.h"
 
 enum { ATTACHMENT_ID_SIZE = 129, ATTACHMENT_UID_SIZE = 64, ATTACHMENT_PORTS_MAX = 256 };
 

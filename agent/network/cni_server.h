@@ -7,8 +7,8 @@
 #ifndef AGENT_NETWORK_CNI_SERVER_H
 #define AGENT_NETWORK_CNI_SERVER_H
 
-#include "api/json/json.h"
 #include "base/loop.h"
+#include "lib/json/json.h"
 
 enum { CNI_CONNECTIONS_MAX = 64 };
 

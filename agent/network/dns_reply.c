@@ -5,9 +5,9 @@
 #include <arpa/inet.h>
 #include <ldns/ldns.h>
 
-#include "api/kinds/service_range.h"
 #include "base/cidr.h"
 #include "base/intmath.h"
+#include "model/kinds/core/service_range.h"
 
 enum {
     TTL_S = 5,

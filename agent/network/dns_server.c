@@ -13,10 +13,10 @@
 #include "agent/network/dns_notes.h"
 #include "agent/network/dns_reply.h"
 #include "agent/network/dns_stream.h"
-#include "api/kinds/service_range.h"
 #include "base/cidr.h"
 #include "base/file.h"
 #include "base/rng.h"
+#include "model/kinds/core/service_range.h"
 
 enum {
     PORT = 53,

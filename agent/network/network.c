@@ -27,9 +27,9 @@
 #include "agent/network/pod_rules.h"
 #include "agent/network/services.h"
 #include "api/client/informer.h"
-#include "api/kinds/service_range.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "model/kinds/core/service_range.h"
 
 enum {
     MAILBOX_MAX = 4096, /* all containers of a node may end at once, and each asks */

@@ -20,7 +20,7 @@
 
 #include "agent/network/overlay.h"
 #include "agent/network/pod_link.h"
-#include "api/kinds/service_range.h"
+#include "model/kinds/core/service_range.h"
 
 #define SPOOFED                                                                                    \
     "rule spoofed iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK                             \

@@ -8,7 +8,7 @@
 #define AGENT_NETWORK_SERVICES_H
 
 #include "agent/network/ruleset.h"
-#include "api/json/json.h"
+#include "lib/json/json.h"
 
 struct services;
 struct services *services_new(void);

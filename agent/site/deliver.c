@@ -9,10 +9,10 @@
 #include "agent/site/deliver_decide.h"
 #include "agent/site/deliver_run.h"
 #include "api/client/informer.h"
-#include "api/kinds/behaviour.h"
-#include "api/kinds/placed.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "model/kinds/site/placed.h"
+#include "model/object/strategy.h"
 
 enum {
     TASKS_MAX = 100000,

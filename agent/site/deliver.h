@@ -9,8 +9,8 @@
 #define AGENT_SITE_DELIVER_H
 
 #include "api/client/api_client.h"
-#include "api/kinds/registry.h"
 #include "base/clock.h"
+#include "model/schema/registry.h"
 
 struct deliver;
 struct deliver_config {

@@ -8,9 +8,9 @@
  * what it was before, which would have to hold all of it again. */
 #include "agent/site/deliver_decide.h"
 
-#include "api/kinds/applied.h"
-#include "api/kinds/fold.h"
-#include "api/kinds/placed.h"
+#include "model/kinds/core/normalize.h"
+#include "model/kinds/site/placed.h"
+#include "model/patch/three_way.h"
 
 static const char *const data_fields[] = {"data", "binaryData"};
 enum { DATA_FIELDS = sizeof data_fields / sizeof data_fields[0] };

@@ -5,8 +5,8 @@
 #ifndef AGENT_SITE_DELIVER_DECIDE_H
 #define AGENT_SITE_DELIVER_DECIDE_H
 
-#include "api/json/json.h"
-#include "api/kinds/registry.h"
+#include "lib/json/json.h"
+#include "model/schema/registry.h"
 
 /* What was delivered has this label to find it by, and the annotation TT_PLACED_BY. Whoever takes
  * that away has the object to himself from then on. */

@@ -8,9 +8,9 @@
 
 #include "agent/request.h"
 #include "agent/site/deliver_decide.h"
-#include "api/kinds/placed.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "model/kinds/site/placed.h"
 
 enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 1024 };
 

@@ -8,7 +8,7 @@
 #define AGENT_SITE_DELIVER_RUN_H
 
 #include "agent/site/deliver.h"
-#include "api/kinds/registry.h"
+#include "model/schema/registry.h"
 
 extern const struct tt_api_resource deliver_resource; /* Deliveries */
 

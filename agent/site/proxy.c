@@ -8,8 +8,8 @@
 #include "agent/site/proxy.h"
 
 #include "agent/site/stream.h"
-#include "api/http/uri.h"
 #include "base/log.h"
+#include "lib/http/uri.h"
 
 enum {
     ANSWER_SIZE_MAX = 2 << 20,

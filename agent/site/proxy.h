@@ -10,7 +10,7 @@
 #ifndef AGENT_SITE_PROXY_H
 #define AGENT_SITE_PROXY_H
 
-#include "agent/site/link_options.h"
+#include "agent/site/site_agent_options.h"
 #include "api/client/api_client.h"
 
 struct proxy;

@@ -7,11 +7,11 @@
 #include "agent/site/report.h"
 
 #include "agent/request.h"
-#include "api/json/json.h"
-#include "api/kinds/quota_usage.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/version.h"
+#include "lib/json/json.h"
+#include "model/kinds/core/quota_usage.h"
 
 enum {
     BEAT_MS = 12000, /* home misses the site after 30 s: one report may be lost */

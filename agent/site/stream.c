@@ -7,8 +7,8 @@
  * broken off, with a status that says so. A home that wants no more answers 404, and all ends. */
 #include "agent/site/stream.h"
 
-#include "api/client/site_question.h"
-#include "api/http/tunnel.h"
+#include "api/client/site_request.h"
+#include "lib/http/tunnel.h"
 
 enum {
     PIECE_SIZE_MAX = 128 << 10,

@@ -7,8 +7,8 @@
 #ifndef AGENT_SITE_STREAM_H
 #define AGENT_SITE_STREAM_H
 
-#include "agent/site/link_options.h"
-#include "agent/site/question.h"
+#include "agent/site/request.h"
+#include "agent/site/site_agent_options.h"
 #include "api/client/api_client.h"
 
 struct stream;

@@ -10,7 +10,7 @@
 #define API_ADMISSION_CONDITIONS_H
 
 #include "api/admission/filter.h"
-#include "api/kinds/expression.h"
+#include "model/kinds/extensions/expression.h"
 
 struct tt_conditions {
     struct tt_cel **items; /* all must hold */

@@ -1,9 +1,9 @@
 #include "api/admission/convert.h"
 
 #include "api/admission/hooks.h"
-#include "api/kinds/versions.h"
 #include "base/json.h"
 #include "base/rng.h"
+#include "model/crd/conversion.h"
 
 #define REVIEW_VERSION "apiextensions.k8s.io/v1"
 

@@ -1,5 +1,5 @@
 /* Conversion webhooks: what an object that is about to be written is in the other versions of its
- * kind (api/kinds/versions.h). For whoever writes, clients and reconcilers alike.
+ * kind (model/crd/conversion.h). For whoever writes, clients and reconcilers alike.
  *
  * Ownership: as of tt_admission. Thread: any. Errors: TT_EPENDING as of review.h; TT_EINTERNAL when
  * the webhook cannot be asked or does not answer as it should: nothing is written then.

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "api/kinds/definition.h"
-#include "api/kinds/keys.h"
+#include "model/crd/crd.h"
+#include "model/object/keys.h"
 
 bool tt_definitions_are_known(const struct tt_registry *registry, const struct tt_version *version)
 {

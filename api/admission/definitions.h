@@ -2,12 +2,12 @@
  * of its own store say.
  *
  * Ownership: borrows everything. Thread: tt_definitions_take one at a time, the rest any. Errors:
- * none; what cannot be served says so in its status (reconciler/core/definition_plan.c). */
+ * none; what cannot be served says so in its status (reconciler/core/definition_controller.c). */
 #ifndef API_ADMISSION_DEFINITIONS_H
 #define API_ADMISSION_DEFINITIONS_H
 
-#include "api/kinds/definition.h"
-#include "server/store/version.h"
+#include "model/crd/crd.h"
+#include "store/version.h"
 
 /* Has the registry what this version's definitions say? */
 bool tt_definitions_are_known(const struct tt_registry *registry, const struct tt_version *version);

@@ -1,11 +1,11 @@
 /* What a DELETE asks for and whether it may be: options, preconditions, protected Namespaces. What
- * happens to the object is api/kinds/deletion.h.
+ * happens to the object is model/object/deletion.h.
  *
  * Failure: a precondition that does not hold is a conflict; Namespaces every cluster has stay. */
 #include "api/admission/hooks.h"
 
-#include "api/kinds/behaviour.h"
 #include "base/intmath.h"
+#include "model/object/strategy.h"
 
 enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 16 << 20 };
 

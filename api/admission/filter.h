@@ -6,7 +6,7 @@
 #define API_ADMISSION_FILTER_H
 
 #include "api/admission/object.h"
-#include "api/kinds/selector.h"
+#include "model/object/selector.h"
 
 /* Of what registers webhooks and policies. */
 #define TT_REVIEW_GROUP "admissionregistration.k8s.io"

@@ -1,4 +1,4 @@
-/* The functions behind enum tt_admission_hook (api/kinds/behaviour.h): what becomes of an object of
+/* The functions behind enum tt_admission_hook (model/object/strategy.h): what becomes of an object of
  * a kind with more to it than its schema says. object.c calls them by its table.
  *
  * Ownership: as of tt_admission. Thread: any. Errors: worded for the client. */
@@ -15,7 +15,7 @@ int admission_namespace_create(struct tt_admission *admission, struct tt_object 
                                struct tt_err *err) TT_MUST_USE;
 int admission_namespace_update(struct tt_admission *admission, struct tt_object *ns,
                                const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
-/* pod.c: a new pod gets what it has of its ServiceAccount (api/kinds/pod_account.h). */
+/* pod.c: a new pod gets what it has of its ServiceAccount (model/kinds/core/pod_account.h). */
 int admission_pod_create(struct tt_admission *admission, struct tt_object *pod,
                          struct tt_err *err) TT_MUST_USE;
 /* What is added to one that runs. */

@@ -5,9 +5,9 @@
 
 #include "api/admission/hooks.h"
 #include "api/admission/review.h"
-#include "api/kinds/behaviour.h"
-#include "api/kinds/definition.h"
 #include "base/intmath.h"
+#include "model/crd/crd.h"
+#include "model/object/strategy.h"
 
 enum { SITE_STATUS_SIZE_MAX = 16 << 10, COMPARES_USUAL = 8 };
 

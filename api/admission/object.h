@@ -8,10 +8,10 @@
 #define API_ADMISSION_OBJECT_H
 
 #include "api/auth/auth.h"
-#include "api/kinds/deletion.h"
-#include "api/kinds/keys.h"
-#include "api/kinds/pod_security.h"
-#include "server/store/txn.h"
+#include "model/kinds/core/pod_security.h"
+#include "model/object/deletion.h"
+#include "model/object/keys.h"
+#include "store/txn.h"
 
 struct tt_reviews;
 enum {
@@ -38,7 +38,7 @@ struct tt_admission {
 };
 
 /* The one way in: whatever is created, by a client or by the control plane itself, passes it.
- * Defaults and what the server sets, the kind's hook (api/kinds/behaviour.h), the schema's checks,
+ * Defaults and what the server sets, the kind's hook (model/object/strategy.h), the schema's checks,
  * the Namespace, the grant. object: decoded; changed in place. That its key is free is the caller's
  * to compare. */
 int tt_admit_create(struct tt_admission *admission, struct tt_object *object,

@@ -11,7 +11,7 @@
 #include "api/admission/hooks.h"
 #include "api/admission/review_text.h"
 #include "api/admission/seal.h"
-#include "api/json/patch.h"
+#include "lib/json/patch.h"
 
 enum {
     ARENA_CHUNK = 8 << 10,

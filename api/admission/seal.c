@@ -8,10 +8,10 @@
 
 #include <openssl/crypto.h>
 
-#include "api/kinds/behaviour.h"
-#include "api/kinds/keys.h"
-#include "api/kinds/placed.h"
-#include "server/tls/seal.h"
+#include "lib/tls/seal.h"
+#include "model/kinds/site/placed.h"
+#include "model/object/keys.h"
+#include "model/object/strategy.h"
 
 enum { SEALED_SIZE_MAX = 2 << 20 };
 

@@ -7,7 +7,7 @@
 #ifndef API_ADMISSION_SEAL_H
 #define API_ADMISSION_SEAL_H
 
-#include "server/store/version.h"
+#include "store/version.h"
 
 enum { TT_SEAL_KEY_ID_SIZE = 64 };
 struct tt_sealer {
@@ -21,7 +21,7 @@ struct tt_sealer {
     void *ctx; /* the key ring, or a test's own */
 };
 
-/* The sealer over a key ring (server/tls/seal.h); keeps the ring, which must be set up by now. */
+/* The sealer over a key ring (lib/tls/seal.h); keeps the ring, which must be set up by now. */
 struct tt_seal_ring;
 void tt_sealer_over_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring);
 

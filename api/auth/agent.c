@@ -8,10 +8,10 @@
 #include "api/auth/agent.h"
 
 #include "api/auth/pod_node.h"
-#include "api/json/json.h"
-#include "api/kinds/behaviour.h"
-#include "api/kinds/keys.h"
-#include "api/kinds/volume.h"
+#include "lib/json/json.h"
+#include "model/kinds/storage/volume.h"
+#include "model/object/keys.h"
+#include "model/object/strategy.h"
 
 enum {
     ARENA_CHUNK_SIZE = 64 << 10,

@@ -9,7 +9,7 @@
 
 #include "api/auth/agent.h"
 #include "api/auth/site.h"
-#include "api/kinds/behaviour.h"
+#include "model/object/strategy.h"
 
 static const struct tt_str verb_names[TT_VERB_COUNT] = {
     [TT_VERB_GET] = {"get", 3},       [TT_VERB_LIST] = {"list", 4},

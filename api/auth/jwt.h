@@ -8,8 +8,8 @@
 #ifndef API_AUTH_JWT_H
 #define API_AUTH_JWT_H
 
-#include "api/json/json.h"
-#include "server/tls/signing_key.h"
+#include "lib/json/json.h"
+#include "lib/tls/signing_key.h"
 
 enum { TT_JWT_SIZE_MAX = 16 << 10 };
 

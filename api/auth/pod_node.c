@@ -1,7 +1,7 @@
 /* The note is the name's offset in the text. Names of nodes need no escapes. */
 #include "api/auth/pod_node.h"
 
-#include "api/json/find.h"
+#include "lib/json/find.h"
 
 enum { NOT_LOOKED = 0, NO_NODE = 1 }; /* no name begins there: a text begins with {" */
 

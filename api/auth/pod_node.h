@@ -6,7 +6,7 @@
 #ifndef API_AUTH_POD_NODE_H
 #define API_AUTH_POD_NODE_H
 
-#include "server/store/version.h"
+#include "store/version.h"
 
 /* item: its spec.nodeName; of any kind. text: of that item; opened, if it is sealed. before: what
  * the item took the place of, or NULL: most changes leave the name where it was. */

@@ -3,14 +3,14 @@
  * An index holds what Role, ClusterRole, RoleBinding and ClusterRoleBinding say in one version of
  * the store, in Kubernetes' meaning: rules only add up; an aggregated ClusterRole is made of the
  * ClusterRoles that it selects, in place of rules of its own. It never changes; a newer one takes
- * its place (api/serve/rules.c).
+ * its place (api/serve/rbac_cache.c).
  * Ownership: reference-counted; keeps the rows it was made of, which grants borrow. Thread: any.
  * Errors: a stored row that cannot be read gives no right. */
 #ifndef API_AUTH_RBAC_H
 #define API_AUTH_RBAC_H
 
 #include "api/auth/subject.h"
-#include "server/store/version.h"
+#include "store/version.h"
 
 #define TT_RBAC_GROUP  "rbac.authorization.k8s.io"
 #define TT_RBAC_PREFIX "o/" TT_RBAC_GROUP "/" /* of the keys it is made of */

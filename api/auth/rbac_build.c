@@ -8,10 +8,10 @@
 #include <stdlib.h>
 
 #include "api/auth/rbac_index.h"
-#include "api/json/json.h"
-#include "api/kinds/keys.h"
-#include "api/kinds/selector.h"
 #include "base/log.h"
+#include "lib/json/json.h"
+#include "model/object/keys.h"
+#include "model/object/selector.h"
 
 enum { CHUNK_SIZE = 16 << 10, SLOTS_FIRST = 256 };
 #define ARENA_MAX (SIZE_MAX / 2) /* what the store holds fits into memory */

@@ -7,7 +7,7 @@
 #ifndef API_AUTH_SIGNATURE_H
 #define API_AUTH_SIGNATURE_H
 
-#include "api/http/server.h"
+#include "lib/http/server.h"
 
 enum { TT_SIGNATURE_SKEW_S = 300 }; /* older and younger requests do not count */
 

@@ -1,11 +1,11 @@
 /* A site is another cluster, with people of its own: it reads what is meant for it, and tells how
  * that goes. It sees no other site, and writes nothing but status.
  *
- * Happy path: the kind's row in api/kinds/behaviour.c says which rule counts; the rule compares the
+ * Happy path: the kind's row in model/object/strategy.c says which rule counts; the rule compares the
  * site's name with the object's, or with that of its namespace. */
 #include "api/auth/site.h"
 
-#include "api/kinds/behaviour.h"
+#include "model/object/strategy.h"
 
 static bool is_own_namespace(struct tt_str site, struct tt_str ns)
 {

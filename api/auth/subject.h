@@ -6,7 +6,7 @@
 #define API_AUTH_SUBJECT_H
 
 #include "base/mem.h"
-#include "server/tls/identity.h"
+#include "lib/tls/identity.h"
 
 #define TT_GROUP_ADMINS  "tutti:admins"
 #define TT_GROUP_READERS "tutti:readers"

@@ -4,9 +4,9 @@
  * read is corrupt as a whole: half a set would make good tokens bad. */
 #include "api/auth/token_keys.h"
 
-#include "api/json/json.h"
 #include "base/json.h"
-#include "server/tls/pki.h"
+#include "lib/json/json.h"
+#include "lib/tls/pki.h"
 
 enum { ARENA_CHUNK = 16 << 10, ARENA_MAX = 1 << 20 };
 

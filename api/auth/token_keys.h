@@ -9,7 +9,7 @@
 #ifndef API_AUTH_TOKEN_KEYS_H
 #define API_AUTH_TOKEN_KEYS_H
 
-#include "server/tls/signing_key.h"
+#include "lib/tls/signing_key.h"
 
 #define TT_TOKEN_ISSUER_DEFAULT "https://kubernetes.default.svc.cluster.local"
 

@@ -12,10 +12,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "api/http/uri.h"
-#include "api/json/json.h"
 #include "base/intmath.h"
-#include "server/tls/context.h"
+#include "lib/http/uri.h"
+#include "lib/json/json.h"
+#include "lib/tls/context.h"
 
 enum {
     WARNING_MAX = 4096, /* bytes of one warning's text; longer ones are left out */

@@ -8,13 +8,13 @@
  * key. 429 and 503 answers are repeated after Retry-After. A call with is_once is repeated only
  * while nothing reached a server. Ownership: a call is the caller's until done. Thread: that of the
  * loop. Errors: done's err carries the code that the Status reason names (NotFound → TT_ENOTFOUND
- * …) and the server's message; transport errors as in api/http/client.h.
+ * …) and the server's message; transport errors as in lib/http/client.h.
  */
 #ifndef API_CLIENT_API_CLIENT_H
 #define API_CLIENT_API_CLIENT_H
 
 #include "api/client/kubeconfig.h"
-#include "api/http/client.h"
+#include "lib/http/client.h"
 
 struct tt_api_client;
 struct tt_api_client_config {
@@ -25,7 +25,7 @@ struct tt_api_client_config {
     uint64_t timeout_ms;                    /* of calls that name none; 0 = 30 s */
     uint64_t backoff_ms_max;                /* 0 = 2 s; starts at 50 ms and doubles */
     uint32_t connections_max;               /* per endpoint; 0 = 1 */
-    uint64_t keepalive_ms;                  /* as in api/http/client.h */
+    uint64_t keepalive_ms;                  /* as in lib/http/client.h */
 };
 
 enum { TT_API_HEADERS_MAX = 8, TT_API_TYPE_SIZE = 160 };

@@ -11,11 +11,11 @@
  * which doubles until a watch brings something. */
 #include "api/client/informer.h"
 
-#include "api/http/uri.h"
-#include "api/json/find.h"
-#include "api/json/json.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "lib/http/uri.h"
+#include "lib/json/find.h"
+#include "lib/json/json.h"
 
 enum {
     PAGE_COUNT = 500,
@@ -292,7 +292,7 @@ static void list_again(struct tt_informer *informer)
     tt_buf_reset(&informer->page_next);
 }
 
-/* A page may be larger than api/json's cap for one object, but no deeper than a list of objects. */
+/* A page may be larger than lib/json's cap for one object, but no deeper than a list of objects. */
 static bool depth_is_sane(struct tt_str text)
 {
     enum { DEPTH_MAX = TT_JSON_DEPTH_MAX + 2 };

@@ -13,12 +13,12 @@
 
 #include "api/admission/object.h"
 #include "api/auth/roles.h"
-#include "api/kinds/pod_account.h"
-#include "api/kinds/volume.h"
 #include "api/routes/features.h"
-#include "api/routes/raise.h"
+#include "api/routes/finalize_upgrade.h"
 #include "api/serve/worker.h"
 #include "base/rng.h"
+#include "model/kinds/core/pod_account.h"
+#include "model/kinds/storage/volume.h"
 
 static const char *const namespaces[] = {"default", "kube-system", "kube-public",
                                          "kube-node-lease"};

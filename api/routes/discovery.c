@@ -4,12 +4,12 @@
  * Happy path: the aggregated documents and the last few OpenAPI documents are kept as shared bytes
  * and sent without a copy; OpenAPI has an ETag, so that a client asks for each once. Failure: an
  * unknown group or version is a 404. */
-#include "api/kinds/discovery.h"
+#include "model/render/discovery.h"
 
-#include "api/kinds/openapi.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
+#include "model/render/openapi.h"
 
 enum { DISCOVERY_SIZE_MAX = 4 << 20, OPENAPI_CACHE_MAX = 4 };
 

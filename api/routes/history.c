@@ -1,11 +1,11 @@
 /* GET executions/NAME/history: the events that are kept, with what went in and out, page by page as
  * lists are: ?limit=, ?continue= with what metadata.continue said, ?reverse=true for the newest
  * ones first. …/machine: the StateMachine, or its version, as it was when the execution began
- * (workflow/journal). */
-#include "api/kinds/workflow.h"
+ * (model/execution). */
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
-#include "workflow/journal/journal.h"
+#include "model/execution/journal.h"
+#include "model/kinds/workflow/workflow.h"
 
 #include <inttypes.h>
 

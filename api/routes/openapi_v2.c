@@ -9,9 +9,9 @@
  * Source of the field numbers: OpenAPIv2.proto of github.com/google/gnostic-models. */
 #include <stdio.h>
 
-#include "api/kinds/openapi.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
+#include "model/render/openapi.h"
 
 enum {
     /* Document.paths, Paths.path, NamedPathItem.{name,value}, PathItem.patch */

@@ -1,19 +1,19 @@
-/* POST /tutti/v1/plan: what applying objects would do (api/stack/plan.h), or what a stack would do
+/* POST /tutti/v1/plan: what applying objects would do (model/stack/plan.h), or what a stack would do
  * now.
  *
  * Anybody may ask, and is told what he could see and do himself: an object that he may not read and
  * write is refused in the plan as it would be when it is applied. Nothing is stored. What stands
- * for things elsewhere is asked for there (api/admission/forecast.h) before the plan is answered.
+ * for things elsewhere is asked for there (api/admission/preview.h) before the plan is answered.
  * Failure: 400 for a body that is no wish, 403 for a stack that he may not read, 404 for one
  * that is not there. */
 #include "api/routes/features.h"
 
-#include "api/admission/forecast.h"
 #include "api/admission/hooks.h"
+#include "api/admission/preview.h"
 #include "api/admission/seal.h"
-#include "api/kinds/behaviour.h"
 #include "api/serve/worker.h"
-#include "api/stack/plan.h"
+#include "model/object/strategy.h"
+#include "model/stack/plan.h"
 
 enum { PLAN_MEMORY_MAX = 64 << 20 };
 

@@ -12,16 +12,16 @@
 #ifndef API_SERVE_API_H
 #define API_SERVE_API_H
 
-#include "api/admission/forecast.h"
+#include "api/admission/preview.h"
 #include "api/admission/seal.h"
-#include "api/http/server.h"
-#include "api/kinds/registry.h"
 #include "base/clock.h"
 #include "base/work.h"
-#include "server/store/proposer.h"
-#include "server/store/store.h"
-#include "server/tls/context.h"
-#include "server/tls/seal.h"
+#include "lib/http/server.h"
+#include "lib/tls/context.h"
+#include "lib/tls/seal.h"
+#include "model/schema/registry.h"
+#include "store/proposer.h"
+#include "store/store.h"
 
 struct api_dialect;
 struct api_feature;

@@ -9,12 +9,12 @@
 #ifndef API_SERVE_BEARER_H
 #define API_SERVE_BEARER_H
 
-#include "api/admission/token.h"
+#include "api/admission/plugins/token.h"
 #include "api/auth/auth.h"
-#include "api/kinds/object.h"
 #include "base/map.h"
 #include "base/queue.h"
-#include "server/store/txn.h"
+#include "model/object/object.h"
+#include "store/txn.h"
 
 struct api_request;
 struct tt_api;

@@ -10,8 +10,8 @@
 #define API_SERVE_FEATURE_H
 
 #include "api/auth/auth.h"
-#include "api/http/server.h"
-#include "server/store/txn.h"
+#include "lib/http/server.h"
+#include "store/txn.h"
 
 struct api_request;
 struct tt_api_worker;

@@ -7,8 +7,8 @@
  * refused, well within a second. (Which node a pod is bound to and what it names does not change
  * while it lives.) Failure: history was cut (a snapshot was installed): every guarded watch is
  * authorised again. */
-#include "api/kinds/behaviour.h"
 #include "api/serve/worker.h"
+#include "model/object/strategy.h"
 
 bool api_guard_needed(const struct api_request *rq)
 {

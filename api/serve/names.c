@@ -9,9 +9,9 @@
 
 #include <stdio.h>
 
-#include "api/kinds/keys.h"
 #include "api/serve/worker.h"
-#include "server/store/txn.h"
+#include "model/object/keys.h"
+#include "store/txn.h"
 
 #define IDENTITIES  TT_STR("identities")
 #define REVOCATIONS TT_STR("revocations")

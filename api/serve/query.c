@@ -2,7 +2,7 @@
  * how it is read. Failure: a value that cannot be read names its parameter. */
 #include "api/serve/query.h"
 
-#include "api/http/uri.h"
+#include "lib/http/uri.h"
 
 enum param_type { PARAM_STR, PARAM_U64, PARAM_BOOL, PARAM_DURATION };
 enum { QUERY_PARAMS_MAX = 64, NO_MEMBER = UINT16_MAX };

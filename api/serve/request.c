@@ -6,13 +6,13 @@
  * Status. When the client goes away the request is unlinked from whatever it waits for. */
 #include "api/serve/request.h"
 
-#include "api/kinds/protobody.h"
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
 #include "api/serve/reviews.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
-#include "api/yaml/yaml.h"
+#include "lib/yaml/yaml.h"
+#include "model/object/protobuf.h"
 
 static bool request_invariant(const struct tt_sm *sm, uint32_t state)
 {

@@ -11,13 +11,13 @@
 #ifndef API_SERVE_REQUEST_H
 #define API_SERVE_REQUEST_H
 
-#include "api/kinds/keys.h"
-#include "api/kinds/object.h"
-#include "api/kinds/selector.h"
 #include "api/serve/api.h"
 #include "api/serve/path.h"
 #include "api/serve/query.h"
 #include "base/sm.h"
+#include "model/object/keys.h"
+#include "model/object/object.h"
+#include "model/object/selector.h"
 
 struct api_dialect;
 struct api_reviews;

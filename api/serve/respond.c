@@ -4,10 +4,10 @@
  * re-encoded; small ones are copied by the HTTP server, large ones stay in the store's item, which
  * is referenced until they are sent. Each answer ends the request exactly once. Failure: what
  * cannot be rendered becomes a Status. */
-#include "api/kinds/status.h"
-#include "api/kinds/table.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
+#include "model/object/status.h"
+#include "model/render/table.h"
 
 enum {
     SHARE_SIZE_MIN = 4096, /* bytes: below, a copy is cheaper than two references */

@@ -9,7 +9,7 @@
 #ifndef API_SERVE_REVIEWS_H
 #define API_SERVE_REVIEWS_H
 
-#include "api/admission/ask.h"
+#include "api/admission/async.h"
 
 struct api_request;
 struct tt_api_worker;

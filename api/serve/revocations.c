@@ -1,4 +1,4 @@
-/* Happy path: a row is added (api/routes/revoke.c); when a worker sees the number of rows change
+/* Happy path: a row is added (api/routes/auth/revoke.c); when a worker sees the number of rows change
  * (or looks again, every REFRESH_MS), it gives the whole set to the TLS contexts, so that
  * handshakes fail, and cuts the connections of its own server that use one: well within 5 s of the
  * commit. Failure: an unreadable row still revokes, since its key says whom and its revision says
@@ -7,10 +7,10 @@
 
 #include <stdio.h>
 
-#include "api/json/json.h"
-#include "api/kinds/keys.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
+#include "lib/json/json.h"
+#include "model/object/keys.h"
 
 #define REVOCATIONS TT_STR("revocations")
 enum { REFRESH_MS = 2000 };

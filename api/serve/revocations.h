@@ -1,14 +1,14 @@
 /* Who is revoked: rows t/revocations/<id>, replicated like everything else, taken over by every
  * worker of every server. The id is a certificate's serial, or "<role>.<name>" of an identity
- * (server/tls/revocation.h).
+ * (lib/tls/revocation.h).
  *
  * Ownership: what is returned is the caller's. Thread: the worker's. Errors: as named. */
 #ifndef API_SERVE_REVOCATIONS_H
 #define API_SERVE_REVOCATIONS_H
 
 #include "base/buf.h"
-#include "server/store/store.h"
-#include "server/tls/revocation.h"
+#include "lib/tls/revocation.h"
+#include "store/store.h"
 
 struct api_request;
 struct tt_api;

@@ -1,7 +1,7 @@
 /* Happy path: header → access key → its Secret and ServiceAccount → signature → subject. Nothing is
  * remembered: a key that is deleted signs no further request. Failure: what this server has may be
  * old, so a key that is not borne out is refused only by a version that is up to date. */
-#include "api/admission/access_key.h"
+#include "api/admission/plugins/access_key.h"
 #include "api/auth/signature.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"

@@ -1,10 +1,10 @@
 /* The keys that sign ServiceAccounts' tokens, as they are stored: one row, sealed under its own key
- * as Secrets are. What is changed and shown of them: api/routes/token_keys.c. Failure: a set that
+ * as Secrets are. What is changed and shown of them: api/routes/auth/token_keys.c. Failure: a set that
  * does not open here was restored, but with another root key. */
 #include <openssl/crypto.h>
 
-#include "api/kinds/pod_account.h"
 #include "api/serve/worker.h"
+#include "model/kinds/core/pod_account.h"
 
 enum { TEXT_SIZE_MAX = 64 << 10 };
 

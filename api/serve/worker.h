@@ -8,10 +8,10 @@
 
 #include "api/serve/bearer.h"
 #include "api/serve/metrics.h"
+#include "api/serve/rbac_cache.h"
 #include "api/serve/request.h"
 #include "api/serve/reviews.h"
 #include "api/serve/revocations.h"
-#include "api/serve/rules.h"
 #include "base/loop.h"
 #include "base/poke.h"
 

@@ -7,10 +7,10 @@
 #include <stdio.h>
 
 #include "api/auth/pod_node.h"
-#include "api/json/find.h"
-#include "api/kinds/status.h"
-#include "api/kinds/versions.h"
 #include "base/log.h"
+#include "lib/json/find.h"
+#include "model/crd/conversion.h"
+#include "model/object/status.h"
 
 enum {
     ARENA_CHUNK_SIZE = 16 << 10,

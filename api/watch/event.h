@@ -7,7 +7,7 @@
 #ifndef API_WATCH_EVENT_H
 #define API_WATCH_EVENT_H
 
-#include "api/watch/hub.h"
+#include "api/watch/broadcaster.h"
 
 enum watch_event { WATCH_NONE, WATCH_ADDED, WATCH_MODIFIED, WATCH_DELETED, WATCH_EVENT_COUNT };
 

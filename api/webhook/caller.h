@@ -12,8 +12,8 @@
 #define API_WEBHOOK_CALLER_H
 
 #include "api/admission/webhook_call.h"
-#include "server/store/version.h"
-#include "server/tls/context.h"
+#include "lib/tls/context.h"
+#include "store/version.h"
 
 struct tt_webhooks_config {
     struct tt_store *store;            /* where Services, pods and nodes are */

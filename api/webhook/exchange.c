@@ -11,14 +11,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "api/http/response.h"
-#include "api/http/tunnel.h"
-#include "api/reach/pod_port.h"
+#include "api/resolver/pod.h"
 #include "base/egress.h"
 #include "base/host_port.h"
-#include "server/store/store.h"
-#include "server/tls/address.h"
-#include "server/tls/pipe.h"
+#include "lib/http/response.h"
+#include "lib/http/tunnel.h"
+#include "lib/tls/address.h"
+#include "lib/tls/pipe.h"
+#include "store/store.h"
 
 enum {
     HEAD_MAX = 8 << 10,

@@ -1,7 +1,7 @@
 /* Small readings of pods and conditions shared by the container plans. */
 #include "reconciler/containers/pods.h"
 
-#include "api/json/build.h"
+#include "lib/json/build.h"
 
 /* Three thousand years: a wait that long never ends, and its nanoseconds would not be told apart
  * from a short one's. */

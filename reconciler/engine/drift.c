@@ -7,9 +7,9 @@
  * time read the same row and write it, so one of them commits, and the others count anew. */
 #include "reconciler/engine/drift.h"
 
-#include "api/json/build.h"
 #include "base/intmath.h"
 #include "base/json.h"
+#include "lib/json/build.h"
 
 enum {
     TURN_MS = 600000,
@@ -80,7 +80,7 @@ static uint64_t mix(uint64_t hash)
     return hash ^ (hash >> 31);
 }
 
-/* Objects are not nested deeply (api/json/json.h). */
+/* Objects are not nested deeply (lib/json/json.h). */
 static uint64_t hash_value(struct tt_pass *pass, uint64_t hash, yyjson_val *value)
 {
     size_t i, count;

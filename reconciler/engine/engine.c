@@ -16,12 +16,12 @@
 
 #include <stdatomic.h>
 
-#include "api/admission/ask.h"
+#include "api/admission/async.h"
 #include "api/admission/definitions.h"
 #include "base/log.h"
 #include "base/loop.h"
 #include "base/poke.h"
-#include "reconciler/engine/effects.h"
+#include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/recorder.h"
 

@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "reconciler/engine/key_queue.h"
 #include "reconciler/engine/pass.h"
-#include "server/store/store.h"
+#include "store/store.h"
 
 struct tt_effects;
 struct tt_webhook_caller;

@@ -2,7 +2,7 @@
 #include "reconciler/engine/engine.h"
 
 #include "api/auth/pod_node.h"
-#include "api/json/find.h"
+#include "lib/json/find.h"
 #include "reconciler/engine/observer.h"
 
 void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t delay_ms)

@@ -14,12 +14,12 @@
 #define RECONCILER_ENGINE_PASS_H
 
 #include "api/admission/object.h"
-#include "api/kinds/deletion.h"
-#include "api/kinds/event_book.h"
-#include "api/kinds/keys.h"
 #include "base/clock.h"
 #include "base/rng.h"
-#include "server/store/proposer.h"
+#include "model/kinds/core/event_aggregator.h"
+#include "model/object/deletion.h"
+#include "model/object/keys.h"
+#include "store/proposer.h"
 
 enum {
     TT_PASS_WRITES_MAX = TT_TXN_OPS_MAX - TT_ADMISSION_ALSO_MAX,
@@ -178,7 +178,7 @@ int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
  * it. What goes with its owner or its namespace is not asked for. */
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_err *err) TT_MUST_USE;
-/* As a DELETE request would: removes or marks (api/kinds/deletion.h). */
+/* As a DELETE request would: removes or marks (model/object/deletion.h). */
 int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
                    struct tt_err *err) TT_MUST_USE;
 /* Takes the object out of the store, whatever it waits for: only after that was decided. */

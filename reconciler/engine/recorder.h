@@ -8,12 +8,12 @@
 #ifndef RECONCILER_ENGINE_RECORDER_H
 #define RECONCILER_ENGINE_RECORDER_H
 
-#include "api/kinds/event_book.h"
-#include "api/kinds/registry.h"
 #include "base/clock.h"
 #include "base/loop.h"
-#include "server/store/proposer.h"
-#include "server/store/store.h"
+#include "model/kinds/core/event_aggregator.h"
+#include "model/schema/registry.h"
+#include "store/proposer.h"
+#include "store/store.h"
 
 struct tt_pass;
 struct tt_recorder;

@@ -1,6 +1,6 @@
 #include "reconciler/infrastructure/firewall.h"
 
-#include "api/json/build.h"
+#include "lib/json/build.h"
 
 struct search {
     struct tt_pass *pass;         /* borrowed */

@@ -5,7 +5,7 @@
 #ifndef RECONCILER_INFRASTRUCTURE_FIREWALL_H
 #define RECONCILER_INFRASTRUCTURE_FIREWALL_H
 
-#include "api/kinds/selector.h"
+#include "model/object/selector.h"
 #include "reconciler/engine/drift.h"
 
 /* "NAME/WISH": what is in force is told by it. It stays when only the policy changes. */

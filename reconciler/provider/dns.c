@@ -11,7 +11,7 @@
  * Whatever goes wrong is said once, when the socket is closed. Before the write was sent nothing
  * has happened; after it, only an answer can tell: TT_ETIMEOUT. */
 #include "base/sm.h"
-#include "reconciler/provider/dial.h"
+#include "lib/curl/dial.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/record_set.h"
 

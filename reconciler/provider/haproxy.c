@@ -11,7 +11,7 @@
  * complain, and the next look tells what is true. */
 #include "base/json.h"
 #include "base/sm.h"
-#include "reconciler/provider/dial.h"
+#include "lib/curl/dial.h"
 #include "reconciler/provider/haproxy_text.h"
 #include "reconciler/provider/provider.h"
 

@@ -5,8 +5,8 @@
 #ifndef RECONCILER_PROVIDER_HAPROXY_TEXT_H
 #define RECONCILER_PROVIDER_HAPROXY_TEXT_H
 
-#include "api/json/json.h"
 #include "base/buf.h"
+#include "lib/json/json.h"
 
 /* Asks for the servers of a backend section. False: no section can be called so. */
 bool haproxy_ask(struct tt_buf *buf, struct tt_str section) TT_MUST_USE;

@@ -7,9 +7,9 @@
  * as theirs may take many minutes. */
 #include "base/egress.h"
 #include "base/json.h"
+#include "lib/curl/client.h"
+#include "lib/curl/url.h"
 #include "reconciler/provider/provider.h"
-#include "reconciler/provider/url.h"
-#include "reconciler/provider/web.h"
 
 enum {
     RUNNING_MAX = 256,

@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "reconciler/provider/dial.h"
+#include "lib/curl/dial.h"
 
 enum { URL_SIZE_MAX = 4096, ANSWER_SIZE_MAX = 1 << 20, WHY_SIZE = 200 };
 

@@ -5,7 +5,7 @@
 #ifndef RECONCILER_PROVIDER_PROBE_H
 #define RECONCILER_PROVIDER_PROBE_H
 
-#include "reconciler/provider/web.h"
+#include "lib/curl/client.h"
 
 struct tt_probe;
 struct tt_probe_request {

@@ -4,7 +4,7 @@
  * What it is told comes on stdin. Its answer is one JSON object, also where it fails and has
  * something to say that is longer than a reason; its last words on stderr are the reason. Whoever
  * has ended by itself has a result, if only an empty one: so plans tell it from one that hung.
- * Programs are asked to be idempotent (docs/servers.md), so a repeated call is just another one. */
+ * Programs are asked to be idempotent (docs/guides/infrastructure/servers.md), so a repeated call is just another one. */
 #include "base/json.h"
 #include "reconciler/provider/installed.h"
 #include "reconciler/provider/process.h"

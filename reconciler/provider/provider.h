@@ -6,7 +6,7 @@
 #ifndef RECONCILER_PROVIDER_PROVIDER_H
 #define RECONCILER_PROVIDER_PROVIDER_H
 
-#include "reconciler/engine/effector.h"
+#include "reconciler/engine/effects/effector.h"
 
 /* Class "dns": looks at, writes and removes record sets on name servers. Request: do (look, write
  * or remove), server, zone, name, type, ttl, values, expected (write, remove: the values that the

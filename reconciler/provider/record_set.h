@@ -5,7 +5,7 @@
 #ifndef RECONCILER_PROVIDER_RECORD_SET_H
 #define RECONCILER_PROVIDER_RECORD_SET_H
 
-#include "reconciler/engine/effector.h"
+#include "reconciler/engine/effects/effector.h"
 #include "reconciler/provider/dns_message.h"
 
 /* zone, name, type and ttl of the request, with the values in its field `values`. */

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "api/json/json.h"
+#include "lib/json/json.h"
 
 enum { HOLD_SIGN_SIZE = 9 };
 struct hold {

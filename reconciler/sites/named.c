@@ -3,10 +3,10 @@
  * another namespace only the parameters are, which are filled in here. */
 #include "reconciler/sites/named.h"
 
-#include "api/kinds/format.h"
-#include "api/kinds/workflow.h"
-#include "api/stack/reference.h"
 #include "base/map.h"
+#include "model/kinds/workflow/workflow.h"
+#include "model/schema/format.h"
+#include "model/stack/reference.h"
 
 enum { MADE_MAX = 65536 };
 

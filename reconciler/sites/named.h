@@ -8,7 +8,7 @@
 #ifndef RECONCILER_SITES_NAMED_H
 #define RECONCILER_SITES_NAMED_H
 
-#include "api/json/json.h"
+#include "lib/json/json.h"
 
 struct named_visit {
     /* resource: "configmaps", "secrets" or "functions"; static. name: until the end of the call.

@@ -1,12 +1,12 @@
 /* Which changes make which namespaces plan what they place: those of what is placed, its own; those
  * of a site, all that have Placements. */
-#include "api/kinds/behaviour.h"
-#include "api/kinds/placed.h"
 #include "base/intmath.h"
+#include "model/kinds/site/placed.h"
+#include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
-#include "reconciler/sites/placement_plan.h"
+#include "reconciler/sites/placement_reconcile.h"
 #include "reconciler/sites/sites.h"
 
 enum {

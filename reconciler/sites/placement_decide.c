@@ -12,13 +12,13 @@
  * and for the others it is as if those sites were not among theirs. */
 #include "reconciler/sites/placement_decide.h"
 
-#include "api/kinds/applied.h"
-#include "api/kinds/keys.h"
-#include "api/kinds/quota_usage.h"
-#include "api/kinds/selector.h"
-#include "api/kinds/strategic.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "model/kinds/core/quota_usage.h"
+#include "model/object/keys.h"
+#include "model/object/selector.h"
+#include "model/patch/strategic.h"
+#include "model/patch/three_way.h"
 #include "reconciler/sites/named.h"
 
 /* A pod that asks for nothing takes something all the same: a tenth of a core, as schedulers have
@@ -95,7 +95,7 @@ bool placement_takes(yyjson_val *placement, const struct tt_placed *placed)
     return yyjson_arr_size(kinds) == 0 && strcmp(placed->kind, "Deployment") == 0;
 }
 
-/* The writer's right was judged for these names (api/admission/placement.c): others are out of
+/* The writer's right was judged for these names (api/admission/plugins/placement.c): others are out of
  * reach, whatever their labels say one day. */
 static bool is_within_reach(yyjson_val *placement, yyjson_val *site)
 {

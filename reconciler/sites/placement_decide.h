@@ -1,14 +1,14 @@
 /* Which site is to have what: a pure function of the Placements of one namespace, of the work in it
- * (Deployments and what else api/kinds/placed.h lists), and of the sites.
+ * (Deployments and what else model/kinds/site/placed.h lists), and of the sites.
  *
  * Ownership: all in the arena of doc; what is read is borrowed. Thread: any. Errors: TT_EBADREQUEST
  * for a selector or patch that cannot be used, TT_ETOOLARGE. */
 #ifndef RECONCILER_SITES_PLACEMENT_DECIDE_H
 #define RECONCILER_SITES_PLACEMENT_DECIDE_H
 
-#include "api/json/json.h"
-#include "api/kinds/placed.h"
-#include "api/kinds/registry.h"
+#include "lib/json/json.h"
+#include "model/kinds/site/placed.h"
+#include "model/schema/registry.h"
 
 enum { PLACEMENT_WISHES_MAX = 16384 };
 

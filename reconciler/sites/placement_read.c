@@ -1,7 +1,7 @@
 #include "reconciler/sites/placement_read.h"
 
-#include "api/kinds/behaviour.h"
-#include "api/kinds/placed.h"
+#include "model/kinds/site/placed.h"
+#include "model/object/strategy.h"
 #include "reconciler/sites/placement_decide.h"
 
 #define GROUP "site.tutti.dev"

@@ -7,8 +7,8 @@
 #ifndef RECONCILER_SITES_SETTLED_H
 #define RECONCILER_SITES_SETTLED_H
 
-#include "api/kinds/keys.h"
-#include "server/store/version.h"
+#include "model/object/keys.h"
+#include "store/version.h"
 
 enum settled_state {
     SETTLED_NOT,  /* look */

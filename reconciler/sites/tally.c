@@ -1,6 +1,6 @@
 #include "reconciler/sites/tally.h"
 
-#include "api/json/build.h"
+#include "lib/json/build.h"
 
 enum { REFUSAL_SIZE_MAX = 4096, SILENCES_MAX = 32, NAME_SIZE_MAX = 253 };
 

@@ -6,8 +6,8 @@
 #define RECONCILER_SITES_TALLY_H
 
 #include "reconciler/engine/condition.h"
-#include "reconciler/sites/lost.h"
 #include "reconciler/sites/settled.h"
+#include "reconciler/sites/unreachable.h"
 
 /* Of one Placement. */
 struct tally {

@@ -2,7 +2,7 @@
  * `status.attributes`, all that may be shown, so that Stacks can check references to it. */
 #include "reconciler/terraform/definition.h"
 
-#include "api/json/build.h"
+#include "lib/json/build.h"
 
 enum { NAME_SIZE_MAX = 200 }; /* of a type; with the group it fits a definition's name */
 

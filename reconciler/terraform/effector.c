@@ -3,8 +3,8 @@
  * What a provider knows of a resource may be secret: it leaves here sealed, and comes back with the
  * next request. A creation whose answer was lost is never repeated by itself: the protocol has no
  * way to ask whether it happened. */
-#include "api/json/build.h"
 #include "base/json.h"
+#include "lib/json/build.h"
 #include "reconciler/provider/installed.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/operation.h"

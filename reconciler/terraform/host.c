@@ -11,9 +11,9 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/sm.h"
+#include "lib/tls/seal.h"
 #include "reconciler/terraform/plugin.h"
 #include "reconciler/terraform/settings.h"
-#include "server/tls/seal.h"
 
 enum {
     SESSIONS_MAX = 32,

@@ -9,7 +9,7 @@
 #ifndef RECONCILER_TERRAFORM_HOST_H
 #define RECONCILER_TERRAFORM_HOST_H
 
-#include "api/http/unary.h"
+#include "lib/http/unary.h"
 #include "reconciler/terraform/schema.h"
 
 enum tf_rpc {

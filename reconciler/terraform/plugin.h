@@ -10,7 +10,7 @@
 #ifndef RECONCILER_TERRAFORM_PLUGIN_H
 #define RECONCILER_TERRAFORM_PLUGIN_H
 
-#include "api/http/client.h"
+#include "lib/http/client.h"
 #include "reconciler/provider/process.h"
 
 struct tf_plugin;

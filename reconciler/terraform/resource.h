@@ -6,8 +6,8 @@
 #ifndef RECONCILER_TERRAFORM_RESOURCE_H
 #define RECONCILER_TERRAFORM_RESOURCE_H
 
-#include "reconciler/engine/effect.h"
-#include "reconciler/engine/effector.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/effects/effector.h"
 #include "reconciler/terraform/resource_decide.h"
 
 #define TF_RUN "run" /* the effect that all is done by */

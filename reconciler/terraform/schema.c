@@ -2,8 +2,8 @@
  * others by their length. */
 #include "reconciler/terraform/schema.h"
 
-#include "api/http/unary.h"
 #include "base/wire.h"
+#include "lib/http/unary.h"
 
 enum { PROVIDER = 1, RESOURCES, DATA_SOURCES, DIAGNOSTICS, CAPABILITIES = 6 }; /* fields */
 enum { NAME_SHOWN_MAX = 200, TAG_TYPE_BITS = 3, TAG_TYPE_MASK = 7 };

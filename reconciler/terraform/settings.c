@@ -2,7 +2,7 @@
  * where that is open by the depth of parsed documents. */
 #include "reconciler/terraform/settings.h"
 
-#include "api/json/build.h"
+#include "lib/json/build.h"
 
 enum { TEXT_SIZE_MAX = 64, NAME_SHOWN_MAX = 200 };
 

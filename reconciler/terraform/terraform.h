@@ -19,7 +19,7 @@
 #ifndef RECONCILER_TERRAFORM_TERRAFORM_H
 #define RECONCILER_TERRAFORM_TERRAFORM_H
 
-#include "reconciler/engine/effector.h"
+#include "reconciler/engine/effects/effector.h"
 #include "reconciler/engine/engine.h"
 
 /* dir: the operator's folder of programs; keeps; NULL: there are none. */

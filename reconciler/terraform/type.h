@@ -9,7 +9,7 @@
 #ifndef RECONCILER_TERRAFORM_TYPE_H
 #define RECONCILER_TERRAFORM_TYPE_H
 
-#include "api/json/json.h"
+#include "lib/json/json.h"
 #include "proto/tfplugin.pb-c.h"
 
 enum tf_kind {

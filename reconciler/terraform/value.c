@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/json/build.h"
-#include "api/stack/fill.h"
+#include "lib/json/build.h"
+#include "model/stack/interpolate.h"
 
 enum {
     DEPTH_MAX = 32,

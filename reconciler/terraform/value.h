@@ -16,7 +16,7 @@ enum { TF_VALUE_SIZE_MAX = 4 << 20 };
 /* NULL when the arena is full. */
 yyjson_mut_val *tf_unknown(yyjson_mut_doc *doc);
 bool tf_is_unknown(yyjson_mut_val *value);
-/* Texts that a plan could not fill in yet (api/stack/fill.h), anywhere in it, become unknown. */
+/* Texts that a plan could not fill in yet (model/stack/interpolate.h), anywhere in it, become unknown. */
 void tf_mark_unknown(yyjson_mut_val *value);
 
 /* The same set in the one order that all equal sets have; NULL when the arena is full. */

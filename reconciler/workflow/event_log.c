@@ -9,12 +9,12 @@
  * Failure: changes whose lines find no room, or that the disk refuses, are counted, and so is each
  * time that changes may have been missed; the next ones tell how many there were since this server
  * began. */
-#include "api/json/build.h"
-#include "api/json/find.h"
 #include "base/intmath.h"
 #include "base/line_file.h"
+#include "lib/json/build.h"
+#include "lib/json/find.h"
 #include "reconciler/engine/observer.h"
-#include "reconciler/workflow/play.h"
+#include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
 enum {

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#include "api/json/build.h"
+#include "lib/json/build.h"
 
 enum {
     CAUSE_SIZE_MAX = 4096,

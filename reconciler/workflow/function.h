@@ -6,8 +6,8 @@
 #ifndef RECONCILER_WORKFLOW_FUNCTION_H
 #define RECONCILER_WORKFLOW_FUNCTION_H
 
-#include "api/kinds/workflow.h"
-#include "reconciler/engine/effect.h"
+#include "model/kinds/workflow/workflow.h"
+#include "reconciler/engine/effects/effect.h"
 
 struct function_task {
     struct tt_str name;                 /* as Lambda knows it; "": the task is of no function */

@@ -1,7 +1,7 @@
-/* The history of an execution: rows (workflow/journal) that are only added and taken away, never
+/* The history of an execution: rows (model/execution) that are only added and taken away, never
  * written again, and go with the object. When all together pass their maximum, the oldest go. */
 #include "base/intmath.h"
-#include "reconciler/workflow/play.h"
+#include "reconciler/workflow/step.h"
 
 enum {
     ROW_SIZE_MARGIN = 8 << 10, /* of a transaction, for keys and what else is added */

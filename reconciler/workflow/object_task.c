@@ -3,15 +3,15 @@
  *   object:create   what Parameters say is made; it must not be there
  *   object:apply    it is made, or merged into what is there
  *   object:delete   it goes
- *   with .sync      the state waits until it is ready (api/kinds/ready.h), or gone; a Job that
+ *   with .sync      the state waits until it is ready (model/object/ready.h), or gone; a Job that
  *                   fails, fails the state
  *
- * Whether whoever wrote the state machine may do that was judged then (api/admission/machine.c),
+ * Whether whoever wrote the state machine may do that was judged then (api/admission/plugins/state_machine.c),
  * and so kind and namespace are never data. What is refused fails the task; it is never tried
  * blindly again. */
-#include "api/json/build.h"
-#include "api/kinds/ready.h"
-#include "reconciler/workflow/play.h"
+#include "lib/json/build.h"
+#include "model/object/ready.h"
+#include "reconciler/workflow/step.h"
 
 enum { LOOK_AGAIN_MS = 500 };
 

@@ -12,8 +12,8 @@
  * Objects are made and removed level by level: what does not fit into one pass waits for the next,
  * and so does a task whose object another one has just written.
  * Failure: where somebody else's object has the name, or took the place of ours, the task fails. */
-#include "api/json/build.h"
-#include "reconciler/workflow/play.h"
+#include "lib/json/build.h"
+#include "reconciler/workflow/step.h"
 
 enum {
     STEPS_MAX = 32,           /* answers taken in one pass */

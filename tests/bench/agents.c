@@ -3,7 +3,7 @@
  *   agents --endpoint 127.0.0.1:6443[,…] --ca FILE --ca-key FILE --dir DIR [--count N]
  *
  * Each node has its own certificate, connection and watches, and the agent's own code for its Node
- * object, its lease and the status of its pods (agent/node.c, agent/status.c). Only the container
+ * object, its lease and the status of its pods (agent/node.c, agent/pod/status.c). Only the container
  * runtime is made up: a pod that is bound runs at once.
  * A line on standard input is a command: "ready" lets the runtimes of all nodes answer (until then
  * the nodes are not ready), "report" prints one JSON line: counts since the
@@ -18,14 +18,14 @@
 #include <unistd.h>
 
 #include "agent/node.h"
+#include "agent/pod/status.h"
 #include "agent/request.h"
-#include "agent/status.h"
 #include "api/client/informer.h"
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/loop.h"
-#include "server/tls/context.h"
-#include "server/tls/pki.h"
+#include "lib/tls/context.h"
+#include "lib/tls/pki.h"
 #include "tests/bench/load.h"
 
 enum {

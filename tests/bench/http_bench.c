@@ -1,4 +1,4 @@
-/* http_bench: a server that answers from memory, to measure api/http alone.
+/* http_bench: a server that answers from memory, to measure lib/http alone.
  *
  *   http_bench CERT KEY CA [PORT [STORED_BYTES]]
  * Prints the port and serves until SIGTERM: GET answers a stored object with its resourceVersion
@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "api/http/server.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "server/tls/context.h"
+#include "lib/http/server.h"
+#include "lib/tls/context.h"
 
 struct bench {
     struct tt_loop *loop;

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "api/kinds/object.h"
-#include "api/kinds/openapi.h"
-#include "api/kinds/table.h"
 #include "base/intmath.h"
+#include "model/object/object.h"
+#include "model/render/openapi.h"
+#include "model/render/table.h"
 
 enum { BATCHES = 9, DEFAULT_ROUNDS = 20000, ARENA_CHUNK = 64 << 10 };
 

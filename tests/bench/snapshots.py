@@ -24,11 +24,11 @@ POLL_S = 0.05
 SETTLED_MARKS = 2
 SNAPSHOT_NAME = re.compile("snapshot-([0-9a-f]{16})-[0-9a-f]{16}")
 SEGMENT_NAME = re.compile("segment-([0-9a-f]{16})")
-# As in raft/log_format.h and log_watermark_encode: two slots, the higher generation counts.
+# As in raft/wal/log_format.h and log_watermark_encode: two slots, the higher generation counts.
 WATERMARK_STRIDE = 4096
 WATERMARK_FIELDS = struct.Struct("<40xQQQ")  # generation, first segment needed, end
 SECTOR = 512
-# As in raft/node_snapshot.c: bytes of log that make a snapshot due.
+# As in raft/node/node_snapshot.c: bytes of log that make a snapshot due.
 DUE_MIN = 256 << 20
 DUE_PART_OF_FILE = 2
 

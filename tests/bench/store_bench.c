@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 
 #include "base/rng.h"
-#include "server/store/store.h"
+#include "store/store.h"
 
 struct bench {
     struct tt_store *store;

@@ -1,7 +1,7 @@
 /* Container logs: whatever a container made its runtime write, the filter ends, takes only what it
  * was given, and never passes the byte limit. */
-#include "agent/log_line.h"
-#include "agent/probe.h"
+#include "agent/probes/probe.h"
+#include "agent/server/log_line.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* What a container runtime sends: any bytes as any reply are refused or decoded within the arena's
  * bound, and what was decoded can be encoded again. */
-#include "agent/cri.h"
+#include "agent/runtime/cri.h"
 #include "base/mem.h"
 #include "proto/cri.pb-c.h"
 

@@ -4,11 +4,11 @@
  * (the server asserts that when a connection goes). */
 #include <unistd.h>
 
-#include "api/http/server_internal.h"
+#include "lib/http/server_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Stands in for server/tls/stream.c. */
+/* Stands in for lib/tls/stream.c. */
 struct tt_tls_stream {
     struct tt_tls_stream_config config;
     size_t queued;

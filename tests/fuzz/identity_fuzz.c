@@ -3,8 +3,8 @@
 #include <openssl/x509.h>
 #include <string.h>
 
-#include "server/tls/join_token.h"
-#include "server/tls/pki.h"
+#include "lib/tls/join_token.h"
+#include "lib/tls/pki.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Any bytes into the JSON parser; what parses must write back to text that parses to an equal
  * document, never deeper than allowed. */
-#include "api/json/json.h"
+#include "lib/json/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 

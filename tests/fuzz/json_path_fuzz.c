@@ -1,6 +1,6 @@
 /* A line of any bytes as a JSONPath, looked up in the JSON behind it: whatever is found lies in the
  * document, a definite path finds at most one value, and a budget ends everything else. */
-#include "api/json/path.h"
+#include "lib/json/path.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 

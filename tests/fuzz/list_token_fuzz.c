@@ -1,6 +1,6 @@
 /* Continue tokens of lists: what is accepted stays below the list's prefix and survives the way
  * back. */
-#include "api/routes/list_token.h"
+#include "api/routes/objects/list_token.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,9 +2,9 @@
  * (sealed with right CRCs, so that the decoder behind them is reached), then damages the image.
  * Whatever comes out must be a verdict; an accepted log must be readable and open again the same
  * way. */
-#include "raft/disk_memory.h"
-#include "raft/log.h"
-#include "raft/log_model.h"
+#include "raft/storage/disk_memory.h"
+#include "raft/wal/log.h"
+#include "raft/wal/log_model.h"
 
 #include "base/intmath.h"
 

@@ -1,8 +1,8 @@
 /* The manifest reader: any text is refused or gives objects that are within the bounds, that say
  * apiVersion and kind, and that know a line of the text for each of their fields. */
-#include "ctl/manifest.h"
+#include "ctl/common/manifest.h"
 
-#include "api/kinds/applied.h"
+#include "model/patch/three_way.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Patches of all kinds on a Pod: the first byte chooses the kind, the rest is the patch, or what is
  * applied. What comes out must still encode, and decode again. */
-#include "api/kinds/managed.h"
+#include "model/patch/server_side_apply.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 

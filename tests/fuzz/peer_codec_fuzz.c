@@ -5,8 +5,8 @@
  * part keeps the other one whole. */
 #include "base/intmath.h"
 #include "base/mem.h"
-#include "raft/node.h"
-#include "raft/peer_codec.h"
+#include "raft/node/node.h"
+#include "raft/transport/peer_codec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 

@@ -1,6 +1,6 @@
 /* Any bytes as a protobuf body: what converts must be JSON. */
-#include "api/json/json.h"
-#include "api/kinds/protobody.h"
+#include "lib/json/json.h"
+#include "model/object/protobuf.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 

@@ -1,5 +1,5 @@
 /* The decoder of sealed values: any bytes either fail to unseal or were sealed by us. */
-#include "server/tls/seal.h"
+#include "lib/tls/seal.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Label and field selectors from any text, matched against an object. */
-#include "api/kinds/registry.h"
-#include "api/kinds/selector.h"
+#include "model/object/selector.h"
+#include "model/schema/registry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 

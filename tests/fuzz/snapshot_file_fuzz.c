@@ -6,8 +6,8 @@
 
 #include "base/crc32c.h"
 #include "base/intmath.h"
-#include "raft/disk_memory.h"
-#include "raft/snapshot_file_format.h"
+#include "raft/storage/disk_memory.h"
+#include "raft/storage/snapshot_file_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  * canonical commands takes, protobuf-c takes too and understands alike. Each input is cut into
  * commands of {u16 size, bytes} so that sequences are reached too. */
 #include "base/intmath.h"
-#include "server/store/apply.h"
+#include "store/apply.h"
 #include "tests/support/command_same.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's

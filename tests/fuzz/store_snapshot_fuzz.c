@@ -3,7 +3,7 @@
  * that is good, so that mutations reach the records. */
 #include "base/crc32c.h"
 #include "base/intmath.h"
-#include "server/store/snapshot.h"
+#include "store/snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 

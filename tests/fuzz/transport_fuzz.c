@@ -1,7 +1,7 @@
 /* Frames and hellos between servers: any split of any bytes gives the same frames or the same end.
  */
 #include "base/intmath.h"
-#include "raft/transport_frame.h"
+#include "raft/transport/transport_frame.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  * and encoding a decoded part gives something that decodes to the same. */
 #include <string.h>
 
-#include "api/http/uri.h"
+#include "lib/http/uri.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Any bytes as a definition. One that passes the check is run, its tasks answered with their input:
  * no step may fail, and each state that is kept can be gone on from. */
-#include "workflow/asl/asl.h"
+#include "lib/asl/asl.h"
 
 enum { STEPS_MAX = 30 };
 

@@ -267,10 +267,10 @@ def check_help(ctl):
         assert ctl.ok(name) == ctl.ok(name, "--help")
         assert f'"{name} nonsense"' in ctl.fails(2, name, "nonsense")
     ctl.fails(2, "pk")
-    with open(f"{os.path.dirname(os.path.abspath(__file__))}/../../docs/ctl.md") as handle:
+    with open(f"{os.path.dirname(os.path.abspath(__file__))}/../../docs/guides/tuttictl.md") as handle:
         told = handle.read().partition("## Commands")[2].partition("## Output")[0]
     untold = [name for name in names if set(name.split()) - set(re.findall(r"[a-z-]+", told))]
-    assert not untold, f"docs/ctl.md does not name {untold}"
+    assert not untold, f"docs/guides/tuttictl.md does not name {untold}"
 
 
 def check_gate(ctl, cluster):

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Who is heard on the port between servers: members, by the configuration of this moment.
 
-A hand-made peer speaks the servers' own protocol (raft/transport_frame.h, proto/peer.proto), with
+A hand-made peer speaks the servers' own protocol (raft/transport/transport_frame.h, proto/peer.proto), with
 every certificate that an authority of the cluster would sign.
 
 Usage: peers_test.py [--seed N] [unittest arguments]

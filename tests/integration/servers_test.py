@@ -236,7 +236,7 @@ class Providers(ServerTest):
         self.remove(wish)
 
     def test_the_provider_that_the_guide_teaches_hands_out_each_machine_once(self):
-        with open(f"{ROOT}/docs/infrastructure.md", encoding="utf-8") as guide:
+        with open(f"{ROOT}/docs/guides/infrastructure/stacks.md", encoding="utf-8") as guide:
             self.install("rack", guide.read().split("```python\n")[1].split("```")[0])
         os.mkdir(f"{self.dir}/rack.d")
         os.mknod(f"{self.dir}/rack.d/192.0.2.9")

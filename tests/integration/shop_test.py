@@ -6,6 +6,7 @@ import sys
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(1, os.path.join(sys.path[0], "../../docs/examples/shop"))
 
 import lan  # noqa: E402
 from cluster import SKIP, run_tests, wait_for  # noqa: E402

@@ -58,7 +58,7 @@ class Terraform(unittest.TestCase):
         return directory
 
     def terraform(self, directory, *args, code=0):
-        """As docs/terraform.md says, against any server that runs."""
+        """As docs/guides/infrastructure/terraform.md says, against any server that runs."""
         script = 'eval "$(tuttictl terraform env "$0")" && exec terraform "$@" -no-color'
         environment = dict(
             os.environ, CHECKPOINT_DISABLE="1", TF_IN_AUTOMATION="1", TF_CLI_CONFIG_FILE=os.devnull,

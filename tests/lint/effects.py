@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """No field of a kind is accepted, ignored and not mentioned.
 
-For each field of the schemas (api/kinds/*.json) that users write there is one of: code that reads
-it, a row in the table of api/kinds/advice.c that makes a Warning of it, or a reason below why there
+For each field of the schemas (model/*.json) that users write there is one of: code that reads
+it, a row in the table of model/object/warnings.c that makes a Warning of it, or a reason below why there
 is nothing to do. Code reads a field when a source that may act on it has both the field's name and
 that of the field it stands in among its strings; of an enumeration all values but one (what happens
-otherwise) must stand there as well. docs/containers.md names each row, and nothing that works.
+otherwise) must stand there as well. docs/guides/containers/containers.md names each row, and nothing that works.
 
 Usage: effects.py [ROOT]. Prints a line per field without effect; the exit code says if there was
 one.
@@ -18,14 +18,15 @@ import sys
 
 # Who acts on what: the folders, or single sources without ".c", that may read the fields of a kind.
 READERS = {
-    "PodSpec": ["agent", "reconciler/containers", "api/admission", "api/kinds/pod_account"],
-    "": ["agent", "agent/network", "agent/site", "reconciler/containers", "reconciler/core",
+    "PodSpec": ["agent/pod", "agent/probes", "agent/runtime", "agent/server", "agent/volumes",
+                "reconciler/containers", "api/admission", "model/kinds/core/pod_account"],
+    "": ["agent", "reconciler/containers", "reconciler/core",
          "reconciler/engine/drift", "reconciler/sites", "reconciler/infrastructure",
          "reconciler/provider",
-         "reconciler/terraform", "reconciler/workflow", "workflow/journal", "api/admission",
+         "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
          "api/auth", "api/routes", "api/serve",
-         "api/kinds/pod_account", "api/kinds/quota_usage", "api/kinds/volume",
-         "api/kinds/workflow", "api/stack", "api/states"],
+         "model/kinds/core/pod_account", "model/kinds/core/quota_usage", "model/kinds/storage/volume",
+         "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions"],
 }  # fmt: skip
 # What stands for the name of the object it looks into.
 ACCESSORS = {
@@ -58,7 +59,7 @@ FOR_OTHERS = {
     "APIService": "a part of the API that another server has; programs look for it",
     "CertificateSigningRequest": "signers, programs of users', read what is asked for",
     "HorizontalPodAutoscaler": "a row of advice says that nothing is scaled",
-    "CustomResourceDefinition": "api/kinds/definition.c and schema_*.c read all of it that counts",
+    "CustomResourceDefinition": "model/crd/crd.c and schema_*.c read all of it that counts",
     "Ingress": "an ingress controller, a program of its own, follows it",
     "IngressClass": "likewise",
     "PodTemplate": "for programs that make pods",
@@ -89,7 +90,7 @@ HOLDS_ANYWAY = {
     "ServerPool.spec.server.driftPolicy": "given to a Server as it is",
     "ServerPool.spec.records": "given to a DNSRecordSet as it is",
     "Stack.spec.attempt": "a changed spec is tried, whatever has changed",
-    "Placement.spec.kinds": "compared with those of api/kinds/placed.c",
+    "Placement.spec.kinds": "compared with those of model/kinds/site/placed.c",
     "PodSpec.enableServiceLinks": "no variables are made of Services",
     "PodSpec.containers.volumeMounts.recursiveReadOnly": "only Enabled asks for more",
     "PodSpec.dnsPolicy": "Default is what is left when the others are not meant",
@@ -131,8 +132,8 @@ READ_IN_VAIN = {
     "PodSpec.sizeLimit": "kept in memory only",
 }
 # In the page for people: from here on it lists what a Warning is for.
-PAGE, PAGE_FROM = "docs/containers.md", "## What is stored without effect"
-KINDS_PAGE = "docs/api/README.md"
+PAGE, PAGE_FROM = "docs/guides/containers/containers.md", "## What is stored without effect"
+KINDS_PAGE = "docs/reference/api.md"
 NOTHING_TO_DO = SAME_AS | FOR_OTHERS.keys() | HOLDS_ANYWAY.keys()
 OF_ALL_KINDS = {"kind", "apiVersion", "metadata", "status"}
 ADVICE = re.compile(r'\{"([A-Z]\w+)",\s*"([\w.-]+)",\s*(NULL|"[^"]*"),')
@@ -150,27 +151,34 @@ def words_of(path):
     return found
 
 
+def sources_of(root, folder):
+    """Returns the C files below a folder, or the single file of that name."""
+    below = glob.glob(f"{root}/{folder}/**/*.c", recursive=True)
+    return below + glob.glob(f"{root}/{folder}.c")
+
+
 class Effects:
     """The schemas, the sources and the advice below a root."""
 
     def __init__(self, root):
         self.root, self.types, self.kinds, self.missing = root, {}, {}, []
-        for path in sorted(glob.glob(f"{root}/api/kinds/*.json")):
+        schemas = glob.glob(f"{root}/model/**/*.json", recursive=True)
+        for path in sorted(schemas, key=os.path.basename):
             with open(path, encoding="utf-8") as handle:
                 schema = json.load(handle)
             for name, fields in schema.get("types", {}).items():
                 self.types[name.rpartition(".")[2]] = fields["fields"]
             if "kind" in schema:
                 self.kinds[schema["kind"]] = next(iter(schema["types"])).rpartition(".")[2]
-        with open(f"{root}/api/kinds/advice.c", encoding="utf-8") as handle:
+        with open(f"{root}/model/object/warnings.c", encoding="utf-8") as handle:
             self.advice = {f"{kind}.{path}": value.strip('"') for kind, path, value in
                            ADVICE.findall(handle.read())}  # fmt: skip
         with open(f"{root}/{PAGE}", encoding="utf-8") as handle:
             self.page = handle.read().partition(PAGE_FROM)[2]
         self.words = {
             who: [words_of(path) for folder in folders
-                  for path in glob.glob(f"{root}/{folder}/*.c") + glob.glob(f"{root}/{folder}.c")
-                  if not path.endswith("/advice.c")]
+                  for path in sources_of(root, folder)
+                  if not path.endswith("/warnings.c")]
             for who, folders in READERS.items()
         }  # fmt: skip
 
@@ -236,7 +244,7 @@ def main():
     missing = Effects(root).all()
     for line in missing:
         print(line)
-    print(f"effects: {len(missing)} findings; api/kinds/advice.c lists the fields without effect")
+    print(f"effects: {len(missing)} findings; model/object/warnings.c lists the fields without effect")
     sys.exit(1 if missing else 0)
 
 

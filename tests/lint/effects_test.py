@@ -17,7 +17,7 @@ class EffectsTest(unittest.TestCase):
     def setUp(self):
         self.root = tempfile.mkdtemp(prefix="tutti-effects-")
         self.addCleanup(shutil.rmtree, self.root)
-        for folder in ("api", "agent", "reconciler"):
+        for folder in ("api", "agent", "model", "reconciler"):
             shutil.copytree(f"{ROOT}/{folder}", f"{self.root}/{folder}")
         for page in (effects.PAGE, effects.KINDS_PAGE):
             os.makedirs(os.path.dirname(f"{self.root}/{page}"), exist_ok=True)
@@ -36,18 +36,18 @@ class EffectsTest(unittest.TestCase):
             handle.write(text.replace(old, new))
 
     def test_a_new_field_that_nothing_reads(self):
-        with open(f"{self.root}/api/kinds/pod.json", encoding="utf-8") as handle:
+        with open(f"{self.root}/model/kinds/core/pod.json", encoding="utf-8") as handle:
             schema = json.load(handle)
         fields = schema["types"]["io.k8s.api.core.v1.SecurityContext"]["fields"]
         fields["neverSeen"] = {"type": "bool"}
-        with open(f"{self.root}/api/kinds/pod.json", "w", encoding="utf-8") as handle:
+        with open(f"{self.root}/model/kinds/core/pod.json", "w", encoding="utf-8") as handle:
             json.dump(schema, handle)
         wanted = ["PodSpec.containers.securityContext.neverSeen: nothing reads it"]
         self.assertEqual(self.found(), wanted)
 
     def test_a_row_that_is_missing(self):
         row = '{"PodSpec", "schedulingGates", NULL, NO_EFFECT},'
-        self.change("api/kinds/advice.c", row, "")
+        self.change("model/object/warnings.c", row, "")
         wanted = ["PodSpec.schedulingGates: nothing reads it",
                   f"schedulingGates: {effects.PAGE} names it"]  # fmt: skip
         self.assertEqual(self.found(), wanted)
@@ -59,11 +59,11 @@ class EffectsTest(unittest.TestCase):
         self.assertEqual(self.found(), wanted)
 
     def test_a_row_for_what_works_by_now(self):
-        self.change("agent/guards.c", '"runAsNonRoot"', '"runAsNonRoot.resourceClaims"')
+        self.change("agent/pod/guards.c", '"runAsNonRoot"', '"runAsNonRoot.resourceClaims"')
         self.assertEqual(self.found(), ["PodSpec.resourceClaims: something reads it"])
 
     def test_code_that_reads_no_more(self):
-        self.change("agent/guards.c", '"runAsNonRoot"', '"runAsUser"')
+        self.change("agent/pod/guards.c", '"runAsNonRoot"', '"runAsUser"')
         wanted = [f"PodSpec.{where}securityContext.runAsNonRoot: nothing reads it"
                   for where in ("containers.", "")]  # fmt: skip
         self.assertEqual(self.found(), wanted)

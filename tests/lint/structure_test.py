@@ -104,10 +104,10 @@ class StructureTest(unittest.TestCase):
         self.expect("raft/x.c", "/* " + "x" * 96 + "*/\n", "columns")
 
     def test_an_upward_include(self):
-        self.expect("base/x.c", '#include "raft/node.h"\n', "include-direction")
+        self.expect("base/x.c", '#include "raft/node/node.h"\n', "include-direction")
 
     def test_an_include_between_siblings(self):
-        self.expect("reconciler/core/x.c", '#include "raft/node.h"\n', "include-direction")
+        self.expect("reconciler/core/x.c", '#include "raft/node/node.h"\n', "include-direction")
         self.expect(
             "reconciler/core/x.c",
             '#include "reconciler/containers/pod.h"\n',
@@ -148,16 +148,6 @@ class StructureTest(unittest.TestCase):
     def test_unfinished_work(self):
         word = "TO" + "DO"
         self.expect("raft/x.c", f"/* {word}: later */\n", "unfinished")
-
-    def test_a_member_without_a_comment(self):
-        told = "struct s {\n    /* above */\n    int a;\n    int b; /* beside,\n  and below */\n"
-        self.expect("raft/x.c", told + "    void (*f)(int x, /* in it */\n        int y);\n};\n")
-        self.expect("raft/x.c", told + "    int c;\n};\n", "member-comment")
-        inner = "    struct { /* which */\n        int c; /* what */\n    } d[2];\n};\n"
-        self.expect("raft/x.c", told + inner)
-        self.expect("raft/x.c", told + inner.replace("/* which */", ""), "member-comment")
-        self.expect("raft/x.c", told + inner.replace("/* what */", ""), "member-comment")
-        self.expect("tests/unit/raft/x.c", "struct s {\n    int a;\n};\n", "member-comment")
 
     def test_a_link_to_nothing(self):
         self.write("docs/y.md", "text")

@@ -18,9 +18,9 @@
 #define TESTS_SIM_SIM_H
 
 #include "base/rng.h"
-#include "raft/disk_memory.h"
-#include "raft/node_parts.h"
+#include "raft/node/node_parts.h"
 #include "raft/replica_core.h"
+#include "raft/storage/disk_memory.h"
 #include "tests/sim/sim_bugs.h"
 #include "tests/sim/sim_copy.h"
 #include "tests/sim/sim_faults.h"

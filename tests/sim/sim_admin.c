@@ -186,7 +186,7 @@ static void side(struct sim *sim, enum tt_change_kind kind)
     submit(server, &admin->side);
 }
 
-/* What a server started with --join does (server/main/introduce.h): who knows nobody, or has had no
+/* What a server started with --join does (server/introduce.h): who knows nobody, or has had no
  * leader for long, asks another one for the members. */
 void sim_admin_introduce(struct sim_server *server)
 {

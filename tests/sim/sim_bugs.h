@@ -1,4 +1,4 @@
-/* Bugs planted on purpose: each rule of docs/raft.md broken, and the classics. The simulator must
+/* Bugs planted on purpose: each rule of docs/internals/raft.md broken, and the classics. The simulator must
  * find every one of them; the switches exist in its own copy of the node only (TT_SIM).
  *
  * Ownership: static tables. Thread: any. */
@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "raft/node_faults.h"
+#include "raft/node/node_faults.h"
 #include "raft/replica_faults.h"
 #include "tests/sim/sim_invariants.h"
 

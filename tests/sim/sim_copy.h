@@ -4,8 +4,8 @@
 #ifndef TESTS_SIM_SIM_COPY_H
 #define TESTS_SIM_SIM_COPY_H
 
-#include "raft/disk_memory.h"
-#include "raft/marks.h"
+#include "raft/node/marks.h"
+#include "raft/storage/disk_memory.h"
 
 struct sim_copy {
     struct tt_disk_memory *disk; /* owned; NULL = none */

@@ -15,9 +15,9 @@
 #include "api/routes/features.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "server/store/direct.h"
-#include "server/tls/pki.h"
-#include "server/tls/seal.h"
+#include "lib/tls/pki.h"
+#include "lib/tls/seal.h"
+#include "store/direct.h"
 
 enum {
     PATH_SIZE = 512,

@@ -5,7 +5,7 @@
 #ifndef TESTS_SUPPORT_COMMAND_SAME_H
 #define TESTS_SUPPORT_COMMAND_SAME_H
 
-#include "server/store/command.h"
+#include "store/command.h"
 
 static inline bool same_op(const struct tt_txn_op *a, const struct tt_txn_op *b)
 {

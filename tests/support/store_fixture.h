@@ -4,8 +4,8 @@
 #ifndef TESTS_SUPPORT_STORE_FIXTURE_H
 #define TESTS_SUPPORT_STORE_FIXTURE_H
 
-#include "api/kinds/keys.h"
-#include "server/store/store.h"
+#include "model/object/keys.h"
+#include "store/store.h"
 
 struct store_fixture {
     struct tt_store *store;

@@ -1,7 +1,7 @@
 /* What an agent makes of a list that is older than the cluster it talks to. */
 #include "agent/revoked.h"
 
-#include "tests/unit/server/tls/fixture.h"
+#include "tests/unit/lib/tls/fixture.h"
 
 #define STORE    "0a1b2c3d-0001-4001-5e6f7a8b-0003-4003"
 #define RESTORED "0a1b2c3d-0002-4002-5e6f7a8b-0003-4003"

@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "agent/cri.h"
-#include "agent/log_line.h"
-#include "agent/pod.h"
-#include "agent/probe.h"
-#include "agent/project.h"
-#include "agent/status.h"
+#include "agent/pod/pod.h"
+#include "agent/pod/status.h"
+#include "agent/probes/probe.h"
+#include "agent/runtime/cri.h"
+#include "agent/server/log_line.h"
+#include "agent/volumes/atomic_writer.h"
 #include "base/file.h"
 #include "proto/cri.pb-c.h"
 

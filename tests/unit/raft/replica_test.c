@@ -8,7 +8,7 @@
 #include "base/rng.h"
 #include "tests/support/effort.h"
 #include "tests/support/kept_port.h"
-#include "tests/unit/server/tls/ends.h"
+#include "tests/unit/lib/tls/ends.h"
 
 /* What is asked of a member is answered by its deadline. Both times are only there so that a test
  * can fail: a machine with much to do takes seconds for what takes milliseconds elsewhere. */

@@ -5,7 +5,7 @@
 #ifndef TESTS_UNIT_RECONCILER_OUTCOME_H
 #define TESTS_UNIT_RECONCILER_OUTCOME_H
 
-#include "reconciler/engine/effect.h"
+#include "reconciler/engine/effects/effect.h"
 #include "tests/unit/reconciler/settle.h"
 
 /* The object's effect of that name, which is under way; lives as long as the pass. */

@@ -5,7 +5,7 @@
 #ifndef TESTS_UNIT_RECONCILER_SETTLE_H
 #define TESTS_UNIT_RECONCILER_SETTLE_H
 
-#include "reconciler/engine/effect.h"
+#include "reconciler/engine/effects/effect.h"
 #include "tests/unit/reconciler/world.h"
 
 static inline void world_show_row(struct world *world, struct tt_str key)

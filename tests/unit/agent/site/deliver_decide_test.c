@@ -1,6 +1,6 @@
 /* What is done about an object that home wants here, case by case. */
 #include "agent/site/deliver_decide.h"
-#include "api/kinds/placed.h"
+#include "model/kinds/site/placed.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,10 +2,10 @@
  * whichever of its states. */
 #include <inttypes.h>
 
-#include "tests/unit/server/store/store_support.h"
+#include "tests/unit/store/store_support.h"
 
 #include "api/auth/pod_node.h"
-#include "api/json/find.h"
+#include "lib/json/find.h"
 
 #define KEY     TT_STR("o/core/pods/default/web")
 #define CHANGES 2000

@@ -13,7 +13,7 @@
 #include <openssl/hmac.h>
 
 #include "api/auth/jwt.h"
-#include "server/tls/pki.h"
+#include "lib/tls/pki.h"
 
 #define NOW_MS UINT64_C(1800000000000)
 #define ISSUER TT_STR(TT_TOKEN_ISSUER_DEFAULT)

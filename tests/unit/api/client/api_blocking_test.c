@@ -1,7 +1,7 @@
 /* The blocking wrapper: its loop runs on a thread of its own, so does the server here. */
 #include "api/client/api_client.h"
-#include "api/http/server.h"
-#include "tests/unit/server/tls/fixture.h"
+#include "lib/http/server.h"
+#include "tests/unit/lib/tls/fixture.h"
 
 struct world {
     struct fixture fixture; /* its loop is not used */

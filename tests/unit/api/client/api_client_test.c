@@ -3,7 +3,7 @@
 #include "api/client/api_client.h"
 #include "api/client/informer.h"
 #include "tests/support/kept_port.h"
-#include "tests/unit/api/http/web.h"
+#include "tests/unit/lib/http/web.h"
 
 struct caller {
     struct tt_api_call call;

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 #include <stdio.h>
 
-#include "api/kinds/registry.h"
 #include "api/routes/features.h"
+#include "model/schema/registry.h"
 #include "tests/support/default_rbac.h"
 
 /* Who is asked about, each with a letter: anonymous, user without groups, reader, administrator,

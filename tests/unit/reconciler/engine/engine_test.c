@@ -14,7 +14,7 @@
 #include "base/loop.h"
 #include "base/map.h"
 #include "reconciler/engine/engine.h"
-#include "server/store/direct.h"
+#include "store/direct.h"
 
 enum { WAIT_MS_MAX = 60000 }; /* only what never comes takes so long */
 

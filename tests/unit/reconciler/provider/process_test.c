@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 
 #include "reconciler/provider/guard.h"
-#include "tests/unit/server/tls/fixture.h"
+#include "tests/unit/lib/tls/fixture.h"
 
 enum { CALLS_MAX = 2, TEXT_SIZE = 4096, SOON_MS = 200, OUTPUT_SIZE_MAX = 1024 };
 

@@ -2,7 +2,7 @@
  * out. */
 #include "reconciler/sites/placement_decide.h"
 
-#include "api/kinds/registry.h"
+#include "model/schema/registry.h"
 #include "tests/support/golden.h"
 
 enum { ARENA_MAX = 64 << 20 };

@@ -1,6 +1,6 @@
 /* What a Placement says of its sites: bounded, as old as it is, and told when nothing else works.
  */
-#include "tests/unit/reconciler/sites/home.h"
+#include "tests/unit/reconciler/sites/hub.h"
 
 static void boast(struct tt_object *delivery)
 {

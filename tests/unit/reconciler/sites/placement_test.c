@@ -1,5 +1,5 @@
 /* Placements in a world of their own: what sites are told, and what is never taken for an order. */
-#include "tests/unit/reconciler/sites/home.h"
+#include "tests/unit/reconciler/sites/hub.h"
 
 static void say_applied(struct tt_object *delivery)
 {

@@ -1,5 +1,5 @@
 /* Executions on a virtual clock, with the test as the worker. */
-#include "api/kinds/condition.h"
+#include "model/object/condition.h"
 #include "tests/unit/reconciler/workflow/executions.h"
 
 static int take_name(void *ctx, const struct tt_view *view, struct tt_err *err)

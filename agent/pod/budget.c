@@ -1,0 +1,77 @@
+/* Many names are usually looked for in one object after the other (a ConfigMap, say): from the
+ * third one on it gets an index, so that what is honest does not run out of its budget. */
+#include "agent/pod/budget.h"
+
+enum {
+    SMALL_MAX = 64, /* members that are gone through each time */
+    LOOKS_MIN = 3,
+    INDEX_WORK = 8, /* to take one member into the index */
+};
+
+void budget_init(struct budget *budget)
+{
+    *budget = (struct budget){.left = BUDGET_WORK};
+}
+
+void budget_fini(struct budget *budget)
+{
+    tt_map_free(budget->keys);
+    budget->keys = NULL;
+    budget->object = NULL;
+}
+
+int budget_spend(struct budget *budget, uint64_t work, struct tt_err *err)
+{
+    if (work > budget->left) {
+        budget->left = 0;
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "it takes too much work: the pod's lists are too long for how often they "
+                       "name each other, or what they name is too large");
+    }
+    budget->left -= work;
+    return TT_OK;
+}
+
+static int make_index(struct budget *budget, yyjson_val *object, struct tt_err *err)
+{
+    size_t index;
+    size_t count = yyjson_obj_size(object);
+    yyjson_val *key;
+    yyjson_val *value;
+    int r = budget_spend(budget, count * INDEX_WORK, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    budget->keys = tt_map_new(count, NULL);
+    yyjson_obj_foreach(object, index, count, key, value)
+    {
+        r = tt_map_set(budget->keys, tt_json_str_of(key), value, err);
+        TT_ASSERT(r == TT_OK); /* there is room for all */
+    }
+    return TT_OK;
+}
+
+int budget_member(struct budget *budget, yyjson_val *object, struct tt_str name,
+                  yyjson_val **ret_value, struct tt_err *err)
+{
+    size_t size = yyjson_obj_size(object);
+    int r = TT_OK;
+    *ret_value = NULL;
+    if (size > SMALL_MAX && object != budget->object) {
+        budget_fini(budget);
+        budget->object = object;
+        budget->looks = 0;
+    }
+    if (size > SMALL_MAX && budget->keys == NULL && ++budget->looks >= LOOKS_MIN) {
+        r = make_index(budget, object, err);
+    }
+    bool has_index = size > SMALL_MAX && budget->keys != NULL;
+    if (r == TT_OK) {
+        r = budget_spend(budget, has_index ? INDEX_WORK : size + 1, err);
+    }
+    if (r == TT_OK) {
+        *ret_value = has_index ? tt_map_get(budget->keys, name)
+                               : yyjson_obj_getn(object, name.ptr, name.len);
+    }
+    return r;
+}

@@ -1,0 +1,137 @@
+#include "agent/pod/dns_config.h"
+
+#include "base/file.h"
+
+enum { FILE_SIZE_MAX = 16 << 10, WORDS_MAX = 64 /* of the node's file, per list */ };
+
+struct texts {
+    char **items;  /* in the arena */
+    size_t *count; /* filled of items */
+    size_t max;    /* room in items */
+};
+
+static void add(struct tt_arena *arena, struct texts list, struct tt_str text)
+{
+    char *copy =
+        *list.count < list.max && text.len > 0 ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
+    if (copy != NULL) {
+        list.items[(*list.count)++] = copy;
+    }
+}
+
+static struct texts texts_new(struct tt_arena *arena, size_t more, char ***ret_items,
+                              size_t *ret_count)
+{
+    size_t max = WORDS_MAX + more;
+    *ret_items = tt_arena_alloc(arena, max * sizeof **ret_items);
+    return (struct texts){*ret_items, ret_count, *ret_items != NULL ? max : 0};
+}
+
+/* "nameserver A", "search A B", "options A B". */
+static void add_line(struct tt_arena *arena, struct tt_str line, struct texts servers,
+                     struct texts searches, struct texts options)
+{
+    struct tt_str rest = tt_str_trim(line);
+    struct tt_str word;
+    struct tt_str key;
+    if (rest.len == 0 || !tt_str_cut(&rest, ' ', &key)) {
+        return;
+    }
+    while (rest.len > 0 && tt_str_cut(&rest, ' ', &word)) {
+        word = tt_str_trim(word);
+        if (tt_str_eq_c(key, "nameserver")) {
+            add(arena, servers, word);
+        } else if (tt_str_eq_c(key, "search")) {
+            add(arena, searches, word);
+        } else if (tt_str_eq_c(key, "options")) {
+            add(arena, options, word);
+        }
+    }
+}
+
+static void add_texts(struct tt_arena *arena, yyjson_val *said, struct texts list)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *item;
+    yyjson_arr_foreach(said, index, count, item)
+    {
+        add(arena, list, tt_json_str_of(item));
+    }
+}
+
+static void add_options(struct tt_arena *arena, yyjson_val *said, struct texts list)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *item;
+    yyjson_arr_foreach(said, index, count, item)
+    {
+        struct tt_str name = tt_json_get_str(item, "name");
+        struct tt_str value = tt_json_get_str(item, "value");
+        const char *text =
+            tt_arena_printf(arena, value.len > 0 ? "%.*s:%.*s" : "%.*s%.*s", TT_STR_ARG(name),
+                            (int)value.len, value.len > 0 ? value.ptr : "");
+        add(arena, list, tt_str_c(text));
+    }
+}
+
+/* Does this pod ask the cluster first? */
+static bool is_cluster_first(const struct pod *pod)
+{
+    struct tt_str policy = tt_json_get_str(pod->spec, "dnsPolicy");
+    return tt_str_eq_c(policy, "ClusterFirstWithHostNet") ||
+           (!pod->host_network && (policy.len == 0 || tt_str_eq_c(policy, "ClusterFirst")));
+}
+
+static void add_cluster(struct tt_arena *arena, const struct pod *pod, struct texts searches,
+                        struct texts options)
+{
+    const char *own = tt_arena_printf(arena, "%s.svc.cluster.local", pod->namespace);
+    add(arena, searches, tt_str_c(own));
+    add(arena, searches, TT_STR("svc.cluster.local"));
+    add(arena, searches, TT_STR("cluster.local"));
+    add(arena, options, TT_STR("ndots:5"));
+}
+
+Tutti__Cri__DNSConfig *dns_config(struct tt_arena *arena, const struct pod *pod,
+                                  const char *name_server, const char *node_file)
+{
+    yyjson_val *said = yyjson_obj_get(pod->spec, "dnsConfig");
+    bool is_alone = tt_str_eq_c(tt_json_get_str(pod->spec, "dnsPolicy"), "None");
+    bool is_first = name_server != NULL && is_cluster_first(pod);
+    struct tt_buf text;
+    Tutti__Cri__DNSConfig *config = tt_arena_alloc(arena, sizeof *config);
+    if (config == NULL || (yyjson_obj_size(said) == 0 && !is_alone && !is_first)) {
+        return NULL;
+    }
+    tutti__cri__dnsconfig__init(config);
+    yyjson_val *nameservers = yyjson_obj_get(said, "nameservers");
+    yyjson_val *domains = yyjson_obj_get(said, "searches");
+    yyjson_val *more = yyjson_obj_get(said, "options");
+    struct texts servers =
+        texts_new(arena, yyjson_arr_size(nameservers), &config->servers, &config->n_servers);
+    struct texts searches =
+        texts_new(arena, yyjson_arr_size(domains), &config->searches, &config->n_searches);
+    struct texts options =
+        texts_new(arena, yyjson_arr_size(more), &config->options, &config->n_options);
+    if (is_first) {
+        add(arena, servers, tt_str_c(name_server));
+        add_cluster(arena, pod, searches, options);
+    }
+    if (!is_alone && tt_file_read(node_file, FILE_SIZE_MAX, &text, NULL) == TT_OK) {
+        size_t ignored = 0; /* the cluster's server asks those of the node itself */
+        struct texts nowhere = {NULL, &ignored, 0};
+        struct tt_str rest = tt_buf_view(&text);
+        struct tt_str line;
+        while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
+            add_line(arena, line, is_first ? nowhere : servers, searches,
+                     is_first ? nowhere : options);
+        }
+        tt_buf_fini(&text);
+    }
+    add_texts(arena, nameservers, servers);
+    add_texts(arena, domains, searches);
+    add_options(arena, more, options);
+    return config;
+}

@@ -1,0 +1,339 @@
+/* Order: services, envFrom sources, then env; each may refer to those before it, and later ones of
+ * the same name win. */
+#include "agent/pod/env.h"
+
+#include "agent/pod/expand.h"
+#include "agent/pod/resource_field.h"
+#include "model/kinds/core/service_range.h"
+
+enum { API_PORT = 443 /* of the service "kubernetes" */ };
+
+struct resolver {
+    const struct env_context *context;     /* borrowed; the pod and its sources */
+    const struct pod_container *container; /* borrowed; whose environment it is */
+    struct tt_arena *arena;                /* the caller's; of names and values */
+    struct expander expander;              /* owned; knows the variables so far */
+    struct rt_env *env;                    /* EXPAND_VARIABLES_MAX */
+    size_t count;                          /* filled of env */
+};
+
+static int full(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the environment is too large (at most %d variables)",
+                   EXPAND_VARIABLES_MAX);
+}
+
+static const char *keep(struct tt_arena *arena, struct tt_str text)
+{
+    return tt_arena_strndup(arena, text.ptr ? text.ptr : "", text.len);
+}
+
+/* ---- fields ---- */
+
+static bool subscript(struct tt_str path, struct tt_str prefix, struct tt_str *ret_key)
+{
+    if (!tt_str_starts(path, prefix) || !tt_str_ends(path, TT_STR("']"))) {
+        return false;
+    }
+    *ret_key = tt_str(path.ptr + prefix.len, path.len - prefix.len - 2);
+    return true;
+}
+
+static int map_value(const struct env_context *context, const char *map, struct tt_str key,
+                     struct tt_str *ret_value, struct tt_err *err)
+{
+    yyjson_val *value;
+    int r = budget_member(context->budget, tt_json_get(context->pod->root, map), key, &value, err);
+    *ret_value = tt_json_str_of(value);
+    return r;
+}
+
+int env_field(const struct env_context *context, struct tt_str path, struct tt_arena *arena,
+              const char **ret_value, struct tt_err *err)
+{
+    const struct pod *pod = context->pod;
+    struct tt_str key;
+    struct tt_str value;
+    int r = TT_OK;
+    if (subscript(path, TT_STR("metadata.labels['"), &key)) {
+        r = map_value(context, "metadata.labels", key, &value, err);
+    } else if (subscript(path, TT_STR("metadata.annotations['"), &key)) {
+        r = map_value(context, "metadata.annotations", key, &value, err);
+    } else if (tt_str_eq_c(path, "metadata.name") || tt_str_eq_c(path, "metadata.namespace") ||
+               tt_str_eq_c(path, "metadata.uid") || tt_str_eq_c(path, "spec.serviceAccountName")) {
+        TT_AUTO_FREE char *dotted = tt_str_xdup(path);
+        value = tt_json_get_str(pod->root, dotted);
+    } else if (tt_str_eq_c(path, "spec.nodeName")) {
+        value = tt_str_c(context->node_name);
+    } else if (tt_str_eq_c(path, "status.hostIP") || tt_str_eq_c(path, "status.hostIPs")) {
+        value = tt_str_c(context->host_ip);
+    } else if (tt_str_eq_c(path, "status.podIP") || tt_str_eq_c(path, "status.podIPs")) {
+        value = tt_str_c(pod->host_network ? context->host_ip : context->pod_ip);
+    } else {
+        return TT_FAIL(err, TT_EBADREQUEST, "fieldPath \"%.*s\" is not supported",
+                       TT_STR_ARG(path));
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    *ret_value = keep(arena, value);
+    return *ret_value != NULL ? TT_OK : full(err);
+}
+
+/* ---- sources ---- */
+
+static int add(struct resolver *resolver, const char *name, const char *value, struct tt_err *err)
+{
+    if (name == NULL || value == NULL || resolver->count == EXPAND_VARIABLES_MAX) {
+        return full(err);
+    }
+    struct rt_env *variable = &resolver->env[resolver->count++];
+    *variable = (struct rt_env){name, value};
+    return expander_add(&resolver->expander, variable, err);
+}
+
+/* TT_OK with NULL: absent but optional. */
+static int object_of(struct resolver *resolver, yyjson_val *reference, bool is_secret,
+                     yyjson_val **ret_object, struct tt_err *err)
+{
+    const struct ref_query query = {is_secret ? POD_SECRET : POD_CONFIG_MAP,
+                                    yyjson_is_true(yyjson_obj_get(reference, "optional")),
+                                    tt_json_get_str(reference, "name")};
+    return ref_find(&resolver->context->refs, resolver->context->pod, &query, ret_object, err);
+}
+
+/* Secrets hold base64. NULL: no such text (binary zero, bad encoding) or no room. */
+static const char *decode(struct resolver *resolver, struct tt_str value, bool is_secret)
+{
+    if (!is_secret) {
+        return keep(resolver->arena, value);
+    }
+    char *out = tt_arena_alloc(resolver->arena, value.len + 1);
+    if (out == NULL) {
+        return NULL;
+    }
+    ptrdiff_t size = tt_base64_decode(value, out, value.len);
+    if (size < 0 || memchr(out, '\0', (size_t)size) != NULL) {
+        return NULL;
+    }
+    out[size] = '\0';
+    return out;
+}
+
+static int add_key(struct resolver *resolver, struct tt_str name, yyjson_val *reference,
+                   bool is_secret, struct tt_err *err)
+{
+    yyjson_val *object;
+    int r = object_of(resolver, reference, is_secret, &object, err);
+    if (r != TT_OK || object == NULL) {
+        return r;
+    }
+    struct tt_str key = tt_json_get_str(reference, "key");
+    yyjson_val *value;
+    r = budget_member(resolver->context->budget, yyjson_obj_get(object, "data"), key, &value, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (value == NULL) {
+        if (yyjson_is_true(yyjson_obj_get(reference, "optional"))) {
+            return TT_OK;
+        }
+        return TT_FAIL(err, TT_ENOTFOUND, "couldn't find key %.*s in %s %s/%.*s", TT_STR_ARG(key),
+                       is_secret ? "Secret" : "ConfigMap", resolver->context->pod->namespace,
+                       TT_STR_ARG(tt_json_get_str(reference, "name")));
+    }
+    return add(resolver, keep(resolver->arena, name),
+               decode(resolver, tt_json_str_of(value), is_secret), err);
+}
+
+static int add_all(struct resolver *resolver, yyjson_val *source, struct tt_err *err)
+{
+    bool is_secret = yyjson_obj_get(source, "secretRef") != NULL;
+    yyjson_val *reference = yyjson_obj_get(source, is_secret ? "secretRef" : "configMapRef");
+    struct tt_str prefix = tt_json_get_str(source, "prefix");
+    yyjson_val *object;
+    int r = object_of(resolver, reference, is_secret, &object, err);
+    size_t index;
+    size_t count;
+    yyjson_val *key;
+    yyjson_val *value;
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_obj_foreach(yyjson_obj_get(object, "data"), index, count, key, value)
+    {
+        const char *name =
+            tt_arena_printf(resolver->arena, "%.*s%s", TT_STR_ARG(prefix), yyjson_get_str(key));
+        const char *text = decode(resolver, tt_json_str_of(value), is_secret);
+        r = add(resolver, name, text, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+static int add_one(struct resolver *resolver, yyjson_val *item, struct tt_err *err)
+{
+    struct tt_str name = tt_json_get_str(item, "name");
+    yyjson_val *from = yyjson_obj_get(item, "valueFrom");
+    if (from == NULL) {
+        const char *value;
+        int r = expander_value(&resolver->expander, tt_json_get_str(item, "value"), &value, err);
+        return r != TT_OK ? r : add(resolver, keep(resolver->arena, name), value, err);
+    }
+    yyjson_val *reference = yyjson_obj_get(from, "configMapKeyRef");
+    if (reference != NULL) {
+        return add_key(resolver, name, reference, false, err);
+    }
+    reference = yyjson_obj_get(from, "secretKeyRef");
+    if (reference != NULL) {
+        return add_key(resolver, name, reference, true, err);
+    }
+    const char *value = NULL;
+    struct tt_str path = tt_json_get_str(from, "fieldRef.fieldPath");
+    int r;
+    reference = yyjson_obj_get(from, "resourceFieldRef");
+    if (reference != NULL) {
+        r = resource_field(resolver->context, resolver->container, reference, resolver->arena,
+                           &value, err);
+    } else if (path.len > 0) {
+        r = env_field(resolver->context, path, resolver->arena, &value, err);
+    } else {
+        r = TT_FAIL(err, TT_EBADREQUEST, "variable %.*s has a source that is not supported",
+                    TT_STR_ARG(name));
+    }
+    return r != TT_OK ? r : add(resolver, keep(resolver->arena, name), value, err);
+}
+
+static int add_list(struct resolver *resolver, yyjson_val *list,
+                    int (*add_item)(struct resolver *, yyjson_val *, struct tt_err *),
+                    struct tt_err *err)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *item;
+    yyjson_arr_foreach(list, index, count, item)
+    {
+        int r = add_item(resolver, item, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+static int expand_words(struct resolver *resolver, yyjson_val *list, const char *const **ret_words,
+                        size_t *ret_count, struct tt_err *err)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *item;
+    const char **words =
+        tt_arena_alloc(resolver->arena, (yyjson_arr_size(list) + 1) * sizeof *words);
+    if (words == NULL) {
+        return full(err);
+    }
+    size_t n = 0;
+    yyjson_arr_foreach(list, index, count, item)
+    {
+        int r = expander_word(&resolver->expander, tt_json_str_of(item), &words[n++], err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    *ret_words = words;
+    *ret_count = n;
+    return TT_OK;
+}
+
+/* Later ones of a name win: the earlier ones are dropped, so that the runtime sees each once. */
+static size_t drop_shadowed(struct resolver *resolver)
+{
+    size_t kept = 0;
+    TT_ASSERT(resolver->env != NULL);
+    for (size_t i = 0; i < resolver->count; i++) {
+        if (expander_is_newest(&resolver->expander, &resolver->env[i])) {
+            resolver->env[kept++] = resolver->env[i];
+        }
+    }
+    return kept;
+}
+
+/* Where clients inside of a pod look for the API: the server itself in the node's network, else its
+ * service. Where that is not known to be reached nothing is said, as programs would wait for it. */
+static int add_api(struct resolver *resolver, struct tt_err *err)
+{
+    const struct env_context *context = resolver->context;
+    struct tt_endpoint service = {.port = API_PORT};
+    const struct tt_endpoint *api = context->pod->host_network ? context->api
+                                    : context->has_services    ? &service
+                                                               : NULL;
+    if (api == NULL) {
+        return TT_OK;
+    }
+    _Static_assert(sizeof service.host >= TT_IPV4_TEXT_SIZE, "an address fits");
+    tt_ipv4_format(TT_SERVICE_API, service.host);
+    int r =
+        add(resolver, "KUBERNETES_SERVICE_HOST", keep(resolver->arena, tt_str_c(api->host)), err);
+    return r != TT_OK ? r
+                      : add(resolver, "KUBERNETES_SERVICE_PORT",
+                            tt_arena_printf(resolver->arena, "%u", (unsigned)api->port), err);
+}
+
+static int add_services(struct resolver *resolver, struct tt_err *err)
+{
+    struct tt_str lines = resolver->context->services;
+    struct tt_str line;
+    int r = TT_OK;
+    while (r == TT_OK && tt_str_cut(&lines, '\n', &line) && line.len > 0) {
+        struct tt_str name;
+        (void)tt_str_cut(&line, '=', &name); /* there is something to cut */
+        r = add(resolver, keep(resolver->arena, name), keep(resolver->arena, line), err);
+    }
+    return r;
+}
+
+static int resolve(struct resolver *resolver, struct rt_container_config *config,
+                   struct tt_err *err)
+{
+    yyjson_val *spec = resolver->container->spec;
+    int r = add_services(resolver, err);
+    r = r != TT_OK ? r : add_api(resolver, err);
+    if (r == TT_OK) {
+        r = add_list(resolver, yyjson_obj_get(spec, "envFrom"), add_all, err);
+    }
+    if (r == TT_OK) {
+        r = add_list(resolver, yyjson_obj_get(spec, "env"), add_one, err);
+    }
+    if (r == TT_OK) {
+        r = expand_words(resolver, yyjson_obj_get(spec, "command"), &config->command,
+                         &config->command_count, err);
+    }
+    if (r == TT_OK) {
+        r = expand_words(resolver, yyjson_obj_get(spec, "args"), &config->args, &config->arg_count,
+                         err);
+    }
+    return r;
+}
+
+int env_resolve(const struct env_context *context, struct tt_arena *arena,
+                struct rt_container_config *config, struct tt_err *err)
+{
+    struct budget budget;
+    budget_init(&budget);
+    struct env_context counted = *context;
+    counted.budget = context->budget != NULL ? context->budget : &budget;
+    struct resolver resolver = {
+        .context = &counted, .container = &context->pod->containers[config->index], .arena = arena};
+    resolver.env = tt_arena_alloc(arena, EXPAND_VARIABLES_MAX * sizeof *resolver.env);
+    expander_init(&resolver.expander, arena);
+    int r = resolver.env != NULL ? resolve(&resolver, config, err) : full(err);
+    if (r == TT_OK) {
+        config->env = resolver.env;
+        config->env_count = drop_shadowed(&resolver);
+    }
+    expander_fini(&resolver.expander);
+    budget_fini(&budget);
+    return r;
+}

@@ -1,0 +1,287 @@
+/* Entries are keyed "KIND/NAMESPACE/NAME". An entry that is swept closes its watch and frees itself
+ * when that is closed; a new one of the same name may live beside it meanwhile. */
+#include "agent/pod/refs.h"
+
+#include "api/client/informer.h"
+#include "base/log.h"
+#include "base/map.h"
+
+enum { ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, KEY_MAX = 600 };
+
+static const struct {
+    struct tt_api_resource resource; /* where it is read */
+    const char *name;                /* in messages */
+} kinds[POD_OBJECT_KINDS] = {
+    [POD_CONFIG_MAP] = {{"", "v1", "configmaps"}, "configmap"},
+    [POD_SECRET] = {{"", "v1", "secrets"}, "secret"},
+    [POD_RUNTIME_CLASS] = {{"node.k8s.io", "v1", "runtimeclasses"}, "runtimeclass"},
+};
+
+struct refs {
+    struct tt_loop *loop;         /* kept */
+    struct tt_api_client *client; /* kept; of the watches */
+    struct tt_map *entries;       /* struct entry, owned by itself */
+    void (*changed)(void *ctx);   /* tells: an object was heard of, changed or went */
+    void *ctx;                    /* of changed */
+    uint64_t round;               /* of the newest begin; an older entry is swept */
+    size_t open;                  /* entries that still live, also swept ones */
+    bool closing;                 /* frees itself when open is 0 */
+    void (*closed)(void *ctx);    /* of close; called after the last entry is gone */
+    void *closed_ctx;             /* passed to closed */
+};
+struct entry {
+    struct refs *refs;            /* kept: freed after its last entry */
+    struct tt_informer *informer; /* owned; watches this one object */
+    struct tt_arena *arena;       /* of the object; NULL: absent */
+    yyjson_val *object;           /* root, in the arena; NULL: absent */
+    uint64_t round;               /* that wanted it last */
+    bool is_synced;               /* its first list came: before it, nothing is known */
+};
+
+struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
+                      void (*changed)(void *ctx), void *ctx)
+{
+    struct refs *refs = TT_NEW(struct refs);
+    refs->loop = loop;
+    refs->client = client;
+    refs->changed = changed;
+    refs->ctx = ctx;
+    refs->entries = tt_map_new(REFS_MAX, NULL);
+    return refs;
+}
+
+static void entry_clear(struct entry *entry)
+{
+    tt_arena_free(entry->arena);
+    entry->arena = NULL;
+    entry->object = NULL;
+}
+
+static void entry_changed(void *ctx, enum tt_informer_change change,
+                          const struct tt_informer_object *object)
+{
+    struct entry *entry = ctx;
+    entry_clear(entry);
+    if (change != TT_INFORMER_DELETED) {
+        yyjson_doc *doc = NULL;
+        entry->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+        if (tt_json_read(entry->arena, object->json, &doc, NULL) == TT_OK) {
+            entry->object = yyjson_doc_get_root(doc);
+        } else {
+            entry_clear(entry);
+        }
+    }
+    if (entry->is_synced) {
+        entry->refs->changed(entry->refs->ctx);
+    }
+}
+
+static void entry_synced(void *ctx)
+{
+    struct entry *entry = ctx;
+    entry->is_synced = true;
+    entry->refs->changed(entry->refs->ctx);
+}
+
+static void refs_free_when_done(struct refs *refs)
+{
+    if (refs->closing && refs->open == 0) {
+        void (*closed)(void *) = refs->closed;
+        void *closed_ctx = refs->closed_ctx;
+        tt_map_free(refs->entries);
+        tt_free(refs);
+        closed(closed_ctx);
+    }
+}
+
+static void entry_closed(void *ctx)
+{
+    struct entry *entry = ctx;
+    struct refs *refs = entry->refs;
+    entry_clear(entry);
+    tt_free(entry);
+    refs->open--;
+    refs_free_when_done(refs);
+}
+
+/* Where an object that a pod of this namespace names lies: "" for the cluster's own. */
+static struct tt_str place_of(enum pod_object_kind kind, struct tt_str ns)
+{
+    return kind == POD_RUNTIME_CLASS ? TT_STR("") : ns;
+}
+
+static struct tt_str key_of(struct tt_buf *buf, enum pod_object_kind kind, struct tt_str ns,
+                            struct tt_str name)
+{
+    tt_buf_reset(buf);
+    tt_buf_printf(buf, "%d/%.*s/%.*s", kind, TT_STR_ARG(place_of(kind, ns)), TT_STR_ARG(name));
+    return tt_buf_view(buf);
+}
+
+static int entry_new(struct refs *refs, enum pod_object_kind kind, struct tt_str ns,
+                     struct tt_str name, struct entry **ret_entry, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf selector;
+    tt_buf_init(&selector, KEY_MAX);
+    tt_buf_printf(&selector, "metadata.name=%.*s", TT_STR_ARG(name));
+    struct entry *entry = TT_NEW(struct entry);
+    entry->refs = refs;
+    const struct tt_informer_config config = {.loop = refs->loop,
+                                              .client = refs->client,
+                                              .resource = kinds[kind].resource,
+                                              .namespace = place_of(kind, ns),
+                                              .field_selector = tt_buf_view(&selector),
+                                              .changed = entry_changed,
+                                              .synced = entry_synced,
+                                              .ctx = entry};
+    int r = tt_informer_new(&config, &entry->informer, err);
+    if (r != TT_OK) {
+        tt_free(entry);
+        return r;
+    }
+    refs->open++;
+    *ret_entry = entry;
+    return TT_OK;
+}
+
+static struct entry *entry_of(struct refs *refs, enum pod_object_kind kind, struct tt_str ns,
+                              struct tt_str name)
+{
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, KEY_MAX);
+    struct tt_str key = key_of(&buf, kind, ns, name);
+    struct entry *entry = tt_buf_ok(&buf) ? tt_map_get(refs->entries, key) : NULL;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (entry != NULL || !tt_buf_ok(&buf) || tt_map_count(refs->entries) >= REFS_MAX) {
+        return entry;
+    }
+    if (entry_new(refs, kind, ns, name, &entry, &err) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "refs", "an object that a pod names cannot be watched",
+               TT_F_STR("namespace", ns), TT_F_STR("name", name), TT_F_ERR(&err));
+        return NULL;
+    }
+    int r = tt_map_set(refs->entries, key, entry, &err);
+    TT_ASSERT(r == TT_OK);
+    return entry;
+}
+
+void refs_begin(struct refs *refs)
+{
+    refs->round++;
+}
+
+void refs_want(struct refs *refs, const struct pod *pod)
+{
+    struct tt_str ns = tt_str_c(pod->namespace);
+    for (size_t i = 0; i < pod->object_count; i++) {
+        const struct pod_object *object = &pod->objects[i];
+        struct entry *entry = entry_of(refs, object->kind, ns, tt_str_c(object->name));
+        if (entry != NULL) {
+            entry->round = refs->round;
+        }
+    }
+}
+
+static void sweep(struct refs *refs)
+{
+    size_t cursor = 0;
+    struct tt_str key;
+    void *value;
+    while (tt_map_next(refs->entries, &cursor, &key, &value)) {
+        struct entry *entry = value;
+        if (entry->round != refs->round) {
+            (void)tt_map_remove(refs->entries, key);
+            tt_informer_close(entry->informer, entry_closed, entry);
+        }
+    }
+}
+
+void refs_end(struct refs *refs)
+{
+    sweep(refs);
+}
+
+void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx)
+{
+    refs->closed = closed;
+    refs->closed_ctx = ctx;
+    refs->round++;
+    refs->open++; /* until all sweeping began */
+    sweep(refs);
+    refs->closing = true;
+    refs->open--;
+    refs_free_when_done(refs);
+}
+
+static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns,
+                          struct tt_str name, yyjson_val **ret_object)
+{
+    struct refs *refs = ctx;
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, KEY_MAX);
+    struct tt_str key = key_of(&buf, kind, ns, name);
+    const struct entry *entry = tt_buf_ok(&buf) ? tt_map_get(refs->entries, key) : NULL;
+    if (entry == NULL && tt_map_count(refs->entries) >= REFS_MAX) {
+        return REF_NO_ROOM;
+    }
+    if (entry == NULL || !entry->is_synced) {
+        return REF_UNKNOWN;
+    }
+    if (entry->object == NULL) {
+        return REF_ABSENT;
+    }
+    *ret_object = entry->object;
+    return REF_PRESENT;
+}
+
+struct ref_source refs_source(struct refs *refs)
+{
+    return (struct ref_source){.get = get, .ctx = refs};
+}
+
+int ref_find(const struct ref_source *source, const struct pod *pod, const struct ref_query *query,
+             yyjson_val **ret_object, struct tt_err *err)
+{
+    const char *kind = kinds[query->kind].name;
+    *ret_object = NULL;
+    switch (
+        source->get(source->ctx, query->kind, tt_str_c(pod->namespace), query->name, ret_object)) {
+    case REF_PRESENT:
+        return TT_OK;
+    case REF_ABSENT:
+        return query->is_optional ? TT_OK
+                                  : TT_FAIL(err, TT_ENOTFOUND, "%s \"%.*s\" not found", kind,
+                                            TT_STR_ARG(query->name));
+    case REF_NO_ROOM:
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "%s \"%.*s\": this node's pods name more than %d ConfigMaps and Secrets",
+                       kind, TT_STR_ARG(query->name), REFS_MAX);
+    case REF_UNKNOWN:
+        break;
+    }
+    if (pod->has_more_objects) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the pod names more than %d ConfigMaps and Secrets",
+                       POD_OBJECTS_MAX);
+    }
+    return TT_FAIL(err, TT_EBUSY, "%s \"%.*s\" is not known yet", kind, TT_STR_ARG(query->name));
+}
+
+int ref_handler(const struct ref_source *source, const struct pod *pod, struct tt_arena *arena,
+                const char **ret_handler, struct tt_err *err)
+{
+    const struct ref_query query = {.kind = POD_RUNTIME_CLASS,
+                                    .name = tt_json_get_str(pod->spec, "runtimeClassName")};
+    yyjson_val *class = NULL;
+    int r = query.name.len > 0 ? ref_find(source, pod, &query, &class, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_str handler = tt_json_get_str(class, "handler");
+    const char *copy = tt_arena_strndup(arena, handler.ptr, handler.len);
+    if (copy == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the pod is too large");
+    }
+    *ret_handler = copy;
+    return TT_OK;
+}

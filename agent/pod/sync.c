@@ -1,0 +1,730 @@
+/* Passes and pictures. A pass does no I/O but the steps it starts. It looks at the pods for which
+ * something is due, and at all of them when the runtime's picture is new, which it is every few
+ * seconds: whoever was forgotten waits no longer than that.
+ *
+ * A pod that is wanted no more keeps its entry until the runtime has nothing of it and its files
+ * are gone; a sandbox or directory that nobody knows gets an entry without a pod, and goes the same
+ * way, but only once the servers have told all wanted pods. */
+#include "agent/pod/pod_cache.h"
+#include "agent/pod/sync_internal.h"
+
+#include <dirent.h>
+#include <stdio.h>
+
+#include "base/log.h"
+
+enum {
+    PODS_MAX = 4096,
+    RESYNC_MS = 5000,
+    LIST_RETRY_MS = 1000,
+    LIST_RESTS = 4, /* times as long as the last one took: while much happens, each event asks */
+    LIST_REST_MS_MAX = 2000, /* and no longer: one slow answer is no reason to look away */
+};
+
+uint64_t sync_wall_ms(const struct sync *sync)
+{
+    return tt_clock_wall_ms(sync->config.clock);
+}
+
+uint64_t sync_mono_ms(const struct sync *sync)
+{
+    return tt_clock_ms(sync->config.clock);
+}
+
+static void pass_in(struct sync *sync, uint64_t delay_ms)
+{
+    uint64_t due_ms = sync_mono_ms(sync) + delay_ms;
+    if (sync->closing || (sync->pass_due_ms != 0 && sync->pass_due_ms <= due_ms)) {
+        return;
+    }
+    sync->pass_due_ms = due_ms;
+    tt_timer_start(&sync->pass, delay_ms, 0);
+}
+
+void sync_look_in(struct sync_pod *sp, uint64_t delay_ms)
+{
+    uint64_t due_ms = sync_mono_ms(sp->sync) + delay_ms;
+    sp->look_ms = sp->look_ms == 0 || due_ms < sp->look_ms ? due_ms : sp->look_ms;
+    pass_in(sp->sync, delay_ms);
+}
+
+void sync_look_at_all(struct sync *sync)
+{
+    sync->looks_at_all = true;
+    pass_in(sync, 0);
+}
+
+struct rt_pod sync_seen(const struct sync *sync, const struct sync_pod *sp)
+{
+    return rt_snapshot_pod(sync->snapshot, tt_str_c(sp->uid));
+}
+
+bool sync_slot_busy(const struct sync *sync, const struct sync_slot *slot)
+{
+    return slot->running || slot->visible_seq > sync->snapshot_seq;
+}
+
+struct env_context sync_env_context(const struct sync_pod *sp)
+{
+    const struct sync_config *config = &sp->sync->config;
+    struct rt_pod seen = sync_seen(sp->sync, sp);
+    return (struct env_context){
+        .pod = sp->pod,
+        .refs = sp->sync->config.refs != NULL ? refs_source(sp->sync->config.refs)
+                                              : sp->sync->config.source,
+        .node_name = sp->sync->node_name,
+        .host_ip = sp->sync->host_ip,
+        .pod_ip = seen.sandbox_count > 0 ? seen.sandboxes[0].ip : "",
+        .node_size = {sp->sync->config.limits.cpu_milli, sp->sync->config.limits.memory},
+        .node_storage = sp->sync->config.limits.storage,
+        .tokens = config->tokens != NULL ? tokens_source(config->tokens) : (struct token_source){0},
+        .claims = config->claims != NULL ? claims_source(config->claims) : (struct claim_source){0},
+        .api = config->api != NULL && config->client != NULL
+                   ? &config->api[tt_api_client_endpoint(config->client)]
+                   : NULL,
+        .has_services = config->driver != NULL && config->driver->name_server != NULL,
+    };
+}
+
+/* ---- entries ---- */
+
+static void pod_free(void *value)
+{
+    struct sync_pod *sp = value;
+    TT_ASSERT(sp->steps == 0);
+    pod_unref(sp->pod);
+    tt_free(sp->containers);
+    tt_buf_fini(&sp->sent);
+    tt_arena_free(sp->arena);
+    tt_free(sp);
+}
+
+static struct sync_pod *entry_of(struct sync *sync, struct tt_str uid)
+{
+    struct sync_pod *sp = tt_map_get(sync->pods, uid);
+    if (sp != NULL) {
+        return sp;
+    }
+    sp = TT_NEW(struct sync_pod);
+    if (uid.len == 0 || uid.len >= sizeof sp->uid ||
+        tt_map_set(sync->pods, uid, sp, NULL) != TT_OK) {
+        TT_LOG(TT_LOG_ERROR, "sync", "a pod cannot be taken: bad uid or too many pods",
+               TT_F_STR("name", uid));
+        tt_free(sp);
+        return NULL;
+    }
+    sp->sync = sync;
+    memcpy(sp->uid, uid.ptr, uid.len);
+    tt_buf_init(&sp->sent, 1 << 20);
+    sp->start_ms = sync_wall_ms(sync);
+    return sp;
+}
+
+/* In the same order, too: another one costs a look at the volumes and nothing else. */
+static bool is_same_map(yyjson_val *a, yyjson_val *b)
+{
+    yyjson_obj_iter left = yyjson_obj_iter_with(a);
+    yyjson_obj_iter right = yyjson_obj_iter_with(b);
+    yyjson_val *key;
+    bool same = yyjson_obj_size(a) == yyjson_obj_size(b);
+    while (same && (key = yyjson_obj_iter_next(&left)) != NULL) {
+        yyjson_val *other = yyjson_obj_iter_next(&right);
+        same = tt_str_eq(tt_json_str_of(key), tt_json_str_of(other)) &&
+               tt_str_eq(tt_json_str_of(yyjson_obj_iter_get_val(key)),
+                         tt_json_str_of(yyjson_obj_iter_get_val(other)));
+    }
+    return same;
+}
+
+/* What a running pod's volumes may show of it, and users may change. */
+static bool shows_the_same(const struct pod *a, const struct pod *b)
+{
+    return is_same_map(tt_json_get(a->root, "metadata.labels"),
+                       tt_json_get(b->root, "metadata.labels")) &&
+           is_same_map(tt_json_get(a->root, "metadata.annotations"),
+                       tt_json_get(b->root, "metadata.annotations"));
+}
+
+static void look_at_slot(struct sync_slot *slot, const char *reason)
+{
+    if (slot->is_early || (strcmp(slot->reason, reason) == 0 && !slot->is_hopeless)) {
+        slot->retry_ms = 0;
+    }
+}
+
+/* What was missing may be there; other failures keep their back-off. */
+static void look_again(struct sync_pod *sp)
+{
+    sp->volumes_stale = sp->has_files;
+    sp->volumes_retry_ms = 0;
+    sp->object_changes++;
+    for (size_t i = 0; i < sp->container_count; i++) {
+        look_at_slot(&sp->containers[i], SYNC_REASON_CONFIG);
+    }
+    look_at_slot(&sp->sandbox, SYNC_REASON_MOUNT);
+}
+
+static void set_pod(struct sync_pod *sp, struct pod *pod)
+{
+    if (pod != NULL && sp->pod != NULL && !shows_the_same(sp->pod, pod)) {
+        look_again(sp);
+    }
+    if (pod != NULL && sp->container_count < pod->container_count) {
+        size_t size = sizeof *sp->containers;
+        sp->containers = tt_xrealloc(sp->containers, pod->container_count * size);
+        memset(sp->containers + sp->container_count, 0,
+               (pod->container_count - sp->container_count) * size);
+        sp->container_count = pod->container_count;
+    }
+    pod_unref(sp->pod);
+    sp->pod = pod;
+    sp->pod_changes++;
+    sp->sync->refs_stale = true;
+}
+
+static void take_pod(struct sync *sync, struct tt_str json, bool is_cached)
+{
+    struct pod *pod;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (sync->closing) {
+        return;
+    }
+    if (pod_new(json, &pod, &err) != TT_OK) {
+        TT_LOG(TT_LOG_ERROR, "sync", "a pod cannot be read: what runs of it goes on as it is",
+               TT_F_ERR(&err));
+        sync->is_blind = sync->is_blind || !is_cached;
+        return;
+    }
+    struct sync_pod *sp = entry_of(sync, tt_str_c(pod->uid));
+    if (sp == NULL) {
+        pod_unref(pod);
+        return;
+    }
+    set_pod(sp, pod);
+    sp->is_cached = is_cached;
+    sync_look_in(sp, 0);
+}
+
+void sync_pod_changed(struct sync *sync, struct tt_str json)
+{
+    take_pod(sync, json, false);
+}
+
+void sync_pod_cached(struct sync *sync, struct tt_str json)
+{
+    take_pod(sync, json, true);
+}
+
+void sync_pod_deleted(struct sync *sync, struct tt_str uid)
+{
+    struct sync_pod *sp = tt_map_get(sync->pods, uid);
+    if (sp != NULL && !sync->closing) {
+        set_pod(sp, NULL);
+        sp->is_deleted = true;
+        sync_look_in(sp, 0);
+    }
+}
+
+/* Directories of pods that an earlier run of the agent left. */
+static void adopt_files(struct sync *sync)
+{
+    char path[VOLUMES_PATH_SIZE + 8];
+    (void)snprintf(path, sizeof path, "%s/pods", sync->root);
+    DIR *dir = opendir(path);
+    if (dir == NULL) {
+        return;
+    }
+    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        if (entry->d_name[0] != '.') {
+            struct sync_pod *sp = entry_of(sync, tt_str_c(entry->d_name));
+            if (sp != NULL) {
+                sp->has_files = true;
+            }
+        }
+    }
+    (void)closedir(dir);
+}
+
+/* Pods that only the cache knew were deleted while the agent was away. */
+static void drop_cached(struct sync *sync)
+{
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+        struct sync_pod *sp = value;
+        if (sp->is_cached) {
+            sp->is_cached = false;
+            pod_cache_drop(sync->root, uid);
+            set_pod(sp, NULL);
+        }
+    }
+}
+
+/* Servers that begin a list anew may have been restored: what they were told since that backup is
+ * news to them again. */
+static void tell_again(struct sync *sync)
+{
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+        struct sync_pod *sp = value;
+        tt_buf_reset(&sp->sent);
+    }
+}
+
+void sync_pods_complete(struct sync *sync)
+{
+    if (sync->is_blind) {
+        return; /* whoever is unknown may be the one that could not be read */
+    }
+    drop_cached(sync);
+    if (sync->is_complete) {
+        tell_again(sync);
+    } else {
+        sync->is_complete = true;
+        adopt_files(sync);
+    }
+    sync_look_at_all(sync);
+}
+
+void sync_refs_changed(struct sync *sync)
+{
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+        look_again(value);
+    }
+    sync_look_at_all(sync);
+}
+
+void sync_token_changed(struct sync *sync, struct tt_str pod_uid)
+{
+    struct sync_pod *sp = tt_map_get(sync->pods, pod_uid);
+    if (sp != NULL) {
+        look_again(sp);
+        sync_look_in(sp, 0);
+    }
+}
+
+/* ---- pictures ---- */
+
+static void adopt_unknown(struct sync *sync)
+{
+    for (size_t i = 0; i < sync->snapshot->sandbox_count; i++) {
+        (void)entry_of(sync, tt_str_c(sync->snapshot->sandboxes[i].pod_uid));
+    }
+}
+
+static uint64_t list_rest_ms(uint64_t took_ms, bool has_failed)
+{
+    uint64_t rest_ms = LIST_RESTS * took_ms;
+    if (has_failed) { /* how long it took says nothing: most often that is a timeout */
+        return LIST_RETRY_MS;
+    }
+    return rest_ms < LIST_REST_MS_MAX ? rest_ms : LIST_REST_MS_MAX;
+}
+
+static void listed(struct rt_call *call, const struct tt_err *err)
+{
+    struct sync *sync = call->ctx;
+    uint64_t now_ms = sync_mono_ms(sync);
+    sync->list_running = false;
+    sync->list_due_ms = now_ms + list_rest_ms(now_ms - sync->list_began_ms, err != NULL);
+    if (err == NULL) {
+        rt_snapshot_free(sync->snapshot);
+        sync->snapshot = call->snapshot;
+        sync->snapshot_seq = sync->list_seq;
+        if (!sync->closing) {
+            adopt_unknown(sync);
+        }
+    } else {
+        TT_LOG(TT_LOG_DEBUG, "sync", "the runtime cannot be asked what it has", TT_F_ERR(err));
+    }
+    if (sync->closing) {
+        sync_free_when_done(sync);
+        return;
+    }
+    if (err != NULL) {
+        tt_timer_start(&sync->resync, LIST_RETRY_MS, RESYNC_MS);
+    }
+    if (sync->list_wanted && err == NULL) {
+        sync_want_list(sync);
+    }
+    sync_look_at_all(sync);
+}
+
+void sync_want_list(struct sync *sync)
+{
+    struct tt_err err;
+    uint64_t now_ms = sync_mono_ms(sync);
+    tt_err_init(&err);
+    sync->list_wanted = true;
+    if (sync->list_running || sync->closing) {
+        return;
+    }
+    if (now_ms < sync->list_due_ms) {
+        pass_in(sync, sync->list_due_ms - now_ms); /* it asks again */
+        return;
+    }
+    sync->list = (struct rt_call){.verb = RT_RECOVER, .done = listed, .ctx = sync};
+    if (rt_start(sync->config.driver, &sync->list, &err) == TT_OK) {
+        sync->list_running = true;
+        sync->list_wanted = false;
+        sync->list_began_ms = now_ms;
+        sync->list_seq++;
+    }
+}
+
+/* A runtime tells that something happened before its own lists show it: containerd's CRI learns of
+ * an ended task by the same event. So the picture is taken at once and a few times after. */
+static const uint64_t settle_ms[] = {50, 100, 250, 600, 1500};
+
+void sync_runtime_changed(struct sync *sync)
+{
+    sync_want_list(sync);
+    sync->settle_step = 0;
+    if (!sync->closing) {
+        tt_timer_start(&sync->settle, settle_ms[0], 0);
+    }
+}
+
+static void settle_fired(struct tt_timer *timer)
+{
+    struct sync *sync = TT_CONTAINER_OF(timer, struct sync, settle);
+    sync_want_list(sync);
+    if (++sync->settle_step < sizeof settle_ms / sizeof settle_ms[0]) {
+        tt_timer_start(&sync->settle, settle_ms[sync->settle_step], 0);
+    }
+}
+
+static void resync_fired(struct tt_timer *timer)
+{
+    struct sync *sync = TT_CONTAINER_OF(timer, struct sync, resync);
+    sync_rotate_logs(sync);
+    sync_want_list(sync);
+}
+
+/* ---- passes ---- */
+
+static void want_refs(struct sync *sync)
+{
+    if (sync->config.refs == NULL || !sync->refs_stale) {
+        return;
+    }
+    sync->refs_stale = false;
+    refs_begin(sync->config.refs);
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+        const struct sync_pod *sp = value;
+        if (sp->pod != NULL && !sp->pod->is_finished) {
+            refs_want(sync->config.refs, sp->pod);
+        }
+    }
+    refs_end(sync->config.refs);
+}
+
+/* refused_message is there. The pod has failed, for good. */
+static void refuse(struct sync_pod *sp, const char *reason)
+{
+    (void)snprintf(sp->refused_reason, sizeof sp->refused_reason, "%s", reason);
+    TT_LOG(TT_LOG_WARN, "sync", "a pod is refused", TT_F_C("namespace", sp->pod->namespace),
+           TT_F_C("name", sp->pod->name), TT_F_C("err", sp->refused_message));
+    events_pod(sp->sync->config.events, (struct events_about){sp->pod, SIZE_MAX}, EVENTS_WARNING,
+               reason, "%s", sp->refused_message);
+}
+
+static void refuse_room(struct sync_pod *sp, const char *reason, const char *what, int64_t wanted,
+                        int64_t left)
+{
+    (void)snprintf(sp->refused_message, sizeof sp->refused_message,
+                   "Node didn't have enough resource: %s, requested: %lld, free: %lld", what,
+                   (long long)wanted, (long long)left);
+    refuse(sp, reason);
+}
+
+/* activeDeadlineSeconds counts from the time that the status says, whoever wrote it. */
+static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
+{
+    const struct pod *pod = sp->pod;
+    int64_t allowed_s = tt_json_get_i64(pod->spec, "activeDeadlineSeconds", 0);
+    uint64_t start_ms;
+    const struct rt_pod seen = sync_seen(sp->sync, sp);
+    if (allowed_s <= 0 || pod->is_finished || pod->is_deleting || sp->refused_reason[0] != '\0' ||
+        plan_end_of(pod, &seen) != PLAN_GOES_ON) {
+        return;
+    }
+    yyjson_val *status = sp->previous != NULL ? sp->previous : pod->status;
+    if (!tt_time_parse(tt_json_get_str(status, "startTime"), &start_ms)) {
+        start_ms = sp->start_ms;
+    }
+    uint64_t end_ms = start_ms + (uint64_t)allowed_s * 1000;
+    if (now_ms < end_ms) {
+        sync_look_in(sp, end_ms - now_ms);
+        return;
+    }
+    (void)snprintf(sp->refused_message, sizeof sp->refused_message,
+                   "Pod was active on the node longer than the specified deadline");
+    refuse(sp, "DeadlineExceeded");
+}
+
+/* Does it fit beside those that were taken before it? Asked once; what runs already stays. */
+static void admit(struct sync_pod *sp)
+{
+    struct sync *sync = sp->sync;
+    struct sync_limits used = {.pods = 0};
+    struct pod_resources wanted = pod_requests(sp->pod);
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    bool clashes = false;
+    sp->is_admitted = true;
+    if (sync_seen(sync, sp).sandbox_count > 0 || sp->pod->is_finished || sp->pod->is_deleting) {
+        return;
+    }
+    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+        const struct sync_pod *other = value;
+        if (other == sp || other->pod == NULL || !other->is_admitted ||
+            other->refused_reason[0] != '\0' || other->pod->is_finished) {
+            continue;
+        }
+        struct pod_resources requests = pod_requests(other->pod);
+        used.cpu_milli += requests.cpu_milli;
+        used.memory += requests.memory;
+        used.pods++;
+        clashes = clashes || pod_ports_clash(sp->pod, other->pod);
+    }
+    const struct sync_limits *limits = &sync->config.limits;
+    if (used.pods + 1 > limits->pods) {
+        refuse_room(sp, "OutOfpods", "pods", 1, limits->pods - used.pods);
+    } else if (used.cpu_milli + wanted.cpu_milli > limits->cpu_milli) {
+        refuse_room(sp, "OutOfcpu", "cpu", wanted.cpu_milli, limits->cpu_milli - used.cpu_milli);
+    } else if (used.memory + wanted.memory > limits->memory) {
+        refuse_room(sp, "OutOfmemory", "memory", wanted.memory, limits->memory - used.memory);
+    } else if (clashes) {
+        (void)snprintf(sp->refused_message, sizeof sp->refused_message,
+                       "Predicate NodePorts failed: another pod of the node has a port of it that "
+                       "this one wants");
+        refuse(sp, "NodePorts");
+    }
+}
+
+static bool is_gone(const struct sync *sync, const struct sync_pod *sp)
+{
+    struct rt_pod seen = sync_seen(sync, sp);
+    return sp->pod == NULL && sp->steps == 0 && !sp->has_files && !sp->sending && !sp->deleting &&
+           seen.sandbox_count == 0 && seen.container_count == 0 &&
+           !sync_slot_busy(sync, &sp->sandbox);
+}
+
+static void fill_records(const struct sync_pod *sp, struct plan_record *records)
+{
+    for (size_t i = 0; i < sp->pod->container_count; i++) {
+        const struct sync_slot *slot = &sp->containers[i];
+        records[i] = (struct plan_record){
+            .busy = sync_slot_busy(sp->sync, slot),
+            .started = slot->started,
+            .retry_ms = slot->retry_ms,
+            .unhealthy = slot->unhealthy_id[0] != '\0' ? slot->unhealthy_id : NULL,
+            .unhealthy_grace_s = slot->unhealthy_grace_s};
+    }
+}
+
+/* Once for each ended instance whose restart waits. */
+static void tell_backoff(struct sync_pod *sp, uint64_t now_ms)
+{
+    const struct pod *pod = sp->pod;
+    const struct rt_pod seen = sync_seen(sp->sync, sp);
+    bool goes_on = !pod->is_deleting && plan_end_of(pod, &seen) == PLAN_GOES_ON;
+    for (size_t i = 0; i < pod->container_count && goes_on; i++) {
+        const struct rt_container *newest =
+            rt_pod_container(&seen, tt_str_c(pod->containers[i].name), 0);
+        struct sync_slot *slot = &sp->containers[i];
+        if (newest == NULL || newest->state != RT_EXITED ||
+            (uint64_t)newest->finished_ms + plan_restart_delay_ms(newest) <= now_ms ||
+            !plan_restarts(pod, &pod->containers[i], newest) ||
+            strcmp(slot->backoff_id, newest->id) == 0) {
+            continue;
+        }
+        (void)snprintf(slot->backoff_id, sizeof slot->backoff_id, "%s", newest->id);
+        events_pod(sp->sync->config.events, (struct events_about){pod, i}, EVENTS_WARNING,
+                   "BackOff", "Back-off restarting failed container %s in pod %s_%s(%s)",
+                   pod->containers[i].name, pod->name, pod->namespace, pod->uid);
+    }
+}
+
+static void plan_one(struct sync *sync, struct sync_pod *sp)
+{
+    struct plan_record records[POD_CONTAINERS_MAX];
+    struct plan *plan = tt_xcalloc(1, sizeof *plan);
+    if (sp->pod == NULL || sp->pod->is_deleting) {
+        sync_let_hooks_go(sp);
+    }
+    if (sp->pod != NULL) {
+        if (!sp->is_admitted) {
+            admit(sp);
+        }
+        check_deadline(sp, sync_wall_ms(sync));
+        if (sp->volumes_stale && !sp->pod->is_deleting) {
+            sync_project_again(sp);
+        }
+        sync_check_pod(sp);
+        fill_records(sp, records);
+    }
+    const struct plan_input input = {.pod = sp->pod,
+                                     .seen = sync_seen(sync, sp),
+                                     .records = records,
+                                     .sandbox_busy = sync_slot_busy(sync, &sp->sandbox),
+                                     .sandbox_retry_ms = sp->sandbox.retry_ms,
+                                     .refused = sp->refused_reason[0] != '\0',
+                                     .has_files = sp->has_files,
+                                     .now_ms = sync_wall_ms(sync)};
+    plan_pod(&input, plan);
+    for (size_t i = 0; i < plan->count; i++) {
+        sync_step(sp, &plan->actions[i]);
+    }
+    if (plan->wake_ms > 0) {
+        sync_look_in(sp, plan->wake_ms > input.now_ms ? plan->wake_ms - input.now_ms : 1);
+    }
+    tt_free(plan);
+    if (sp->pod != NULL) {
+        tell_backoff(sp, input.now_ms);
+        sync_report(sp);
+    }
+}
+
+/* Its time has come; of one that is later, *next_ms becomes the earliest. */
+static bool is_due(struct sync_pod *sp, uint64_t now_ms, uint64_t *next_ms)
+{
+    if (sp->look_ms != 0 && sp->look_ms <= now_ms) {
+        sp->look_ms = 0;
+        return true;
+    }
+    if (sp->look_ms != 0 && (*next_ms == 0 || sp->look_ms < *next_ms)) {
+        *next_ms = sp->look_ms;
+    }
+    return false;
+}
+
+static void look_at(struct sync *sync, bool all)
+{
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    uint64_t now_ms = sync_mono_ms(sync);
+    uint64_t next_ms = 0;
+    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+        struct sync_pod *sp = value;
+        if (!is_due(sp, now_ms, &next_ms) && !all) {
+            continue;
+        }
+        if (is_gone(sync, sp)) {
+            (void)tt_map_remove(sync->pods, uid);
+        } else if (sp->pod != NULL || sp->is_deleted || sync->is_complete) {
+            plan_one(sync, sp);
+        }
+    }
+    if (next_ms != 0) {
+        pass_in(sync, next_ms - now_ms);
+    }
+}
+
+static void pass_fired(struct tt_timer *timer)
+{
+    struct sync *sync = TT_CONTAINER_OF(timer, struct sync, pass);
+    bool all = sync->looks_at_all;
+    sync->pass_due_ms = 0;
+    sync->pass_work = 0;
+    if (sync->list_wanted) {
+        sync_want_list(sync);
+    }
+    want_refs(sync);
+    if (sync->snapshot == NULL) {
+        return; /* nothing is done blind */
+    }
+    sync->looks_at_all = false;
+    look_at(sync, all);
+    if (sync_is_tired(sync)) {
+        sync->looks_at_all = true; /* for what was left out */
+        pass_in(sync, 1);
+    }
+}
+
+size_t sync_pod_count(const struct sync *sync)
+{
+    return tt_map_count(sync->pods);
+}
+
+/* ---- life ---- */
+
+struct sync *sync_new(const struct sync_config *config)
+{
+    struct sync *sync = TT_NEW(struct sync);
+    sync->config = *config;
+    (void)snprintf(sync->root, sizeof sync->root, "%s", config->root);
+    (void)snprintf(sync->node_name, sizeof sync->node_name, "%s", config->node_name);
+    sync->host_ip = tt_xstrndup(config->host_ip, strlen(config->host_ip));
+    files_init(&sync->files, config->loop);
+    sync->pods = tt_map_new(PODS_MAX, pod_free);
+    tt_list_init(&sync->checks);
+    tt_list_init(&sync->hooks);
+    tt_timer_init(&sync->pass, config->loop, pass_fired);
+    tt_timer_init(&sync->resync, config->loop, resync_fired);
+    tt_timer_init(&sync->settle, config->loop, settle_fired);
+    tt_timer_start(&sync->resync, 1, RESYNC_MS);
+    sync->timers_open = 3;
+    return sync;
+}
+
+void sync_free_when_done(struct sync *sync)
+{
+    if (!sync->closing || sync->timers_open > 0 || sync->steps > 0 || sync->requests > 0 ||
+        sync->list_running || !files_idle(&sync->files)) {
+        return;
+    }
+    void (*closed)(void *) = sync->closed;
+    void *closed_ctx = sync->closed_ctx;
+    tt_map_free(sync->pods);
+    rt_snapshot_free(sync->snapshot);
+    tt_free(sync->host_ip);
+    tt_free(sync);
+    closed(closed_ctx);
+}
+
+static void pass_closed(struct tt_timer *timer)
+{
+    struct sync *sync = TT_CONTAINER_OF(timer, struct sync, pass);
+    sync->timers_open--;
+    sync_free_when_done(sync);
+}
+
+static void resync_closed(struct tt_timer *timer)
+{
+    struct sync *sync = TT_CONTAINER_OF(timer, struct sync, resync);
+    sync->timers_open--;
+    sync_free_when_done(sync);
+}
+
+static void settle_closed(struct tt_timer *timer)
+{
+    struct sync *sync = TT_CONTAINER_OF(timer, struct sync, settle);
+    sync->timers_open--;
+    sync_free_when_done(sync);
+}
+
+void sync_close(struct sync *sync, void (*closed)(void *ctx), void *ctx)
+{
+    sync->closing = true;
+    sync->closed = closed;
+    sync->closed_ctx = ctx;
+    sync_checks_cancel(sync);
+    sync_hooks_cancel(sync);
+    tt_timer_close(&sync->pass, pass_closed);
+    tt_timer_close(&sync->resync, resync_closed);
+    tt_timer_close(&sync->settle, settle_closed);
+}

@@ -1,0 +1,357 @@
+/* Liveness, readiness and start-up checks of running containers.
+ *
+ * Each container has three counters, which belong to one instance: another instance starts anew.
+ *   start-up  while it has not succeeded the others wait; too many failures: restart
+ *   liveness  too many failures in a row: restart (the slot says which instance is unhealthy)
+ *   readiness successes and failures in a row move the container in and out of ready
+ * A check that is running when its instance ended is ignored. Every pass asks what is due. */
+#include <stdio.h>
+
+#include "agent/pod/milestones.h"
+#include "agent/pod/sync_internal.h"
+#include "agent/probes/grpc_check.h"
+#include "agent/probes/hook.h"
+#include "base/log.h"
+
+enum { RUNNING_MAX = 8 }; /* of one pod: all pods of a node together must not fill the loop */
+
+struct check_run {
+    struct tt_list link;       /* in sync->checks */
+    struct sync_pod *sp;       /* pinned: sp->steps counts this run */
+    struct pod *pod;           /* a reference: as it was when the check began */
+    size_t index;              /* of the container, in pod and in sp */
+    enum sync_check_kind kind; /* whose counters the result goes to */
+    char id[RT_ID_SIZE];       /* instance that is checked: a result for another is dropped */
+    enum { BY_NETWORK, BY_GRPC, BY_EXEC } way; /* which of the next three is used */
+    struct probe probe;                        /* of httpGet and tcpSocket */
+    struct grpc_check grpc;                    /* of grpc */
+    struct rt_call call;                       /* of exec */
+    struct tt_buf request;                     /* owned; HTTP text that probe borrows */
+    const char **command;                      /* owned; words of exec, borrowed from pod */
+};
+
+static const char *const names[SYNC_CHECKS] = {"startupProbe", "livenessProbe", "readinessProbe"};
+
+static yyjson_val *spec_of(const struct pod *pod, size_t index, enum sync_check_kind kind)
+{
+    return yyjson_obj_get(pod->containers[index].spec, names[kind]);
+}
+
+static uint64_t number(yyjson_val *spec, const char *name, int64_t fallback)
+{
+    int64_t value = tt_json_get_i64(spec, name, fallback);
+    return value < 0 ? 0 : (uint64_t)value;
+}
+
+/* ---- results ---- */
+
+static void tell_failure(const struct sync_pod *sp, const struct check_run *run,
+                         const char *message)
+{
+    static const char *const titles[SYNC_CHECKS] = {"Startup", "Liveness", "Readiness"};
+    events_pod(sp->sync->config.events, (struct events_about){run->pod, run->index}, EVENTS_WARNING,
+               "Unhealthy", "%s probe failed: %s", titles[run->kind], message);
+}
+
+/* The failed check's own grace, else the pod's. */
+static void unhealthy(struct sync_pod *sp, const struct check_run *run, const char *message)
+{
+    struct sync_slot *slot = &sp->containers[run->index];
+    slot->unhealthy_grace_s = number(spec_of(run->pod, run->index, run->kind),
+                                     "terminationGracePeriodSeconds", (int64_t)run->pod->grace_s);
+    (void)snprintf(slot->unhealthy_id, sizeof slot->unhealthy_id, "%s", slot->instance);
+    TT_LOG(TT_LOG_WARN, "sync", "a container is unhealthy and is restarted",
+           TT_F_C("namespace", sp->pod->namespace), TT_F_C("name", sp->pod->name),
+           TT_F_C("container", sp->pod->containers[run->index].name),
+           TT_F_C("verb", names[run->kind]), TT_F_C("err", message));
+}
+
+/* Keeps what the instance has reached, when that changed. */
+static void keep_reached(struct sync_pod *sp, size_t index, unsigned reached)
+{
+    struct sync_slot *slot = &sp->containers[index];
+    if (slot->reached != reached) {
+        slot->reached = reached;
+        milestones_write(sp->sync->root, sp->pod, index, slot->instance, reached);
+    }
+}
+
+void sync_hook_done(struct sync_pod *sp, size_t index, const char *id)
+{
+    struct sync_slot *slot = &sp->containers[index];
+    (void)snprintf(slot->hooked_id, sizeof slot->hooked_id, "%s", id);
+    if (sp->pod != NULL && index < sp->pod->container_count) {
+        slot->reached =
+            strcmp(slot->instance, id) == 0 ? slot->reached | MILESTONE_HOOK : MILESTONE_HOOK;
+        milestones_write(sp->sync->root, sp->pod, index, id, slot->reached);
+    }
+}
+
+static unsigned reached_of(const struct sync_slot *slot)
+{
+    return (slot->reached & MILESTONE_HOOK) | (slot->started ? MILESTONE_STARTED : 0u) |
+           (slot->ready ? MILESTONE_READY : 0u);
+}
+
+static void count(struct sync_pod *sp, const struct check_run *run, bool ok, const char *message)
+{
+    struct sync_slot *slot = &sp->containers[run->index];
+    struct sync_check *check = &slot->checks[run->kind];
+    yyjson_val *spec = spec_of(run->pod, run->index, run->kind);
+    check->successes = ok ? check->successes + 1 : 0;
+    check->failures = ok ? 0 : check->failures + 1;
+    if (!ok) {
+        tell_failure(sp, run, message);
+    }
+    bool up = check->successes >= number(spec, "successThreshold", 1);
+    bool down = check->failures >= number(spec, "failureThreshold", 3);
+    switch (run->kind) {
+    case SYNC_CHECK_STARTUP:
+        slot->started = slot->started || up;
+        break;
+    case SYNC_CHECK_READINESS:
+        slot->ready = up || (slot->ready && !down);
+        return;
+    case SYNC_CHECK_LIVENESS:
+        break;
+    }
+    if (down) {
+        unhealthy(sp, run, message);
+    }
+}
+
+static void finish(struct check_run *run, bool ok, const char *message)
+{
+    struct sync_pod *sp = run->sp;
+    struct sync *sync = sp->sync;
+    struct sync_slot *slot = &sp->containers[run->index];
+    if (sp->pod != NULL && !sync->closing && strcmp(slot->instance, run->id) == 0) {
+        struct sync_check *check = &slot->checks[run->kind];
+        check->running = false;
+        check->due_ms =
+            sync_mono_ms(sync) +
+            number(spec_of(run->pod, run->index, run->kind), "periodSeconds", 10) * 1000;
+        count(sp, run, ok, message);
+        keep_reached(sp, run->index, reached_of(slot));
+    }
+    tt_list_remove(&run->link);
+    sp->check_count--;
+    sp->steps--;
+    sync->requests--;
+    pod_unref(run->pod);
+    tt_buf_fini(&run->request);
+    tt_free(run->command);
+    tt_free(run);
+    if (sync->closing) {
+        sync_free_when_done(sync);
+    } else {
+        sync_look_in(sp, 0);
+    }
+}
+
+static void probe_done(struct probe *probe, bool ok, const char *message)
+{
+    finish(probe->ctx, ok, message);
+}
+
+static void grpc_done(struct grpc_check *check, bool ok, const char *message)
+{
+    finish(check->ctx, ok, message);
+}
+
+static void exec_done(struct rt_call *call, const struct tt_err *err)
+{
+    char text[256] = "";
+    if (err != NULL) {
+        (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+    } else {
+        (void)snprintf(text, sizeof text, "%.200s", call->output);
+    }
+    finish(call->ctx, err == NULL && call->exit_code == 0, text);
+}
+
+/* ---- starts ---- */
+
+static struct probe_about about(const struct check_run *run)
+{
+    struct env_context context = sync_env_context(run->sp);
+    return (struct probe_about){.pod = run->pod,
+                                .index = run->index,
+                                .own_ip =
+                                    run->pod->host_network ? context.host_ip : context.pod_ip};
+}
+
+static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *target, bool http,
+                         struct tt_err *err)
+{
+    const struct probe_about whom = about(run);
+    int r = TT_OK;
+    run->probe.timeout_ms = number(spec, "timeoutSeconds", 1) * 1000;
+    run->probe.done = probe_done;
+    run->probe.ctx = run;
+    if (http) {
+        r = probe_aim_http(&run->probe, &whom, target, &run->request, err);
+    } else {
+        probe_aim_tcp(&run->probe, &whom, target);
+    }
+    if (r == TT_OK) {
+        probe_start(&run->probe, run->sp->sync->config.loop);
+    }
+    return r;
+}
+
+static int start_grpc(struct check_run *run, yyjson_val *spec, yyjson_val *target,
+                      struct tt_err *err)
+{
+    const struct probe_about whom = about(run);
+    const char *service = yyjson_get_str(yyjson_obj_get(target, "service"));
+    (void)snprintf(run->probe.host, sizeof run->probe.host, "%s", whom.own_ip);
+    run->way = BY_GRPC;
+    run->grpc = (struct grpc_check){.host = run->probe.host,
+                                    .port = probe_port(&whom, yyjson_obj_get(target, "port")),
+                                    .service = service != NULL ? service : "",
+                                    .timeout_ms = number(spec, "timeoutSeconds", 1) * 1000,
+                                    .done = grpc_done,
+                                    .ctx = run};
+    return grpc_check_start(&run->grpc, run->sp->sync->config.loop, err);
+}
+
+static int start_exec(struct check_run *run, yyjson_val *spec, yyjson_val *command,
+                      struct tt_err *err)
+{
+    size_t i;
+    size_t n;
+    yyjson_val *word;
+    run->command = tt_xcalloc(yyjson_arr_size(command) + 1, sizeof *run->command);
+    yyjson_arr_foreach(command, i, n, word)
+    {
+        run->command[i] = yyjson_get_str(word); /* the pod lives as long as the run */
+    }
+    run->way = BY_EXEC;
+    run->call = (struct rt_call){.verb = RT_EXEC,
+                                 .id = run->id,
+                                 .command = run->command,
+                                 .command_count = yyjson_arr_size(command),
+                                 .timeout_ms = number(spec, "timeoutSeconds", 1) * 1000,
+                                 .done = exec_done,
+                                 .ctx = run};
+    return rt_start(run->sp->sync->config.driver, &run->call, err);
+}
+
+static void start(struct sync_pod *sp, size_t index, enum sync_check_kind kind)
+{
+    struct sync_slot *slot = &sp->containers[index];
+    yyjson_val *spec = spec_of(sp->pod, index, kind);
+    struct check_run *run = TT_NEW(struct check_run);
+    struct tt_err err;
+    tt_err_init(&err);
+    run->sp = sp;
+    run->pod = pod_ref(sp->pod);
+    run->index = index;
+    run->kind = kind;
+    (void)snprintf(run->id, sizeof run->id, "%s", slot->instance);
+    tt_list_push_back(&sp->sync->checks, &run->link);
+    slot->checks[kind].running = true;
+    sp->check_count++;
+    sp->steps++;
+    sp->sync->requests++;
+    yyjson_val *exec = yyjson_obj_get(spec, "exec");
+    yyjson_val *get = yyjson_obj_get(spec, "httpGet");
+    yyjson_val *tcp = yyjson_obj_get(spec, "tcpSocket");
+    yyjson_val *grpc = yyjson_obj_get(spec, "grpc");
+    int r;
+    if (get != NULL || tcp != NULL) {
+        r = start_network(run, spec, get != NULL ? get : tcp, get != NULL, &err);
+    } else if (grpc != NULL) {
+        r = start_grpc(run, spec, grpc, &err);
+    } else {
+        r = start_exec(run, spec, yyjson_obj_get(exec, "command"), &err);
+    }
+    if (r != TT_OK) {
+        finish(run, false, tt_err_cause(&err));
+    }
+}
+
+/* ---- what is due ---- */
+
+/* A new instance: everything begins anew, but for what an earlier agent saw it reach. */
+static void begin_instance(struct sync_pod *sp, size_t index, const struct rt_container *container)
+{
+    struct sync_slot *slot = &sp->containers[index];
+    uint64_t now_ms = sync_mono_ms(sp->sync);
+    (void)snprintf(slot->instance, sizeof slot->instance, "%s", container->id);
+    slot->unhealthy_id[0] = '\0';
+    slot->reached = milestones_read(sp->sync->root, sp->pod, index, container->id);
+    slot->started = spec_of(sp->pod, index, SYNC_CHECK_STARTUP) == NULL ||
+                    (slot->reached & MILESTONE_STARTED) != 0;
+    slot->ready = spec_of(sp->pod, index, SYNC_CHECK_READINESS) == NULL ||
+                  (slot->reached & MILESTONE_READY) != 0;
+    for (int kind = 0; kind < SYNC_CHECKS; kind++) {
+        yyjson_val *spec = spec_of(sp->pod, index, (enum sync_check_kind)kind);
+        slot->checks[kind] =
+            (struct sync_check){.due_ms = now_ms + number(spec, "initialDelaySeconds", 0) * 1000};
+    }
+}
+
+static void check_container(struct sync_pod *sp, size_t index)
+{
+    struct sync_slot *slot = &sp->containers[index];
+    uint64_t now_ms = sync_mono_ms(sp->sync);
+    for (int i = 0; i < SYNC_CHECKS; i++) {
+        enum sync_check_kind kind = (enum sync_check_kind)i;
+        struct sync_check *check = &slot->checks[kind];
+        bool waits = kind == SYNC_CHECK_STARTUP ? slot->started : !slot->started;
+        if (spec_of(sp->pod, index, kind) == NULL || check->running || waits ||
+            slot->unhealthy_id[0] != '\0') {
+            continue;
+        }
+        if (check->due_ms <= now_ms) {
+            if (sp->check_count < RUNNING_MAX) { /* one that ends lets the next one begin */
+                start(sp, index, kind);
+            }
+        } else {
+            sync_look_in(sp, check->due_ms - now_ms);
+        }
+    }
+}
+
+/* Nobody runs its hook, and nobody knows that it ended: the agent that started it was killed. */
+static bool lacks_hook(const struct sync_pod *sp, size_t index)
+{
+    const struct sync_slot *slot = &sp->containers[index];
+    return hook_find(sp->pod, index, "postStart") != NULL && !sync_slot_busy(sp->sync, slot) &&
+           (slot->reached & MILESTONE_HOOK) == 0 && strcmp(slot->hooked_id, slot->instance) != 0;
+}
+
+void sync_check_pod(struct sync_pod *sp)
+{
+    struct rt_pod seen = sync_seen(sp->sync, sp);
+    for (size_t i = 0; i < sp->pod->container_count; i++) {
+        const struct rt_container *newest =
+            rt_pod_container(&seen, tt_str_c(sp->pod->containers[i].name), 0);
+        if (newest == NULL || newest->state != RT_RUNNING) {
+            continue;
+        }
+        if (strcmp(newest->id, sp->containers[i].instance) != 0) {
+            begin_instance(sp, i, newest);
+        }
+        if (!sp->pod->is_deleting) {
+            if (lacks_hook(sp, i)) {
+                sync_resume_hook(sp, i, newest->id);
+            }
+            check_container(sp, i);
+        }
+    }
+}
+
+void sync_checks_cancel(struct sync *sync)
+{
+    for (struct tt_list *node = sync->checks.next; node != &sync->checks; node = node->next) {
+        struct check_run *run = TT_CONTAINER_OF(node, struct check_run, link);
+        if (run->way == BY_NETWORK) {
+            probe_cancel(&run->probe); /* done comes later: the list stays as it is */
+        } else if (run->way == BY_GRPC) {
+            grpc_check_cancel(&run->grpc);
+        }
+    }
+}

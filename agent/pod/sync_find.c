@@ -1,0 +1,99 @@
+/* What others ask of running pods: where a log lies, what the runtime calls a container.
+ *
+ * Names come from requests; they are only ever compared with those of pods that are here. */
+#include <stdio.h>
+
+#include "agent/pod/sync_internal.h"
+
+static const struct sync_pod *find_by_name(const struct sync *sync, struct tt_str ns,
+                                           struct tt_str name)
+{
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+        const struct sync_pod *sp = value;
+        if (sp->pod != NULL && tt_str_eq_c(ns, sp->pod->namespace) &&
+            tt_str_eq_c(name, sp->pod->name)) {
+            return sp;
+        }
+    }
+    return NULL;
+}
+
+int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
+                  struct sync_log *ret_log, struct tt_err *err)
+{
+    struct tt_str container = query->container;
+    const struct sync_pod *found = find_by_name(sync, query->namespace, query->pod);
+    if (found == NULL || pod_find(found->pod, container) == found->pod->container_count) {
+        return TT_FAIL(err, TT_ENOTFOUND, "pod %.*s/%.*s has no container %.*s on this node",
+                       TT_STR_ARG(query->namespace), TT_STR_ARG(query->pod), TT_STR_ARG(container));
+    }
+    struct rt_pod seen = sync_seen(sync, found);
+    const struct rt_container *instance = rt_pod_container(&seen, container, query->previous);
+    if (instance == NULL && query->previous) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "previous terminated container \"%.*s\" in pod \"%.*s\" not found",
+                       TT_STR_ARG(container), TT_STR_ARG(query->pod));
+    }
+    if (instance == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "container \"%.*s\" in pod \"%.*s\" is waiting to start",
+                       TT_STR_ARG(container), TT_STR_ARG(query->pod));
+    }
+    ret_log->attempt = instance->attempt;
+    ret_log->is_running = instance->state == RT_RUNNING;
+    return volumes_log_path(sync->root, found->pod->namespace, found->pod->name, found->uid,
+                            ret_log->directory, err);
+}
+
+/* The newest instance, while it runs. */
+static int find_container(const struct rt_pod *seen, const struct sync_target *target,
+                          const char **ret_id, struct tt_err *err)
+{
+    const struct rt_container *instance = rt_pod_container(seen, target->container, 0);
+    if (instance == NULL || instance->state != RT_RUNNING) {
+        return TT_FAIL(err, TT_EBADREQUEST, "container %.*s of pod %.*s does not run",
+                       TT_STR_ARG(target->container), TT_STR_ARG(target->pod));
+    }
+    *ret_id = instance->id;
+    return TT_OK;
+}
+
+static int find_sandbox(const struct rt_pod *seen, const struct sync_target *target,
+                        const char **ret_id, struct tt_err *err)
+{
+    if (seen->sandbox_count == 0 || !seen->sandboxes[0].ready) {
+        return TT_FAIL(err, TT_EBADREQUEST, "pod %.*s does not run", TT_STR_ARG(target->pod));
+    }
+    *ret_id = seen->sandboxes[0].id;
+    return TT_OK;
+}
+
+int sync_find_running(const struct sync *sync, const struct sync_target *target,
+                      struct sync_running *ret_running, struct tt_err *err)
+{
+    const struct sync_pod *found = find_by_name(sync, target->namespace, target->pod);
+    size_t index = found != NULL ? pod_find(found->pod, target->container) : 0;
+    bool is_container = target->container.len > 0;
+    if (found == NULL || (is_container && index == found->pod->container_count)) {
+        return TT_FAIL(err, TT_ENOTFOUND, "pod %.*s/%.*s%s%.*s is not on this node",
+                       TT_STR_ARG(target->namespace), TT_STR_ARG(target->pod),
+                       is_container ? " with a container " : "", TT_STR_ARG(target->container));
+    }
+    const struct rt_pod seen = sync_seen(sync, found);
+    const char *id = NULL;
+    int r = is_container ? find_container(&seen, target, &id, err)
+                         : find_sandbox(&seen, target, &id, err);
+    if (r == TT_OK) {
+        const char *own = seen.sandbox_count > 0 ? seen.sandboxes[0].ip : "";
+        (void)snprintf(ret_running->id, sizeof ret_running->id, "%s", id);
+        (void)snprintf(ret_running->address, sizeof ret_running->address, "%s",
+                       found->pod->host_network ? sync->host_ip : own);
+        ret_running->has_tty =
+            is_container &&
+            yyjson_is_true(yyjson_obj_get(found->pod->containers[index].spec, "tty"));
+    }
+    return r;
+}

@@ -1,0 +1,46 @@
+/* What steps of pods ask the node's network, which has a thread of its own: what a container is
+ * told of services, just before it starts, and whether a pod that ends is still led to. */
+#include "agent/pod/sync_internal.h"
+#include "base/cidr.h"
+
+bool sync_ask_services(const struct sync_pod *sp, const struct pod *pod,
+                       struct network_question *question,
+                       void (*done)(struct network_question *question))
+{
+    const struct sync_config *config = &sp->sync->config;
+    bool is_told = !yyjson_is_false(yyjson_obj_get(pod->spec, "enableServiceLinks"));
+    if (config->network == NULL) {
+        return false;
+    }
+    *question = (struct network_question){
+        .loop = config->loop, .done = done, .namespace = is_told ? pod->namespace : ""};
+    network_ask(config->network, question);
+    return true;
+}
+
+int sync_services_told(const struct sync_pod *sp, const struct network_question *question,
+                       struct tt_err *err)
+{
+    if (sp->sync->closing) {
+        return TT_FAIL(err, TT_ECANCELED, "the agent stops");
+    }
+    if (!question->is_complete && !sp->is_cached) {
+        return TT_FAIL(err, TT_EBUSY, "the services are not known yet");
+    }
+    return TT_OK; /* while the servers are away, what was known before does */
+}
+
+bool sync_ask_left(const struct sync_pod *sp, const struct pod *pod,
+                   struct network_question *question,
+                   void (*done)(struct network_question *question))
+{
+    const struct sync_config *config = &sp->sync->config;
+    uint32_t address = 0;
+    if (config->network == NULL || pod->host_network ||
+        !tt_ipv4_parse(tt_str_c(sync_env_context(sp).pod_ip), &address)) {
+        return false;
+    }
+    *question = (struct network_question){.loop = config->loop, .done = done, .address = address};
+    network_ask_left(config->network, question);
+    return true;
+}

@@ -1,0 +1,66 @@
+/* What a slot remembers of starts that failed: when the next one is due, and what is told of it.
+ *
+ *   what it needs is not known yet → again in a second; told once that has lasted a while, because
+ *                                    most things are known in a moment and some will never be
+ *   anything else                  → told at once, again after a time that doubles */
+#include <stdio.h>
+
+#include "agent/pod/sync_internal.h"
+
+enum { UNKNOWN_RETRY_MS = 1000, UNKNOWN_TOLD_MS = 5000 };
+
+static uint64_t retry_delay_ms(uint32_t fails)
+{
+    uint64_t delay_ms = PLAN_BACKOFF_MS_MIN;
+    for (uint32_t i = 1; i < fails && delay_ms < PLAN_BACKOFF_MS_MAX; i++) {
+        delay_ms *= 2;
+    }
+    return delay_ms < PLAN_BACKOFF_MS_MAX ? delay_ms : PLAN_BACKOFF_MS_MAX;
+}
+
+static bool is_late(const struct sync_slot *slot, uint64_t mono_ms)
+{
+    return slot->early_ms != 0 && mono_ms - slot->early_ms >= UNKNOWN_TOLD_MS;
+}
+
+bool sync_slot_is_news(const struct sync_slot *slot, const struct tt_err *err, uint64_t mono_ms)
+{
+    return err->code == TT_EBUSY ? is_late(slot, mono_ms) && slot->reason[0] == '\0'
+                                 : err->code != TT_ECANCELED && err->code != TT_EEXISTS;
+}
+
+static void keep_reason(struct sync_slot *slot, const char *reason, const struct tt_err *err)
+{
+    (void)snprintf(slot->reason, sizeof slot->reason, "%s", reason);
+    (void)tt_err_format(err, slot->message, sizeof slot->message); /* cut is fine */
+}
+
+uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct tt_err *err,
+                        uint64_t mono_ms)
+{
+    slot->is_early = err->code == TT_EBUSY;
+    if (slot->is_early) {
+        if (is_late(slot, mono_ms)) {
+            keep_reason(slot, reason, err);
+        }
+        slot->early_ms = slot->early_ms != 0 ? slot->early_ms : mono_ms;
+        return UNKNOWN_RETRY_MS;
+    }
+    slot->early_ms = 0;
+    if (err->code == TT_EEXISTS) {
+        return UNKNOWN_RETRY_MS;
+    }
+    slot->fails++;
+    slot->is_hopeless = err->code == TT_ETOOLARGE;
+    keep_reason(slot, reason, err);
+    return retry_delay_ms(slot->fails);
+}
+
+void sync_slot_succeed(struct sync_slot *slot)
+{
+    slot->fails = 0;
+    slot->early_ms = 0;
+    slot->retry_ms = 0;
+    slot->reason[0] = '\0';
+    slot->message[0] = '\0';
+}

@@ -1,0 +1,778 @@
+/* Steps: what an action becomes. A step pins its pod's entry and the pod as it was planned; what it
+ * needs lives in its own arena.
+ *
+ *   prepare: volumes → sandbox
+ *   start: image → environment, volumes → container → its postStart hook
+ *   stop: its preStop hook within the grace period → stop with what is left of it
+ * Heavy steps (prepare, the start proper, the removal of a sandbox) are counted and limited. Hooks
+ * and stops are not: they mostly wait, as long as the pod's author likes, and must not keep other
+ * pods from starting. A pod that is deleted does not wait for a postStart hook either: the step
+ * gives its slot back, so that the stop is planned, and ends when its hook does.
+ *
+ * A failed start leaves reason and message on the slot and a time before which it is not tried
+ * again: 10 s doubling to 5 min; objects that are not known yet are waited for without a penalty.
+ */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/pod/guards.h"
+#include "agent/pod/sync_internal.h"
+#include "agent/probes/hook.h"
+#include "agent/runtime/cri_config.h"
+#include "agent/runtime/pull_secrets.h"
+#include "agent/volumes/mounts.h"
+#include "base/log.h"
+
+enum {
+    ARENA_CHUNK = 16 << 10,
+    ARENA_MAX = 64 << 20,
+    END_RETRY_MS = 1000,
+    POST_START_MS = 120000,
+    HOOK_GRACE_S_MIN = 2
+};
+
+struct step {
+    struct sync_pod *sp;       /* pinned: sp->steps counts this one */
+    struct pod *pod;           /* as planned; NULL for one that nobody wants */
+    struct plan_action action; /* copied; its id is NULL */
+    char id[RT_ID_SIZE];       /* acted on; PLAN_START: the sandbox, then the container */
+    char log_directory[VOLUMES_PATH_SIZE]; /* of the pod; "" until it is used */
+    struct rt_call call;                   /* the one that runs now, of a chain */
+    struct rt_container_config container;  /* PLAN_START: call points to it */
+    struct rt_image image;                 /* PLAN_START: what is started */
+    struct files_job job;                  /* work on files between calls */
+    struct volumes *volumes;               /* owned; of the job */
+    struct mount_parts parts;              /* PLAN_START: made by the job, too */
+    struct network_question services;      /* PLAN_START: what the container is told of them;
+                                              PLAN_STOP: whether they lead to the pod */
+    struct hook hook;                      /* PLAN_START, PLAN_STOP */
+    struct tt_list hook_link;              /* in sync->hooks while it runs */
+    uint64_t began_ms;                     /* monotonic, of a hook or of waiting for services */
+    uint64_t object_changes;               /* of sp, when it began */
+    bool is_heavy;                         /* counts in sync->heavy_steps */
+    bool is_let_go;         /* its slot is no longer its own: nothing is said of its hook */
+    struct tt_arena *arena; /* owned; environment, mounts, words of hooks */
+};
+
+static struct sync_slot *slot_of(const struct step *step)
+{
+    size_t index = step->action.index;
+    bool of_container = index != SIZE_MAX && index < step->sp->container_count;
+    return of_container ? &step->sp->containers[index] : &step->sp->sandbox;
+}
+
+static void log_step(const struct step *step, enum tt_log_level level, const char *text,
+                     const struct tt_err *err)
+{
+    const struct pod *pod = step->pod;
+    size_t index = step->action.index;
+    const char *container =
+        pod != NULL && index < pod->container_count ? pod->containers[index].name : "";
+    if (err != NULL) {
+        TT_LOG(level, "sync", text, TT_F_C("namespace", pod ? pod->namespace : ""),
+               TT_F_C("name", pod ? pod->name : step->sp->uid), TT_F_C("container", container),
+               TT_F_C("verb", plan_verb_name(step->action.verb)), TT_F_ERR(err));
+    } else {
+        TT_LOG(level, "sync", text, TT_F_C("namespace", pod ? pod->namespace : ""),
+               TT_F_C("name", pod ? pod->name : step->sp->uid), TT_F_C("container", container),
+               TT_F_C("verb", plan_verb_name(step->action.verb)));
+    }
+}
+
+static void leave_heavy(struct step *step)
+{
+    struct sync *sync = step->sp->sync;
+    if (step->is_heavy) {
+        TT_ASSERT(sync->heavy_steps > 0);
+        step->is_heavy = false;
+        sync->heavy_steps--;
+        sync_look_at_all(sync); /* another one may begin */
+    }
+}
+
+/* Free for the next step once a snapshot has shown what this one did. */
+static void leave_slot(struct step *step)
+{
+    struct sync_slot *slot = slot_of(step);
+    slot->running = false;
+    slot->hook = NULL;
+    slot->visible_seq = step->sp->sync->list_seq + 1;
+}
+
+static void step_free(struct step *step)
+{
+    struct sync_pod *sp = step->sp;
+    struct sync *sync = sp->sync;
+    leave_heavy(step);
+    if (!step->is_let_go) {
+        leave_slot(step);
+    }
+    sp->steps--;
+    sync->steps--;
+    pod_unref(step->pod);
+    volumes_free(step->volumes);
+    tt_buf_fini(&step->services.variables);
+    tt_arena_free(step->arena);
+    tt_free(step);
+    if (sync->closing) {
+        sync_free_when_done(sync);
+    } else {
+        sync_want_list(sync);
+        sync_look_in(sp, 0);
+    }
+}
+
+static void step_failed(struct step *step, const char *reason, const struct tt_err *err)
+{
+    struct sync *sync = step->sp->sync;
+    struct sync_slot *slot = slot_of(step);
+    uint64_t delay_ms = sync_slot_fail(slot, reason, err, sync_mono_ms(sync));
+    if (slot->is_early && step->object_changes != step->sp->object_changes) {
+        delay_ms = 0; /* what it missed may have come meanwhile */
+    }
+    if (err->code != TT_ECANCELED) {
+        log_step(step, slot->is_early ? TT_LOG_DEBUG : TT_LOG_WARN, "a step failed", err);
+    }
+    slot->retry_ms = sync_wall_ms(sync) + delay_ms;
+    step_free(step);
+}
+
+static void step_succeeded(struct step *step)
+{
+    if (step->action.verb == PLAN_START || step->action.verb == PLAN_PREPARE) {
+        sync_slot_succeed(slot_of(step));
+    }
+    log_step(step, TT_LOG_INFO, "a step is done", NULL);
+    step_free(step);
+}
+
+static void start_call(struct step *step, const char *reason)
+{
+    const struct sync *sync = step->sp->sync;
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent stops") /* so may the driver */
+                          : rt_start(sync->config.driver, &step->call, &err);
+    if (r != TT_OK) {
+        step_failed(step, reason, &err);
+    }
+}
+
+/* ---- Events ---- */
+
+static struct events_about about(const struct step *step)
+{
+    return (struct events_about){step->pod, step->action.index};
+}
+
+/* What failed for good (not what comes in a moment, nor what the end of the agent interrupts). */
+static void tell_failure(const struct step *step, const char *reason, const char *what,
+                         const struct tt_err *err)
+{
+    char text[512];
+    if (sync_slot_is_news(slot_of(step), err, sync_mono_ms(step->sp->sync))) {
+        (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+        events_pod(step->sp->sync->config.events, about(step), EVENTS_WARNING, reason, "%s%s", what,
+                   text);
+    }
+}
+
+static const char *container_name(const struct step *step)
+{
+    return step->pod->containers[step->action.index].name;
+}
+
+static void tell_image(const struct step *step, const struct rt_call *call,
+                       const struct tt_err *err)
+{
+    struct events *events = step->sp->sync->config.events;
+    if (err == NULL) {
+        events_pod(events, about(step), EVENTS_NORMAL, "Pulled",
+                   call->pulled ? "Successfully pulled image \"%s\""
+                                : "Container image \"%s\" already present on machine",
+                   call->image);
+    } else if (call->policy == RT_IMAGE_NEVER) {
+        tell_failure(step, "ErrImageNeverPull", "", err);
+    } else {
+        char what[320];
+        (void)snprintf(what, sizeof what, "Failed to pull image \"%.256s\": ", call->image);
+        tell_failure(step, "Failed", what, err);
+    }
+}
+
+static void tell_stop(const struct step *step)
+{
+    struct events *events = step->sp->sync->config.events;
+    size_t index = step->action.index;
+    if (step->pod == NULL || index >= step->pod->container_count) {
+        return; /* nobody's container */
+    }
+    const struct sync_slot *slot = &step->sp->containers[index];
+    bool is_unhealthy = !step->pod->is_deleting && strcmp(slot->unhealthy_id, step->id) == 0;
+    events_pod(events, about(step), EVENTS_NORMAL, "Killing",
+               is_unhealthy ? "Container %s failed its probe, will be restarted"
+                            : "Stopping container %s",
+               container_name(step));
+}
+
+/* ---- files ---- */
+
+static int apply_volumes(struct files_job *job, struct tt_err *err)
+{
+    const struct step *step = job->ctx;
+    int r = volumes_apply(step->volumes, err);
+    return r == TT_OK ? mounts_apply(&step->parts, err) : r;
+}
+
+/* Goes on with the runtime call that was filled in, unless the agent stops meanwhile. */
+static void run_job(struct step *step, int (*work)(struct files_job *job, struct tt_err *err),
+                    void (*done)(struct files_job *job, const struct tt_err *err))
+{
+    step->job = (struct files_job){.work = work, .done = done, .ctx = step};
+    (void)snprintf(step->job.pod, sizeof step->job.pod, "%s", step->sp->uid);
+    files_run(&step->sp->sync->files, &step->job);
+}
+
+/* ---- hooks ---- */
+
+/* False: the container has none. */
+static bool fill_hook(struct step *step, const char *moment,
+                      void (*done)(struct hook *hook, const struct tt_err *err))
+{
+    const struct pod *pod = step->pod;
+    struct sync *sync = step->sp->sync;
+    size_t index = step->action.index;
+    yyjson_val *action =
+        pod != NULL && index < pod->container_count ? hook_find(pod, index, moment) : NULL;
+    step->hook = (struct hook){.driver = sync->config.driver,
+                               .loop = sync->config.loop,
+                               .about = {.pod = pod, .index = index},
+                               .id = step->id,
+                               .action = action,
+                               .done = done,
+                               .ctx = step};
+    return action != NULL;
+}
+
+static void start_hook(struct step *step, const char *reason)
+{
+    struct sync_pod *sp = step->sp;
+    struct env_context context = sync_env_context(sp);
+    struct tt_err err;
+    tt_err_init(&err);
+    step->hook.about.own_ip = step->pod->host_network ? context.host_ip : context.pod_ip;
+    tt_list_push_back(&sp->sync->hooks, &step->hook_link);
+    if (hook_start(&step->hook, &err) != TT_OK) {
+        tt_list_remove(&step->hook_link);
+        step_failed(step, reason, &err);
+    } else if (sp->sync->closing) {
+        hook_cancel(&step->hook); /* its container started after all others were canceled */
+    }
+}
+
+void sync_hooks_cancel(struct sync *sync)
+{
+    for (struct tt_list *node = sync->hooks.next; node != &sync->hooks; node = node->next) {
+        hook_cancel(&TT_CONTAINER_OF(node, struct step, hook_link)->hook); /* done comes later */
+    }
+}
+
+/* The next agent runs it again: the container stays as it is. */
+static bool is_cut_short(const struct step *step, const struct tt_err *err)
+{
+    return step->sp->sync->closing && err != NULL && err->code == TT_ECANCELED;
+}
+
+static void hook_less_stopped(struct rt_call *call, const struct tt_err *err)
+{
+    struct step *step = call->ctx;
+    struct tt_err own;
+    tt_err_init(&own);
+    (void)err; /* it ended by itself, or the plan stops it */
+    (void)TT_FAIL(&own, TT_EBADREQUEST, "the hook postStart failed");
+    step_failed(step, "PostStartHookError", &own);
+}
+
+/* As Kubernetes: a container whose postStart failed is stopped; it is restarted like any other. */
+static void post_start_done(struct hook *hook, const struct tt_err *err)
+{
+    struct step *step = hook->ctx;
+    tt_list_remove(&step->hook_link);
+    if (step->is_let_go || is_cut_short(step, err)) {
+        step_free(step); /* the container is stopped, or is being stopped, or stays, as it is */
+        return;
+    }
+    slot_of(step)->hook = NULL;
+    if (err == NULL) {
+        sync_hook_done(step->sp, step->action.index, step->id);
+        step_succeeded(step);
+        return;
+    }
+    tell_failure(step, "FailedPostStartHook", "", err);
+    step->call = (struct rt_call){.verb = RT_STOP,
+                                  .id = step->id,
+                                  .grace_s = step->pod->grace_s,
+                                  .done = hook_less_stopped,
+                                  .ctx = step};
+    start_call(step, "PostStartHookError");
+}
+
+static void simple_done(struct rt_call *call, const struct tt_err *err);
+static void end_failed(struct step *step, const struct tt_err *err);
+
+/* What is left of the grace period, but never less than a moment, is the container's own. */
+static uint64_t grace_left_s(const struct step *step)
+{
+    uint64_t took_s = (sync_mono_ms(step->sp->sync) - step->began_ms) / 1000;
+    uint64_t left_s = step->action.grace_s > took_s ? step->action.grace_s - took_s : 0;
+    return left_s > HOOK_GRACE_S_MIN ? left_s : HOOK_GRACE_S_MIN;
+}
+
+static void pre_stop_done(struct hook *hook, const struct tt_err *err)
+{
+    struct step *step = hook->ctx;
+    tt_list_remove(&step->hook_link);
+    if (is_cut_short(step, err)) {
+        end_failed(step, err);
+        return;
+    }
+    if (err != NULL) {
+        tell_failure(step, "FailedPreStopHook", "", err); /* it is stopped anyway */
+    }
+    step->call = (struct rt_call){.verb = RT_STOP,
+                                  .id = step->id,
+                                  .grace_s = grace_left_s(step),
+                                  .done = simple_done,
+                                  .ctx = step};
+    start_call(step, "RuntimeError");
+}
+
+/* False: there is nothing to run before the stop, or no time for it. */
+static bool run_pre_stop(struct step *step)
+{
+    if (step->action.grace_s == 0 || !fill_hook(step, "preStop", pre_stop_done)) {
+        return false;
+    }
+    step->began_ms = sync_mono_ms(step->sp->sync);
+    step->hook.timeout_ms = step->action.grace_s * 1000;
+    start_hook(step, "RuntimeError");
+    return true;
+}
+
+/* ---- start ---- */
+
+/* The step ends with the hook, if the container has one. */
+static void run_post_start(struct step *step)
+{
+    if (!fill_hook(step, "postStart", post_start_done)) {
+        step_succeeded(step);
+        return;
+    }
+    step->hook.timeout_ms = POST_START_MS + hook_sleep_ms(step->hook.action);
+    slot_of(step)->hook = step;
+    leave_heavy(step);
+    start_hook(step, "PostStartHookError");
+}
+
+static void container_started(struct rt_call *call, const struct tt_err *err)
+{
+    struct step *step = call->ctx;
+    struct events *events = step->sp->sync->config.events;
+    bool made = call->new_id[0] != '\0';
+    if (made) {
+        events_pod(events, about(step), EVENTS_NORMAL, "Created", "Created container: %s",
+                   container_name(step));
+    }
+    if (err != NULL) {
+        tell_failure(step, "Failed", "Error: ", err);
+        step_failed(step, made ? "RunContainerError" : "CreateContainerError", err);
+    } else {
+        events_pod(events, about(step), EVENTS_NORMAL, "Started", "Started container %s",
+                   container_name(step));
+        (void)snprintf(step->id, sizeof step->id, "%s", call->new_id);
+        run_post_start(step);
+    }
+}
+
+void sync_let_hooks_go(struct sync_pod *sp)
+{
+    for (size_t i = 0; i < sp->container_count; i++) {
+        struct step *step = sp->containers[i].hook;
+        if (step != NULL) {
+            leave_slot(step);
+            step->is_let_go = true;
+            hook_cancel(&step->hook); /* a pause would keep the pod's entry here as long */
+            sync_want_list(sp->sync);
+        }
+    }
+}
+
+static void config_failed(struct step *step, const struct tt_err *err)
+{
+    tell_failure(step, "Failed", "Error: ", err);
+    step_failed(step, SYNC_REASON_CONFIG, err);
+}
+
+static void files_there(struct files_job *job, const struct tt_err *err)
+{
+    struct step *step = job->ctx;
+    if (err != NULL) {
+        config_failed(step, err);
+        return;
+    }
+    step->call = (struct rt_call){
+        .verb = RT_START, .container = &step->container, .done = container_started, .ctx = step};
+    start_call(step, "CreateContainerError");
+}
+
+static struct guards guards_of(const struct sync *sync)
+{
+    return (struct guards){.root = sync->root, .unsafe_sysctls = sync->config.unsafe_sysctls};
+}
+
+/* An ephemeral container may ask to see the processes of another one. */
+static int find_target(struct step *step, struct tt_err *err)
+{
+    const struct pod_container *container = &step->pod->containers[step->action.index];
+    struct tt_str target = tt_json_get_str(container->spec, "targetContainerName");
+    if (!container->is_ephemeral || target.len == 0) {
+        return TT_OK;
+    }
+    const struct rt_pod seen = sync_seen(step->sp->sync, step->sp);
+    const struct rt_container *instance = rt_pod_container(&seen, target, 0);
+    if (instance == NULL || instance->state != RT_RUNNING) {
+        return TT_FAIL(err, TT_EBADREQUEST, "targetContainerName: container %.*s does not run",
+                       TT_STR_ARG(target));
+    }
+    step->container.target_id = tt_arena_strndup(step->arena, instance->id, strlen(instance->id));
+    return step->container.target_id != NULL ? TT_OK
+                                             : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large");
+}
+
+static void start_container(struct step *step)
+{
+    struct sync *sync = step->sp->sync;
+    struct env_context context = sync_env_context(step->sp);
+    struct tt_err err;
+    tt_err_init(&err);
+    context.pod = step->pod;
+    context.services = tt_buf_view(&step->services.variables);
+    step->container = (struct rt_container_config){.pod = step->pod,
+                                                   .index = step->action.index,
+                                                   .attempt = step->action.attempt,
+                                                   .backoff_ms = step->action.backoff_ms,
+                                                   .sandbox_id = step->id,
+                                                   .image_id = step->image.id,
+                                                   .log_directory = step->log_directory};
+    int r = find_target(step, &err);
+    if (r == TT_OK) {
+        r = sync_plan_volumes(step->sp, &context, &step->volumes, &err);
+    }
+    if (r == TT_OK) {
+        r = env_resolve(&context, step->arena, &step->container, &err);
+    }
+    if (r == TT_OK) {
+        r = mounts_plan(sync->root, &context, step->arena, &step->container, &step->parts, &err);
+    }
+    if (r == TT_OK) {
+        const struct guards guards = guards_of(sync);
+        r = guards_container(&guards, &step->image, &step->container, step->arena, &err);
+    }
+    if (r == TT_OK) {
+        r = volumes_log_path(sync->root, step->pod->namespace, step->pod->name, step->pod->uid,
+                             step->log_directory, &err);
+    }
+    if (r != TT_OK) {
+        config_failed(step, &err);
+        return;
+    }
+    run_job(step, apply_volumes, files_there);
+}
+
+static void services_told(struct network_question *question)
+{
+    struct step *step = TT_CONTAINER_OF(question, struct step, services);
+    struct tt_err err;
+    tt_err_init(&err);
+    if (sync_services_told(step->sp, question, &err) != TT_OK) {
+        config_failed(step, &err);
+        return;
+    }
+    if (question->left_out > 0) {
+        events_pod(step->sp->sync->config.events, about(step), EVENTS_WARNING, "ServicesLeftOut",
+                   "%zu services have no variables in container %s: it finds them by name",
+                   question->left_out, container_name(step));
+    }
+    start_container(step);
+}
+
+static void image_there(struct rt_call *call, const struct tt_err *err)
+{
+    struct step *step = call->ctx;
+    tell_image(step, call, err);
+    if (err == NULL && !step->sp->sync->closing) {
+        step->image = call->found;
+        if (!sync_ask_services(step->sp, step->pod, &step->services, services_told)) {
+            start_container(step);
+        }
+        return;
+    }
+    struct tt_err canceled;
+    tt_err_init(&canceled);
+    if (err == NULL) {
+        (void)TT_FAIL(&canceled, TT_ECANCELED, "the agent stops");
+        err = &canceled;
+    }
+    bool never = call->policy == RT_IMAGE_NEVER && err->code == TT_ENOTFOUND;
+    const char *reason = never                           ? "ErrImageNeverPull"
+                         : slot_of(step)->fails % 2 == 0 ? "ErrImagePull"
+                                                         : "ImagePullBackOff";
+    step_failed(step, reason, err);
+}
+
+static void begin_start(struct step *step)
+{
+    const struct pod_container *container = &step->pod->containers[step->action.index];
+    struct env_context context = sync_env_context(step->sp);
+    struct rt_auth auth;
+    struct tt_err err;
+    tt_err_init(&err);
+    context.pod = step->pod;
+    if (pull_secrets_find(&context, container->image, step->arena, &auth, &err) != TT_OK) {
+        config_failed(step, &err);
+        return;
+    }
+    step->call = (struct rt_call){.verb = RT_IMAGE,
+                                  .auth = auth,
+                                  .image = container->image,
+                                  .policy = pull_policy(container),
+                                  .done = image_there,
+                                  .ctx = step};
+    start_call(step, "ErrImagePull");
+}
+
+/* ---- prepare ---- */
+
+static void prepared(struct rt_call *call, const struct tt_err *err)
+{
+    struct step *step = call->ctx;
+    if (err != NULL) {
+        tell_failure(step, "FailedCreatePodSandBox", "Failed to create pod sandbox: ", err);
+        step_failed(step, "CreatePodSandboxError", err);
+    } else {
+        step_succeeded(step);
+    }
+}
+
+static void mount_failed(struct step *step, const struct tt_err *err)
+{
+    tell_failure(step, "FailedMount", "MountVolume.SetUp failed for ", err);
+    step_failed(step, SYNC_REASON_MOUNT, err);
+}
+
+static void volumes_there(struct files_job *job, const struct tt_err *err)
+{
+    struct step *step = job->ctx;
+    if (err != NULL) {
+        mount_failed(step, err);
+    } else {
+        start_call(step, "CreatePodSandboxError");
+    }
+}
+
+static void begin_prepare(struct step *step)
+{
+    struct sync_pod *sp = step->sp;
+    struct env_context context = sync_env_context(sp);
+    struct tt_err err;
+    tt_err_init(&err);
+    const struct guards guards = guards_of(sp->sync);
+    const char *handler = "";
+    if (guards_pod(&guards, step->pod, &err) != TT_OK ||
+        ref_handler(&context.refs, step->pod, step->arena, &handler, &err) != TT_OK) {
+        tell_failure(step, "Failed", "Error: ", &err);
+        step_failed(step, SYNC_REASON_CONFIG, &err);
+        return;
+    }
+    sp->has_files = true;
+    int r = sync_plan_volumes(sp, &context, &step->volumes, &err);
+    if (r == TT_OK) {
+        r = volumes_log_path(sp->sync->root, step->pod->namespace, step->pod->name, step->pod->uid,
+                             step->log_directory, &err);
+    }
+    if (r != TT_OK) {
+        mount_failed(step, &err);
+        return;
+    }
+    step->call = (struct rt_call){.verb = RT_PREPARE,
+                                  .pod = step->pod,
+                                  .attempt = step->action.attempt,
+                                  .log_directory = step->log_directory,
+                                  .handler = handler,
+                                  .done = prepared,
+                                  .ctx = step};
+    run_job(step, apply_volumes, volumes_there);
+}
+
+/* ---- the others ---- */
+
+/* A stop or removal that the runtime refuses (a container that it is just starting, say) is tried
+ * again soon, whatever the starts of that container wait for. */
+static void end_failed(struct step *step, const struct tt_err *err)
+{
+    struct sync *sync = step->sp->sync;
+    if (err->code != TT_ECANCELED) {
+        log_step(step, TT_LOG_WARN, "a step failed", err);
+    }
+    slot_of(step)->end_retry_ms = sync_mono_ms(sync) + END_RETRY_MS;
+    step_free(step);
+}
+
+static void simple_done(struct rt_call *call, const struct tt_err *err)
+{
+    struct step *step = call->ctx;
+    if (err != NULL) {
+        end_failed(step, err);
+    } else {
+        step_succeeded(step);
+    }
+}
+
+/* The log of an instance that goes for good: absent is fine, what stays goes with the pod. */
+static int remove_log(struct files_job *job, struct tt_err *err)
+{
+    const struct step *step = job->ctx;
+    char path[VOLUMES_PATH_SIZE + CRI_LOG_PATH_SIZE + 4];
+    char log[CRI_LOG_PATH_SIZE];
+    (void)err; /* nothing depends on it */
+    cri_log_path(container_name(step), step->action.attempt, log);
+    (void)snprintf(path, sizeof path, "%s/%s.1", step->log_directory, log);
+    (void)unlink(path); /* the rotated part */
+    (void)snprintf(path, sizeof path, "%s/%s", step->log_directory, log);
+    (void)unlink(path);
+    if (mounts_message_path(step->sp->sync->root, job->pod, container_name(step),
+                            step->action.attempt, path, NULL) == TT_OK) {
+        (void)unlink(path);
+    }
+    return TT_OK;
+}
+
+static void log_removed(struct files_job *job, const struct tt_err *err)
+{
+    struct step *step = job->ctx;
+    TT_ASSERT(err == NULL);
+    start_call(step, "RuntimeError");
+}
+
+static void left_alone(struct network_question *question)
+{
+    struct step *step = TT_CONTAINER_OF(question, struct step, services);
+    step->call.grace_s = grace_left_s(step);
+    start_call(step, "RuntimeError");
+}
+
+/* Most programs refuse connections once they are told to end: services lead elsewhere before. */
+static bool wait_to_be_left(struct step *step)
+{
+    const struct pod *pod = step->pod;
+    bool has_time = pod != NULL && pod->is_deleting && step->action.grace_s > NETWORK_LEFT_S;
+    step->began_ms = sync_mono_ms(step->sp->sync);
+    return has_time && sync_ask_left(step->sp, pod, &step->services, left_alone);
+}
+
+static void begin_simple(struct step *step, enum rt_verb verb)
+{
+    const struct pod *pod = step->pod;
+    step->call = (struct rt_call){.verb = verb,
+                                  .id = step->id,
+                                  .grace_s = step->action.grace_s,
+                                  .done = simple_done,
+                                  .ctx = step};
+    if (verb == RT_STOP) {
+        tell_stop(step);
+        if (run_pre_stop(step) || wait_to_be_left(step)) {
+            return; /* the step goes on when they are done */
+        }
+    }
+    if (verb == RT_REMOVE_CONTAINER && pod != NULL && step->action.index < pod->container_count &&
+        volumes_log_path(step->sp->sync->root, pod->namespace, pod->name, pod->uid,
+                         step->log_directory, NULL) == TT_OK) {
+        run_job(step, remove_log, log_removed);
+    } else {
+        start_call(step, "RuntimeError");
+    }
+}
+
+static bool is_heavy(enum plan_verb verb)
+{
+    return verb == PLAN_PREPARE || verb == PLAN_START || verb == PLAN_REMOVE_SANDBOX;
+}
+
+static struct step *step_new(struct sync_pod *sp, const struct plan_action *action)
+{
+    struct step *step = TT_NEW(struct step);
+    step->sp = sp;
+    step->pod = sp->pod != NULL ? pod_ref(sp->pod) : NULL;
+    step->action = *action;
+    step->action.id = NULL; /* it borrowed from a snapshot */
+    (void)snprintf(step->id, sizeof step->id, "%s", action->id != NULL ? action->id : "");
+    step->object_changes = sp->object_changes;
+    step->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    step->is_heavy = is_heavy(action->verb);
+    slot_of(step)->running = true;
+    sp->steps++;
+    sp->sync->steps++;
+    sp->sync->heavy_steps += step->is_heavy ? 1 : 0;
+    TT_ASSERT(sp->sync->heavy_steps <= SYNC_HEAVY_MAX);
+    return step;
+}
+
+static enum rt_verb runtime_verb(enum plan_verb verb)
+{
+    return verb == PLAN_STOP               ? RT_STOP
+           : verb == PLAN_REMOVE_CONTAINER ? RT_REMOVE_CONTAINER
+           : verb == PLAN_STOP_SANDBOX     ? RT_STOP_SANDBOX
+                                           : RT_REMOVE_SANDBOX;
+}
+
+void sync_step(struct sync_pod *sp, const struct plan_action *action)
+{
+    if (action->verb == PLAN_CLEAN) {
+        sync_clean(sp);
+        return;
+    }
+    if (action->verb == PLAN_DELETE) {
+        sync_delete_object(sp);
+        return;
+    }
+    size_t index = action->index;
+    const struct sync_slot *slot =
+        index != SIZE_MAX && index < sp->container_count ? &sp->containers[index] : &sp->sandbox;
+    bool full = is_heavy(action->verb) &&
+                (sp->sync->heavy_steps >= SYNC_HEAVY_MAX || sync_is_tired(sp->sync));
+    bool is_start = action->verb == PLAN_PREPARE || action->verb == PLAN_START;
+    uint64_t now_ms = sync_mono_ms(sp->sync);
+    if (!is_start && now_ms < slot->end_retry_ms) {
+        sync_look_in(sp, slot->end_retry_ms - now_ms);
+        return;
+    }
+    if (full || sp->sync->closing || slot->running) {
+        return; /* the step that ends plans again, or the next pass */
+    }
+    struct step *step = step_new(sp, action);
+    if (action->verb == PLAN_PREPARE) {
+        begin_prepare(step);
+    } else if (action->verb == PLAN_START) {
+        begin_start(step);
+    } else {
+        begin_simple(step, runtime_verb(action->verb));
+    }
+}
+
+void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id)
+{
+    const struct plan_action action = {.verb = PLAN_START, .id = id, .index = index};
+    if (!sp->sync->closing && sp->sync->heavy_steps < SYNC_HEAVY_MAX) {
+        run_post_start(step_new(sp, &action)); /* else the step that ends looks again */
+    }
+}

@@ -1,0 +1,81 @@
+/* The container wrote both and may have written anything: only the ends are read, and what is no
+ * text is replaced. */
+#include "agent/pod/termination_message.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/server/log_line.h"
+#include "base/mem.h"
+
+enum { FILE_SIZE_MAX = 4096, LOG_TEXT_MAX = 2048, LOG_LINES_MAX = 80, LOG_READ_MAX = 32 << 10 };
+
+/* The last bytes of a file from an offset on; -1: it cannot be read. */
+static ssize_t read_end(int fd, char *out, size_t out_size, int64_t from)
+{
+    struct stat st;
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || from < 0) {
+        return -1;
+    }
+    int64_t room = (int64_t)out_size;
+    return pread(fd, out, out_size, st.st_size - from > room ? st.st_size - room : from);
+}
+
+static int open_file(const char *path)
+{
+    return open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+}
+
+static char *valid(struct tt_str text)
+{
+    TT_AUTO_BUF struct tt_buf out;
+    tt_buf_init(&out, 3 * FILE_SIZE_MAX);
+    while (text.len > 0) {
+        size_t size = text.ptr[0] != '\0' ? tt_utf8_sequence(text) : 0;
+        tt_buf_str(&out, size > 0 ? tt_str_head(text, size) : TT_STR("?"));
+        text = tt_str_skip(text, size > 0 ? size : 1);
+    }
+    size_t ignored;
+    return out.len > 0 ? tt_buf_take(&out, &ignored) : NULL;
+}
+
+static char *of_file(const char *path)
+{
+    char text[FILE_SIZE_MAX];
+    int fd = open_file(path);
+    ssize_t size = fd >= 0 ? read_end(fd, text, sizeof text, 0) : -1;
+    if (fd >= 0) {
+        (void)close(fd); /* only read */
+    }
+    return size > 0 ? valid(tt_str(text, (size_t)size)) : NULL;
+}
+
+static char *of_log(const char *path)
+{
+    TT_AUTO_BUF struct tt_buf out = {0};
+    TT_AUTO_FREE char *records = tt_xmalloc(LOG_READ_MAX);
+    int fd = open_file(path);
+    ssize_t size =
+        fd >= 0 ? read_end(fd, records, LOG_READ_MAX, log_tail_offset(fd, LOG_LINES_MAX)) : -1;
+    if (fd >= 0) {
+        (void)close(fd); /* only read */
+    }
+    if (size <= 0) {
+        return NULL;
+    }
+    struct tt_str input = tt_str(records, (size_t)size);
+    ptrdiff_t cut = size == LOG_READ_MAX ? tt_str_find(input, '\n') : -1; /* half a record */
+    input = tt_str_skip(input, (size_t)(cut + 1));
+    struct log_filter filter = {.bytes_max = UINT64_MAX};
+    tt_buf_init(&out, LOG_READ_MAX);
+    log_filter_run(&filter, &input, LOG_READ_MAX, &out);
+    struct tt_str text = tt_buf_view(&out);
+    return valid(tt_str_skip(text, text.len > LOG_TEXT_MAX ? text.len - LOG_TEXT_MAX : 0));
+}
+
+char *last_words(const char *file, const char *log)
+{
+    char *text = file != NULL ? of_file(file) : NULL;
+    return text == NULL && log != NULL ? of_log(log) : text;
+}

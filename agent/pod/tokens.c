@@ -1,0 +1,273 @@
+/* Entries are keyed POD-UID/LIFE/AUDIENCE. One that is dropped while its request is out lives until
+ * the answer, which is thrown away. Times are monotonic: how long a token lives is the servers'
+ * word, when it was made is our own. */
+#include "agent/pod/tokens.h"
+
+#include "base/json.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "lib/json/json.h"
+#include "lib/tls/seal.h"
+
+enum {
+    TOKENS_MAX = 4096,
+    KEY_MAX = 1024,
+    BODY_MAX = 4096,
+    ARENA_CHUNK = 16 << 10,
+    ARENA_MAX = 256 << 10,
+    RETRY_MS = 5000,
+    KEEP_MS_MAX = 24 * 3600 * 1000, /* renewed at least daily */
+};
+static const struct tt_api_resource accounts = {"", "v1", "serviceaccounts"};
+
+struct tokens {
+    struct tokens_config config; /* a copy */
+    struct tt_map *entries;      /* struct entry, owned */
+};
+struct entry {
+    struct tokens *tokens; /* kept */
+    char *namespace;       /* owned, as the next four; of the pod, whose newest form is not kept */
+    char *name;            /* likewise */
+    char *uid;             /* likewise */
+    char *account;         /* name of its ServiceAccount */
+    char *audience;        /* "": the API */
+    int64_t life_s;        /* asked for */
+    struct tt_secret *token; /* owned; NULL: none yet */
+    struct tt_err failure;   /* why there is none; code 0: it is on its way */
+    bool is_refused;         /* the servers will not give it; else they could not be asked */
+    uint64_t due_ms;         /* monotonic: when to ask for the next */
+    bool is_asking;          /* a request is out */
+    bool is_dropped;         /* no longer in entries; freed by the answer */
+};
+
+struct tokens *tokens_new(const struct tokens_config *config)
+{
+    struct tokens *tokens = TT_NEW(struct tokens);
+    tokens->config = *config;
+    tokens->entries = tt_map_new(TOKENS_MAX, NULL);
+    return tokens;
+}
+
+static void entry_free(struct entry *entry)
+{
+    tt_secret_free(entry->token);
+    tt_free(entry->namespace);
+    tt_free(entry->name);
+    tt_free(entry->uid);
+    tt_free(entry->account);
+    tt_free(entry->audience);
+    tt_free(entry);
+}
+
+/* ---- asking ---- */
+
+static void take_answer(struct entry *entry, struct tt_str answer, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    tt_arena_hold_secret(arena);
+    if (tt_json_read(arena, answer, &doc, err) != TT_OK) {
+        return;
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    struct tt_str token = tt_json_get_str(root, "status.token");
+    int64_t life_s = tt_json_get_i64(root, "spec.expirationSeconds", 0);
+    if (token.len == 0 || life_s <= 0) {
+        (void)TT_FAIL(err, TT_ECORRUPT, "the servers answered without a token");
+        return;
+    }
+    uint64_t keep_ms = (uint64_t)life_s * 800; /* four fifths, in ms */
+    tt_secret_free(entry->token);
+    entry->token = tt_secret_new(token);
+    entry->due_ms =
+        tt_clock_ms(entry->tokens->config.clock) + (keep_ms < KEEP_MS_MAX ? keep_ms : KEEP_MS_MAX);
+}
+
+static void answered(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+{
+    struct entry *entry = ctx;
+    struct tokens *tokens = entry->tokens;
+    struct tt_err failure;
+    tt_err_init(&failure);
+    entry->is_asking = false;
+    if (entry->is_dropped) {
+        entry_free(entry);
+        return;
+    }
+    if (err == NULL) {
+        take_answer(entry, answer, &failure);
+    } else {
+        failure = *err;
+    }
+    if (failure.code == TT_ECANCELED) {
+        return; /* the agent stops */
+    }
+    if (failure.code != TT_OK) {
+        entry->due_ms = tt_clock_ms(tokens->config.clock) + RETRY_MS;
+        TT_LOG(TT_LOG_WARN, "tokens", "a pod's token cannot be had now",
+               TT_F_C("namespace", entry->namespace), TT_F_C("name", entry->name),
+               TT_F_ERR(&failure));
+    }
+    entry->failure = failure;
+    entry->is_refused = status >= 400 && status < 500 && status != 401 && status != 429;
+    tokens->config.changed(tokens->config.ctx, tt_str_c(entry->uid));
+}
+
+static struct tt_str account_of(const struct pod *pod)
+{
+    struct tt_str name = tt_json_get_str(pod->spec, "serviceAccountName");
+    return name.len > 0 ? name : TT_STR("default");
+}
+
+static void write_body(const struct entry *entry, struct tt_buf *buf)
+{
+    struct tt_json_writer w;
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "spec");
+    if (entry->audience[0] != '\0') {
+        tt_json_array(&w, "audiences");
+        tt_json_c(&w, NULL, entry->audience);
+        tt_json_array_end(&w);
+    }
+    tt_json_i64(&w, "expirationSeconds", entry->life_s);
+    tt_json_object(&w, "boundObjectRef");
+    tt_json_c(&w, "kind", "Pod");
+    tt_json_c(&w, "apiVersion", "v1");
+    tt_json_c(&w, "name", entry->name);
+    tt_json_c(&w, "uid", entry->uid);
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+}
+
+static void ask(struct entry *entry)
+{
+    const struct tokens_config *config = &entry->tokens->config;
+    TT_AUTO_BUF struct tt_buf body;
+    tt_buf_init(&body, BODY_MAX);
+    write_body(entry, &body);
+    const struct request request = {.method = "POST",
+                                    .resource = &accounts,
+                                    .namespace = tt_str_c(entry->namespace),
+                                    .name = tt_str_c(entry->account),
+                                    .subresource = TT_STR("token"),
+                                    .body = tt_buf_view(&body),
+                                    .done = answered,
+                                    .ctx = entry};
+    tt_err_init(&entry->failure);
+    entry->is_refused = false;
+    int r = tt_buf_ok(&body) ? config->send(config->client, &request, &entry->failure)
+                             : TT_FAIL(&entry->failure, TT_EBADREQUEST, "the audience is too long");
+    entry->is_asking = r == TT_OK;
+    entry->due_ms = tt_clock_ms(entry->tokens->config.clock) + RETRY_MS;
+}
+
+/* ---- giving ---- */
+
+static int add(struct tokens *tokens, struct tt_str key, const struct token_wish *wish,
+               struct entry **ret_entry, struct tt_err *err)
+{
+    struct entry *entry = TT_NEW(struct entry);
+    int r = tt_map_set(tokens->entries, key, entry, err);
+    if (r != TT_OK) {
+        tt_free(entry);
+        return TT_WRAP(err, r, "too many tokens on this node");
+    }
+    entry->tokens = tokens;
+    entry->namespace = tt_xstrdup(wish->pod->namespace);
+    entry->name = tt_xstrdup(wish->pod->name);
+    entry->uid = tt_xstrdup(wish->pod->uid);
+    entry->account = tt_str_xdup(account_of(wish->pod));
+    entry->audience = tt_str_xdup(wish->audience);
+    entry->life_s = wish->life_s;
+    ask(entry);
+    *ret_entry = entry;
+    return TT_OK;
+}
+
+static int get(void *ctx, const struct token_wish *wish, struct tt_str *ret_token,
+               struct tt_err *err)
+{
+    struct tokens *tokens = ctx;
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, KEY_MAX);
+    tt_buf_printf(&key, "%s/%lld/%.*s", wish->pod->uid, (long long)wish->life_s,
+                  TT_STR_ARG(wish->audience));
+    struct entry *entry = tt_buf_ok(&key) ? tt_map_get(tokens->entries, tt_buf_view(&key)) : NULL;
+    int r = tt_buf_ok(&key) ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "the audience is too long");
+    if (r == TT_OK && entry == NULL) {
+        r = add(tokens, tt_buf_view(&key), wish, &entry, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    TT_ASSERT(entry != NULL);
+    if (entry->token != NULL) {
+        *ret_token = tt_secret_reveal(entry->token);
+        return TT_OK;
+    }
+    if (entry->is_refused && !entry->is_asking) {
+        if (err != NULL) {
+            *err = entry->failure;
+        }
+        return entry->failure.code;
+    }
+    return TT_FAIL(err, TT_EBUSY, "the token of serviceaccount \"%.*s\" is not there yet",
+                   TT_STR_ARG(account_of(wish->pod)));
+}
+
+struct token_source tokens_source(struct tokens *tokens)
+{
+    return (struct token_source){.get = get, .ctx = tokens};
+}
+
+void tokens_tick(struct tokens *tokens)
+{
+    size_t cursor = 0;
+    struct tt_str key;
+    void *value;
+    uint64_t now_ms = tt_clock_ms(tokens->config.clock);
+    while (tt_map_next(tokens->entries, &cursor, &key, &value)) {
+        struct entry *entry = value;
+        if (!entry->is_asking && now_ms >= entry->due_ms) {
+            ask(entry);
+        }
+    }
+}
+
+static void drop(struct entry *entry)
+{
+    if (entry->is_asking) {
+        entry->is_dropped = true;
+    } else {
+        entry_free(entry);
+    }
+}
+
+void tokens_drop(struct tokens *tokens, struct tt_str pod_uid)
+{
+    size_t cursor = 0;
+    struct tt_str key;
+    void *value;
+    while (tt_map_next(tokens->entries, &cursor, &key, &value)) {
+        if (tt_str_starts(key, pod_uid) && key.ptr[pod_uid.len] == '/') {
+            (void)tt_map_remove(tokens->entries, key); /* it is there */
+            drop(value);
+        }
+    }
+}
+
+void tokens_free(struct tokens *tokens)
+{
+    size_t cursor = 0;
+    struct tt_str key;
+    void *value;
+    while (tokens != NULL && tt_map_next(tokens->entries, &cursor, &key, &value)) {
+        entry_free(value);
+    }
+    if (tokens != NULL) {
+        tt_map_free(tokens->entries);
+        tt_free(tokens);
+    }
+}

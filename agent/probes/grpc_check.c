@@ -1,0 +1,68 @@
+/* A connection of its own for each check: what is asked for is whether the server takes one. */
+#include "agent/probes/grpc_check.h"
+
+#include <stdio.h>
+
+#include "proto/health.pb-c.h"
+
+enum { SERVING = 1, ANSWER_MAX = 4 << 10, MEMORY_MAX = 64 << 10 };
+
+static void client_closed(void *ctx)
+{
+    struct grpc_check *check = ctx;
+    check->done(check, check->ok, check->message);
+}
+
+static void answered(struct tt_unary *call, const struct tt_err *err)
+{
+    struct grpc_check *check = call->ctx;
+    char text[sizeof check->message] = "";
+    if (err != NULL) {
+        (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+    } else {
+        const Tutti__Health__CheckResponse *answer = (const void *)call->reply;
+        check->ok = answer->status == SERVING;
+        (void)snprintf(text, sizeof text, "service unhealthy (responded with status %d)",
+                       answer->status);
+    }
+    memcpy(check->message, text, sizeof text);
+    check->is_answered = true;
+    tt_unary_fini(call);
+    tt_http_client_close(check->client, client_closed, check);
+}
+
+static void nothing(void *ctx)
+{
+    (void)ctx;
+}
+
+int grpc_check_start(struct grpc_check *check, struct tt_loop *loop, struct tt_err *err)
+{
+    const struct tt_http_client_config config = {
+        .loop = loop, .host = check->host, .port = check->port};
+    Tutti__Health__CheckRequest request;
+    int r = tt_http_client_new(&config, &check->client, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tutti__health__check_request__init(&request);
+    request.service = (char *)(uintptr_t)check->service; /* only read */
+    check->call = (struct tt_unary){.reply_type = &tutti__health__check_response__descriptor,
+                                    .reply_size_max = ANSWER_MAX,
+                                    .memory_size_max = MEMORY_MAX,
+                                    .done = answered,
+                                    .ctx = check};
+    r = tt_unary_start(check->client, &check->call, "/grpc.health.v1.Health/Check", &request.base,
+                       check->timeout_ms, err);
+    if (r != TT_OK) {
+        tt_http_client_close(check->client, nothing, NULL);
+    }
+    return r;
+}
+
+void grpc_check_cancel(struct grpc_check *check)
+{
+    if (!check->is_answered) {
+        tt_grpc_cancel(&check->call.grpc);
+    }
+}

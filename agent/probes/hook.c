@@ -1,0 +1,149 @@
+#include "agent/probes/hook.h"
+
+yyjson_val *hook_find(const struct pod *pod, size_t index, const char *moment)
+{
+    yyjson_val *lifecycle = yyjson_obj_get(pod->containers[index].spec, "lifecycle");
+    yyjson_val *action = yyjson_obj_get(lifecycle, moment);
+    bool is_ours = yyjson_arr_size(tt_json_get(action, "exec.command")) > 0 ||
+                   yyjson_obj_get(action, "httpGet") != NULL || hook_sleep_ms(action) > 0;
+    return is_ours ? action : NULL;
+}
+
+uint64_t hook_sleep_ms(yyjson_val *action)
+{
+    int64_t seconds = tt_json_get_i64(action, "sleep.seconds", 0);
+    return seconds > 0 && seconds <= INT32_MAX ? (uint64_t)seconds * 1000 : 0;
+}
+
+static void finish(struct hook *hook, const struct tt_err *err)
+{
+    tt_free(hook->words);
+    hook->words = NULL;
+    tt_buf_fini(&hook->request);
+    hook->state = HOOK_IDLE;
+    hook->done(hook, err);
+}
+
+/* ---- a command ---- */
+
+static void command_done(struct rt_call *call, const struct tt_err *err)
+{
+    struct tt_err own;
+    tt_err_init(&own);
+    if (err == NULL && call->exit_code != 0) {
+        (void)TT_FAIL(&own, TT_EBADREQUEST, "the hook ended with code %d: %s", call->exit_code,
+                      call->output);
+        err = &own;
+    }
+    finish(call->ctx, err);
+}
+
+static int run_command(struct hook *hook, yyjson_val *list, struct tt_err *err)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *word;
+    hook->words = tt_xcalloc(yyjson_arr_size(list), sizeof *hook->words);
+    yyjson_arr_foreach(list, index, count, word)
+    {
+        hook->words[index] = yyjson_get_str(word);
+    }
+    hook->state = HOOK_RUNS_COMMAND;
+    hook->call = (struct rt_call){.verb = RT_EXEC,
+                                  .id = hook->id,
+                                  .command = hook->words,
+                                  .command_count = yyjson_arr_size(list),
+                                  .timeout_ms = hook->timeout_ms,
+                                  .done = command_done,
+                                  .ctx = hook};
+    return rt_start(hook->driver, &hook->call, err);
+}
+
+/* ---- a request ---- */
+
+static void answered(struct probe *probe, bool ok, const char *message)
+{
+    struct hook *hook = probe->ctx;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (hook->is_canceled) {
+        (void)TT_FAIL(&err, TT_ECANCELED, "the agent stops");
+    } else if (!ok && probe_http_status(tt_str(probe->answer, probe->answer_size)) == 0) {
+        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the hook's request failed: %s", message);
+    }
+    finish(hook, err.code != TT_OK ? &err : NULL);
+}
+
+static int ask(struct hook *hook, yyjson_val *get, struct tt_err *err)
+{
+    hook->state = HOOK_ASKS;
+    hook->probe = (struct probe){.timeout_ms = hook->timeout_ms, .done = answered, .ctx = hook};
+    int r = probe_aim_http(&hook->probe, &hook->about, get, &hook->request, err);
+    if (r == TT_OK) {
+        probe_start(&hook->probe, hook->loop);
+    }
+    return r;
+}
+
+/* ---- a pause ---- */
+
+static void pause_closed(struct tt_timer *timer)
+{
+    struct hook *hook = TT_CONTAINER_OF(timer, struct hook, pause);
+    struct tt_err err;
+    tt_err_init(&err);
+    if (hook->is_canceled) {
+        (void)TT_FAIL(&err, TT_ECANCELED, "the agent stops");
+    }
+    finish(hook, hook->is_canceled ? &err : NULL);
+}
+
+static void slept(struct tt_timer *timer)
+{
+    TT_CONTAINER_OF(timer, struct hook, pause)->state = HOOK_IDLE; /* too late to cancel */
+    tt_timer_close(timer, pause_closed);
+}
+
+static void sleep_a_while(struct hook *hook)
+{
+    uint64_t wanted_ms = hook_sleep_ms(hook->action);
+    hook->state = HOOK_SLEEPS;
+    tt_timer_init(&hook->pause, hook->loop, slept);
+    tt_timer_start(&hook->pause, wanted_ms < hook->timeout_ms ? wanted_ms : hook->timeout_ms, 0);
+}
+
+/* ---- all of them ---- */
+
+int hook_start(struct hook *hook, struct tt_err *err)
+{
+    yyjson_val *command = tt_json_get(hook->action, "exec.command");
+    yyjson_val *get = yyjson_obj_get(hook->action, "httpGet");
+    int r = TT_OK;
+    if (command != NULL) {
+        r = run_command(hook, command, err);
+    } else if (get != NULL) {
+        r = ask(hook, get, err);
+    } else {
+        sleep_a_while(hook);
+    }
+    if (r != TT_OK) {
+        tt_free(hook->words);
+        hook->words = NULL;
+        tt_buf_fini(&hook->request);
+        hook->state = HOOK_IDLE;
+    }
+    return r;
+}
+
+void hook_cancel(struct hook *hook)
+{
+    if (hook->is_canceled || hook->state == HOOK_IDLE || hook->state == HOOK_RUNS_COMMAND) {
+        return;
+    }
+    hook->is_canceled = true;
+    if (hook->state == HOOK_ASKS) {
+        probe_cancel(&hook->probe);
+    } else {
+        tt_timer_close(&hook->pause, pause_closed);
+    }
+}

@@ -1,0 +1,243 @@
+/* connect → (write → read until the status line) → close. Whatever comes first decides; the rest is
+ * closing. A redirect counts as success and is not followed. */
+#include "agent/probes/probe.h"
+
+#include <stdio.h>
+
+#include "lib/tls/pipe.h"
+
+enum { TLS_SEND_MAX = 64 << 10, TLS_ANSWER_MAX = 64 << 10 };
+
+static void handle_closed(struct probe *probe)
+{
+    if (--probe->open == 0) {
+        tt_tls_pipe_free(probe->tls);
+        probe->tls = NULL;
+        probe->done(probe, probe->ok, probe->message);
+    }
+}
+
+static void tcp_closed(uv_handle_t *handle)
+{
+    handle_closed(handle->data);
+}
+
+static void timer_closed(struct tt_timer *timer)
+{
+    handle_closed(TT_CONTAINER_OF(timer, struct probe, timer));
+}
+
+static void end(struct probe *probe, bool ok, const char *message)
+{
+    if (probe->is_ending) {
+        return;
+    }
+    probe->is_ending = true;
+    probe->ok = ok;
+    (void)snprintf(probe->message, sizeof probe->message, "%s", message);
+    uv_close((uv_handle_t *)&probe->tcp, tcp_closed);
+    tt_timer_close(&probe->timer, timer_closed);
+}
+
+unsigned probe_http_status(struct tt_str answer)
+{
+    struct tt_str rest = answer;
+    struct tt_str version;
+    uint64_t status;
+    if (!tt_str_starts(answer, TT_STR("HTTP/")) || !tt_str_cut(&rest, ' ', &version) ||
+        rest.len < 3 || !tt_str_to_u64(tt_str_head(rest, 3), &status)) {
+        return 0;
+    }
+    return status >= 100 && status <= 599 ? (unsigned)status : 0;
+}
+
+static void judge(struct probe *probe)
+{
+    unsigned status = probe_http_status(tt_str(probe->answer, probe->answer_size));
+    char text[64];
+    (void)snprintf(text, sizeof text, "HTTP probe failed with statuscode: %u", status);
+    end(probe, status >= 200 && status < 400, text);
+}
+
+static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+{
+    struct probe *probe = handle->data;
+    (void)suggested;
+    *buf = uv_buf_init(probe->answer + probe->answer_size,
+                       (unsigned)(sizeof probe->answer - probe->answer_size));
+}
+
+/* The status line is there, or no more will come. */
+static void look(struct probe *probe, bool is_over)
+{
+    if (is_over || probe->answer_size == sizeof probe->answer ||
+        memchr(probe->answer, '\n', probe->answer_size) != NULL) {
+        judge(probe);
+    }
+}
+
+static void on_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
+{
+    struct probe *probe = tcp->data;
+    (void)buf;
+    if (size > 0) {
+        probe->answer_size += (size_t)size;
+    }
+    look(probe, size < 0);
+}
+
+/* ---- TLS ---- */
+
+struct sending {
+    uv_write_t write;  /* request on tcp */
+    struct tt_buf buf; /* owned; what is sent */
+};
+
+static void on_sent(uv_write_t *write, int status)
+{
+    (void)status; /* a connection that broke is heard of by reading */
+    struct sending *sending = write->data;
+    tt_buf_fini(&sending->buf);
+    tt_free(sending);
+}
+
+static void send_buf(struct probe *probe, struct tt_buf *buf)
+{
+    struct sending *sending = TT_NEW(struct sending);
+    sending->buf = *buf;
+    sending->write.data = sending;
+    uv_buf_t bytes = uv_buf_init(sending->buf.ptr, (unsigned)sending->buf.len);
+    if (uv_write(&sending->write, (uv_stream_t *)&probe->tcp, &bytes, 1, on_sent) < 0) {
+        on_sent(&sending->write, 0); /* libuv does not call it then */
+    }
+}
+
+static void advance_tls(struct probe *probe, struct tt_str received)
+{
+    struct tt_buf send;
+    TT_AUTO_BUF struct tt_buf answer;
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_buf_init(&send, TLS_SEND_MAX);
+    tt_buf_init(&answer, TLS_ANSWER_MAX);
+    int r = tt_tls_pipe_step(probe->tls, received, &send, &answer, &err);
+    size_t room = sizeof probe->answer - probe->answer_size;
+    size_t size = answer.len < room ? answer.len : room;
+    if (size > 0) {
+        memcpy(probe->answer + probe->answer_size, answer.ptr, size);
+        probe->answer_size += size;
+    }
+    if (send.len > 0) {
+        send_buf(probe, &send);
+    } else {
+        tt_buf_fini(&send);
+    }
+    if (r != TT_OK) {
+        end(probe, false, tt_err_cause(&err));
+    } else {
+        look(probe, false);
+    }
+}
+
+static void on_raw_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+{
+    struct probe *probe = handle->data;
+    (void)suggested;
+    *buf = uv_buf_init(probe->raw, sizeof probe->raw);
+}
+
+static void on_raw_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
+{
+    struct probe *probe = tcp->data;
+    (void)buf;
+    if (size < 0) {
+        look(probe, true);
+    } else if (size > 0) {
+        advance_tls(probe, tt_str(probe->raw, (size_t)size));
+    }
+}
+
+/* A certificate is not checked: the question is whether the container answers, not who it is. */
+static void begin_tls(struct probe *probe)
+{
+    const struct tt_tls_pipe_config config = {.request =
+                                                  tt_str(probe->request, probe->request_size)};
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = uv_read_start((uv_stream_t *)&probe->tcp, on_raw_alloc, on_raw_read);
+    if (r < 0) {
+        end(probe, false, uv_strerror(r));
+    } else if (tt_tls_pipe_new(&config, &probe->tls, &err) != TT_OK) {
+        end(probe, false, tt_err_cause(&err));
+    } else {
+        advance_tls(probe, TT_STR_NONE);
+    }
+}
+
+/* ---- life ---- */
+
+static void on_written(uv_write_t *write, int status)
+{
+    struct probe *probe = write->data;
+    if (status < 0) {
+        end(probe, false, uv_strerror(status));
+    }
+}
+
+static void on_connected(uv_connect_t *connect, int status)
+{
+    struct probe *probe = connect->data;
+    if (status < 0) {
+        end(probe, false, uv_strerror(status));
+        return;
+    }
+    if (probe->request == NULL) {
+        end(probe, true, "");
+        return;
+    }
+    if (probe->is_tls) {
+        begin_tls(probe);
+        return;
+    }
+    uv_buf_t buf = uv_buf_init((char *)(uintptr_t)probe->request, (unsigned)probe->request_size);
+    probe->write.data = probe;
+    int r = uv_write(&probe->write, (uv_stream_t *)&probe->tcp, &buf, 1, on_written);
+    if (r == 0) {
+        r = uv_read_start((uv_stream_t *)&probe->tcp, on_alloc, on_read);
+    }
+    if (r < 0) {
+        end(probe, false, uv_strerror(r));
+    }
+}
+
+static void timed_out(struct tt_timer *timer)
+{
+    end(TT_CONTAINER_OF(timer, struct probe, timer), false, "timed out");
+}
+
+void probe_start(struct probe *probe, struct tt_loop *loop)
+{
+    struct sockaddr_storage address;
+    int r = uv_tcp_init(tt_loop_uv(loop), &probe->tcp);
+    TT_ASSERT(r == 0);
+    probe->tcp.data = probe;
+    probe->connect.data = probe;
+    probe->open = 2;
+    tt_timer_init(&probe->timer, loop, timed_out);
+    tt_timer_start(&probe->timer, probe->timeout_ms, 0);
+    r = uv_ip4_addr(probe->host, probe->port, (struct sockaddr_in *)&address);
+    if (r < 0) {
+        r = uv_ip6_addr(probe->host, probe->port, (struct sockaddr_in6 *)&address);
+    }
+    if (r == 0) {
+        r = uv_tcp_connect(&probe->connect, &probe->tcp, (struct sockaddr *)&address, on_connected);
+    }
+    if (r < 0) {
+        end(probe, false, uv_strerror(r));
+    }
+}
+
+void probe_cancel(struct probe *probe)
+{
+    end(probe, false, "canceled");
+}

@@ -1,0 +1,73 @@
+#include "agent/probes/probe_target.h"
+
+#include <stdio.h>
+
+enum { REQUEST_MAX = 8 << 10 };
+
+uint16_t probe_port(const struct probe_about *about, yyjson_val *port)
+{
+    int64_t number = 0;
+    size_t i;
+    size_t n;
+    yyjson_val *named;
+    if (!tt_json_to_i64(port, &number)) {
+        yyjson_val *ports = yyjson_obj_get(about->pod->containers[about->index].spec, "ports");
+        yyjson_arr_foreach(ports, i, n, named)
+        {
+            if (tt_str_eq(tt_json_get_str(named, "name"), tt_json_str_of(port))) {
+                number = tt_json_get_i64(named, "containerPort", 0);
+            }
+        }
+    }
+    return number > 0 && number <= UINT16_MAX ? (uint16_t)number : 0;
+}
+
+/* Header texts come from the API: a line break would be another header. */
+static bool is_clean(struct tt_str text)
+{
+    return tt_str_find(text, '\r') < 0 && tt_str_find(text, '\n') < 0;
+}
+
+void probe_aim_tcp(struct probe *probe, const struct probe_about *about, yyjson_val *target)
+{
+    struct tt_str host = tt_json_get_str(target, "host");
+    probe->port = probe_port(about, yyjson_obj_get(target, "port"));
+    if (host.len > 0) {
+        (void)snprintf(probe->host, sizeof probe->host, "%.*s", TT_STR_ARG(host));
+    } else {
+        (void)snprintf(probe->host, sizeof probe->host, "%s", about->own_ip);
+    }
+}
+
+int probe_aim_http(struct probe *probe, const struct probe_about *about, yyjson_val *get,
+                   struct tt_buf *request, struct tt_err *err)
+{
+    struct tt_str path = tt_json_get_str(get, "path");
+    size_t i;
+    size_t n;
+    yyjson_val *header;
+    bool has_host = false;
+    probe_aim_tcp(probe, about, get);
+    tt_buf_init(request, REQUEST_MAX);
+    tt_buf_printf(request, "GET %s%.*s HTTP/1.1\r\n", path.len > 0 && path.ptr[0] == '/' ? "" : "/",
+                  TT_STR_ARG(path));
+    yyjson_arr_foreach(yyjson_obj_get(get, "httpHeaders"), i, n, header)
+    {
+        struct tt_str name = tt_json_get_str(header, "name");
+        struct tt_str value = tt_json_get_str(header, "value");
+        if (is_clean(name) && is_clean(value)) {
+            has_host = has_host || tt_str_eq_nocase(name, TT_STR("host"));
+            tt_buf_printf(request, "%.*s: %.*s\r\n", TT_STR_ARG(name), TT_STR_ARG(value));
+        }
+    }
+    if (!has_host) {
+        tt_buf_printf(request, "Host: %s:%u\r\n", probe->host, probe->port);
+    }
+    tt_buf_c(request, "User-Agent: tutti-probe\r\nConnection: close\r\n\r\n");
+    probe->request = request->ptr;
+    probe->request_size = request->len;
+    probe->is_tls = tt_str_eq_c(tt_json_get_str(get, "scheme"), "HTTPS");
+    return tt_buf_ok(request)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "path and headers are longer than 8 KiB");
+}

@@ -1,0 +1,80 @@
+/* Exec, Attach and PortForward answer alike: with an address at which the runtime awaits the client
+ * once, and soon. */
+#include <stdio.h>
+
+#include "agent/runtime/cri_driver_internal.h"
+
+enum { OPEN_MS = 20000, ARENA_CHUNK = 16 << 10, ARENA_MAX = 1 << 20 };
+
+static void opened(struct cri_op *op, const struct tt_err *err)
+{
+    if (err == NULL) {
+        const Tutti__Cri__SessionUrl *reply = (const void *)op->cri.reply;
+        (void)snprintf(op->call->url, sizeof op->call->url, "%s", reply->url);
+    }
+    cri_op_end(op, err);
+}
+
+static int ask(struct cri_op *op, const char *path, const ProtobufCMessage *request,
+               struct tt_err *err)
+{
+    op->next = opened;
+    return cri_op_first(op, path, request, &tutti__cri__session_url__descriptor, OPEN_MS, err);
+}
+
+static int start_exec(struct cri_op *op, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    const struct rt_call *call = op->call;
+    Tutti__Cri__ExecRequest request;
+    tutti__cri__exec_request__init(&request);
+    request.container_id = op->id;
+    request.cmd = tt_arena_alloc(arena, (call->command_count + 1) * sizeof *request.cmd);
+    if (request.cmd == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the command has too many words");
+    }
+    for (size_t i = 0; i < call->command_count; i++) {
+        request.cmd[request.n_cmd++] = cri_text(call->command[i]);
+    }
+    request.tty = call->session.has_tty;
+    request.stdin_ = call->session.wants_in;
+    request.stdout_ = call->session.wants_out;
+    request.stderr_ = call->session.wants_errors;
+    return ask(op, CRI_RUNTIME "Exec", &request.base, err);
+}
+
+static int start_attach(struct cri_op *op, struct tt_err *err)
+{
+    const struct rt_session *session = &op->call->session;
+    Tutti__Cri__AttachRequest request;
+    tutti__cri__attach_request__init(&request);
+    request.container_id = op->id;
+    request.tty = session->has_tty;
+    request.stdin_ = session->wants_in;
+    request.stdout_ = session->wants_out;
+    request.stderr_ = session->wants_errors;
+    return ask(op, CRI_RUNTIME "Attach", &request.base, err);
+}
+
+static int start_ports(struct cri_op *op, struct tt_err *err)
+{
+    Tutti__Cri__PortForwardRequest
+        request; /* without ports: the client names one for each stream */
+    tutti__cri__port_forward_request__init(&request);
+    request.pod_sandbox_id = op->id;
+    return ask(op, CRI_RUNTIME "PortForward", &request.base, err);
+}
+
+int cri_session_start(struct cri_op *op, struct tt_err *err)
+{
+    switch (op->call->session.kind) {
+    case RT_SESSION_EXEC:
+        return start_exec(op, err);
+    case RT_SESSION_ATTACH:
+        return start_attach(op, err);
+    case RT_SESSION_PORTS:
+        return start_ports(op, err);
+    }
+    TT_ASSERT(false);
+    return TT_EINTERNAL;
+}

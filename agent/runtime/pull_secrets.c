@@ -1,0 +1,137 @@
+/* A Secret holds registries ("registry.example:5000", with or without a path or "https://") and for
+ * each a name and password, or both as base64 of "NAME:PASSWORD". The longest one that an image's
+ * name begins with counts. */
+#include "agent/runtime/pull_secrets.h"
+
+struct search {
+    struct tt_arena *arena; /* the caller's; of all texts */
+    struct tt_str image;    /* "docker.io/library/busybox": with its registry */
+    size_t best;            /* length of the registry found so far */
+    struct rt_auth *auth;   /* the caller's; of that registry */
+};
+
+/* Names without a registry belong to Docker's, which has three names itself. */
+static struct tt_str full_name(struct tt_arena *arena, const char *image)
+{
+    struct tt_str name = tt_str_c(image);
+    ptrdiff_t slash = tt_str_find(name, '/');
+    struct tt_str first = tt_str_head(name, slash > 0 ? (size_t)slash : 0);
+    bool has_registry = tt_str_find(first, '.') >= 0 || tt_str_find(first, ':') >= 0 ||
+                        tt_str_eq_c(first, "localhost");
+    return has_registry ? name : tt_str_c(tt_arena_printf(arena, "docker.io/%s", image));
+}
+
+static struct tt_str registry_of(struct tt_str key)
+{
+    static const char *const schemes[] = {"https://", "http://"};
+    static const char *const versions[] = {"/v1/", "/v2/", "/v1", "/v2", "/"};
+    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
+        key = tt_str_starts(key, tt_str_c(schemes[i])) ? tt_str_skip(key, strlen(schemes[i])) : key;
+    }
+    for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++) {
+        if (tt_str_ends(key, tt_str_c(versions[i]))) {
+            key = tt_str_head(key, key.len - strlen(versions[i]));
+        }
+    }
+    return tt_str_eq_c(key, "index.docker.io") || tt_str_eq_c(key, "registry-1.docker.io")
+               ? TT_STR("docker.io")
+               : key;
+}
+
+static const char *copy(const struct search *search, struct tt_str text)
+{
+    return tt_arena_strndup(search->arena, text.ptr != NULL ? text.ptr : "", text.len);
+}
+
+/* NULL: no base64, or no room. */
+static struct tt_str decode(const struct search *search, struct tt_str text)
+{
+    char *out = tt_arena_alloc(search->arena, text.len + 1);
+    ptrdiff_t size = out != NULL ? tt_base64_decode(text, out, text.len) : -1;
+    return size >= 0 ? tt_str(out, (size_t)size) : TT_STR_NONE;
+}
+
+static void consider(struct search *search, struct tt_str key, yyjson_val *entry)
+{
+    struct tt_str registry = registry_of(key);
+    bool is_its = tt_str_starts(search->image, registry) && search->image.len > registry.len &&
+                  search->image.ptr[registry.len] == '/';
+    struct tt_str user = tt_json_get_str(entry, "username");
+    struct tt_str password = tt_json_get_str(entry, "password");
+    if (!is_its || registry.len <= search->best) {
+        return;
+    }
+    if (user.len == 0) {
+        password = decode(search, tt_json_get_str(entry, "auth"));
+        if (password.len == 0 || !tt_str_cut(&password, ':', &user)) {
+            return;
+        }
+    }
+    search->best = registry.len;
+    search->auth->user = copy(search, user);
+    search->auth->password = copy(search, password);
+}
+
+static void look_into(struct search *search, yyjson_val *secret)
+{
+    yyjson_val *data = yyjson_obj_get(secret, "data");
+    yyjson_val *config = yyjson_obj_get(data, ".dockerconfigjson");
+    yyjson_val *old = yyjson_obj_get(data, ".dockercfg");
+    struct tt_str text = decode(search, tt_json_str_of(config != NULL ? config : old));
+    yyjson_doc *doc = NULL;
+    size_t index;
+    size_t count;
+    yyjson_val *key;
+    yyjson_val *entry;
+    if (text.len == 0 || tt_json_read(search->arena, text, &doc, NULL) != TT_OK) {
+        return;
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    yyjson_obj_foreach(config != NULL ? yyjson_obj_get(root, "auths") : root, index, count, key,
+                       entry)
+    {
+        consider(search, tt_json_str_of(key), entry);
+    }
+}
+
+int pull_secrets_find(const struct env_context *context, const char *image, struct tt_arena *arena,
+                      struct rt_auth *ret_auth, struct tt_err *err)
+{
+    yyjson_val *list = yyjson_obj_get(context->pod->spec, "imagePullSecrets");
+    size_t index;
+    size_t count;
+    yyjson_val *item;
+    *ret_auth = (struct rt_auth){.user = NULL};
+    if (yyjson_arr_size(list) == 0) {
+        return TT_OK;
+    }
+    tt_arena_hold_secret(arena);
+    struct search search = {.arena = arena, .image = full_name(arena, image), .auth = ret_auth};
+    yyjson_arr_foreach(list, index, count, item)
+    {
+        const struct ref_query query = {
+            .kind = POD_SECRET, .is_optional = true, .name = tt_json_get_str(item, "name")};
+        yyjson_val *secret = NULL;
+        int r = ref_find(&context->refs, context->pod, &query, &secret, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        look_into(&search, secret);
+    }
+    return TT_OK;
+}
+
+enum rt_image_policy pull_policy(const struct pod_container *container)
+{
+    struct tt_str policy = tt_json_get_str(container->spec, "imagePullPolicy");
+    const char *slash = strrchr(container->image, '/');
+    const char *tag = strchr(slash ? slash : container->image, ':');
+    if (policy.len == 0) {
+        bool latest =
+            strchr(container->image, '@') == NULL && (tag == NULL || strcmp(tag, ":latest") == 0);
+        return latest ? RT_IMAGE_ALWAYS : RT_IMAGE_IF_NOT_PRESENT;
+    }
+    return tt_str_eq_c(policy, "Never")    ? RT_IMAGE_NEVER
+           : tt_str_eq_c(policy, "Always") ? RT_IMAGE_ALWAYS
+                                           : RT_IMAGE_IF_NOT_PRESENT;
+}

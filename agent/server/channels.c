@@ -1,0 +1,181 @@
+#include "agent/server/channels.h"
+
+/* Numbers of the client's channels; the streams of SPDY are odd, in the same order. */
+enum {
+    CHANNEL_IN = 0,
+    CHANNEL_OUT = 1,
+    CHANNEL_ERR = 2,
+    CHANNEL_STATUS = 3,
+    CHANNEL_SIZE = 4,
+    CHANNEL_COUNT = 5,
+    CHANNEL_CLOSE = 255, /* v5: the next byte names the channel that ends */
+};
+#define PORTS_PROTOCOL "SPDY/3.1+portforward.k8s.io"
+
+static uint32_t stream_of(unsigned channel)
+{
+    return 2 * channel + 1;
+}
+
+static bool is_ports(const struct channels *channels)
+{
+    return channels->session.kind == RT_SESSION_PORTS;
+}
+
+/* ---- the handshake ---- */
+
+static const char *choose(struct tt_str offered, bool is_ports)
+{
+    static const char *const commands[] = {"v5.channel.k8s.io", "v4.channel.k8s.io"};
+    static const char *const ports[] = {PORTS_PROTOCOL};
+    const char *const *known = is_ports ? ports : commands;
+    size_t count = is_ports ? 1 : 2;
+    const char *chosen = NULL;
+    for (size_t i = 0; i < count && chosen == NULL; i++) {
+        struct tt_str rest = offered;
+        struct tt_str protocol;
+        while (chosen == NULL && rest.len > 0 && tt_str_cut(&rest, ',', &protocol)) {
+            chosen = tt_str_eq_c(tt_str_trim(protocol), known[i]) ? known[i] : NULL;
+        }
+    }
+    return chosen;
+}
+
+bool channels_init(struct channels *channels, const struct tt_http_request *request,
+                   const struct rt_session *session)
+{
+    bool is_websocket = tt_str_eq_nocase(request->upgrade, TT_STR("websocket"));
+    struct tt_str key = tt_http_handshake(request, "sec-websocket-key");
+    channels->session = *session;
+    channels->protocol =
+        is_websocket && key.len > 0
+            ? choose(tt_http_handshake(request, "sec-websocket-protocol"), is_ports(channels))
+            : NULL;
+    if (channels->protocol == NULL) {
+        return false;
+    }
+    tt_websocket_accept(key, channels->accept);
+    tt_spdy_init(&channels->spdy);
+    return true;
+}
+
+void channels_fini(struct channels *channels)
+{
+    tt_spdy_fini(&channels->spdy);
+}
+
+static size_t begin(void *filter, struct tt_buf *to_tunnel, struct tt_http_header headers[4])
+{
+    static const char *const types[CHANNEL_COUNT] = {"stdin", "stdout", "stderr", "error",
+                                                     "resize"};
+    struct channels *channels = filter;
+    const struct rt_session *session = &channels->session;
+    const bool wanted[CHANNEL_COUNT] = {session->wants_in, session->wants_out,
+                                        session->wants_errors, true, session->has_tty};
+    for (unsigned i = 0; i < CHANNEL_COUNT && !is_ports(channels); i++) {
+        const struct tt_http_header header = {TT_STR("streamtype"), tt_str_c(types[i])};
+        if (wanted[i]) {
+            tt_spdy_open(&channels->spdy, stream_of(i), &header, 1, to_tunnel);
+        }
+    }
+    headers[0] =
+        (struct tt_http_header){TT_STR("sec-websocket-accept"), tt_str_c(channels->accept)};
+    headers[1] =
+        (struct tt_http_header){TT_STR("sec-websocket-protocol"), tt_str_c(channels->protocol)};
+    return 2;
+}
+
+/* ---- from the client ---- */
+
+/* The first byte of a message says what it is for. */
+static int take_channel(struct channels *channels, unsigned channel)
+{
+    const struct rt_session *session = &channels->session;
+    bool is_v5 = strcmp(channels->protocol, "v5.channel.k8s.io") == 0;
+    channels->is_end = is_v5 && channel == CHANNEL_CLOSE;
+    channels->stream = (channel == CHANNEL_IN && session->wants_in) ||
+                               (channel == CHANNEL_SIZE && session->has_tty)
+                           ? stream_of(channel)
+                           : 0;
+    return channels->is_end || channels->stream != 0 ? TT_OK : TT_EPROTO;
+}
+
+static int take_message(struct channels *channels, const struct tt_websocket_piece *piece,
+                        struct tt_buf *to_tunnel)
+{
+    struct tt_str bytes = piece->bytes;
+    if (is_ports(channels)) {
+        tt_buf_str(to_tunnel, bytes);
+        return TT_OK;
+    }
+    if (piece->is_first && bytes.len == 0) {
+        return TT_OK; /* kubectl's way to see that somebody is there */
+    }
+    if (piece->is_first) {
+        int r = take_channel(channels, (uint8_t)bytes.ptr[0]);
+        bytes = tt_str_skip(bytes, 1);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    if (channels->is_end && bytes.len > 0) {
+        channels->is_end = false;
+        channels->stream = 0; /* what follows means nothing */
+        if (bytes.ptr[0] == CHANNEL_IN && channels->session.wants_in) {
+            tt_spdy_data(stream_of(CHANNEL_IN), TT_STR(""), true, to_tunnel);
+        }
+    } else if (bytes.len > 0 && channels->stream != 0) {
+        tt_spdy_data(channels->stream, bytes, false, to_tunnel);
+    }
+    return TT_OK;
+}
+
+static int from_client(void *filter, struct tt_str bytes, struct tt_buf *to_tunnel,
+                       struct tt_buf *to_client)
+{
+    struct channels *channels = filter;
+    struct tt_websocket_piece piece;
+    int r = TT_OK;
+    while (r == TT_OK && tt_websocket_next(&channels->socket, &bytes, &piece, &r)) {
+        if (piece.kind == TT_WEBSOCKET_CLOSE) {
+            return TT_ECLOSED;
+        }
+        if (piece.kind == TT_WEBSOCKET_PING) {
+            tt_websocket_put(to_client, TT_WEBSOCKET_PONG, TT_STR(""), piece.bytes);
+        } else if (piece.kind != TT_WEBSOCKET_PONG) {
+            r = take_message(channels, &piece, to_tunnel);
+        }
+    }
+    return r;
+}
+
+/* ---- from the runtime ---- */
+
+static int from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *to_tunnel,
+                       struct tt_buf *to_client)
+{
+    struct channels *channels = filter;
+    struct tt_spdy_event event;
+    int code = TT_OK;
+    if (is_ports(channels)) {
+        tt_websocket_put(to_client, TT_WEBSOCKET_BINARY, TT_STR(""), bytes);
+        return TT_OK;
+    }
+    while (tt_spdy_next(&channels->spdy, &bytes, &event, &code)) {
+        if (event.kind == TT_SPDY_PING) {
+            tt_spdy_pong(event.id, to_tunnel);
+        } else if (event.kind == TT_SPDY_DATA && event.bytes.len > 0) {
+            const char channel = (char)(event.id / 2);
+            tt_websocket_put(to_client, TT_WEBSOCKET_BINARY, tt_str(&channel, 1), event.bytes);
+        }
+    }
+    return code;
+}
+
+static void end(void *filter, struct tt_buf *to_client)
+{
+    (void)filter;
+    tt_websocket_put(to_client, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* 1000 */
+}
+
+const struct tt_http_filter channels_filter = {begin, from_client, from_tunnel, end};

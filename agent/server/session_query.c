@@ -1,0 +1,98 @@
+/* A command may have any number of words, so that the parameters are looked at one by one. */
+#include "agent/server/session_query.h"
+
+#include "lib/http/uri.h"
+
+static size_t count_parameters(struct tt_str query)
+{
+    size_t count = 1;
+    for (size_t i = 0; i < query.len; i++) {
+        count += query.ptr[i] == '&';
+    }
+    return count;
+}
+
+/* The decoded text behind '=', NUL-terminated. */
+static int decode(struct tt_arena *arena, struct tt_str text, char **ret_text, struct tt_err *err)
+{
+    char *out = tt_arena_alloc(arena, text.len + 1);
+    if (out == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the command is too long");
+    }
+    ptrdiff_t size = tt_uri_decode(text, true, out, text.len);
+    if (size < 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the request URL has an invalid escape");
+    }
+    out[size] = '\0';
+    *ret_text = out;
+    return TT_OK;
+}
+
+static bool is_true(struct tt_str value)
+{
+    return tt_str_eq_c(value, "true") || tt_str_eq_c(value, "1");
+}
+
+/* Parameters of others (container=…) mean nothing here: the path has the container. */
+static int take(struct session_query *query, const char **words, struct tt_str name,
+                struct tt_str value, struct tt_arena *arena, struct tt_err *err)
+{
+    struct rt_session *session = &query->session;
+    char *word = NULL;
+    if (tt_str_eq_c(name, "stdin")) {
+        session->wants_in = is_true(value);
+    } else if (tt_str_eq_c(name, "stdout")) {
+        session->wants_out = is_true(value);
+    } else if (tt_str_eq_c(name, "stderr")) {
+        session->wants_errors = is_true(value);
+    } else if (tt_str_eq_c(name, "tty")) {
+        session->has_tty = is_true(value);
+    } else if (tt_str_eq_c(name, "command") && session->kind == RT_SESSION_EXEC) {
+        int r = decode(arena, value, &word, err);
+        words[query->command_count++] = word;
+        return r;
+    }
+    return TT_OK;
+}
+
+static int check(const struct session_query *query, struct tt_err *err)
+{
+    const struct rt_session *session = &query->session;
+    if (session->kind == RT_SESSION_PORTS) {
+        return TT_OK;
+    }
+    if (session->kind == RT_SESSION_EXEC && query->command_count == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "you must specify at least one command for the container");
+    }
+    return session->wants_in || session->wants_out || session->wants_errors
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST,
+                         "you must specify at least 1 of stdin, stdout, stderr");
+}
+
+int session_query_parse(struct tt_str query, struct tt_arena *arena,
+                        struct session_query *ret_query, struct tt_err *err)
+{
+    struct session_query result = {.session = {.kind = ret_query->session.kind}};
+    const char **words = tt_arena_alloc(arena, count_parameters(query) * sizeof *words);
+    struct tt_str value;
+    if (words == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the command has too many words");
+    }
+    while (query.len > 0 && tt_str_cut(&query, '&', &value)) {
+        struct tt_str name;
+        int r =
+            tt_str_cut(&value, '=', &name) ? take(&result, words, name, value, arena, err) : TT_OK;
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    result.command = words;
+    result.session.wants_errors = result.session.wants_errors && !result.session.has_tty;
+    int r = check(&result, err);
+    if (r == TT_OK) {
+        *ret_query = result;
+    }
+    return r;
+}

@@ -1,0 +1,354 @@
+/* request → the runtime is asked → its address → splice (lib/http/splice.h) → either side ends.
+ *
+ * The runtime speaks the same protocols as the API's clients, but for the newer ones on WebSocket:
+ * channels.h translates them. A client that goes while the runtime is being asked leaves a session
+ * without an exchange, which ends with the answer. */
+#include "agent/server/sessions.h"
+
+#include <stdio.h>
+
+#include "agent/server/channels.h"
+#include "agent/server/session_query.h"
+#include "base/host_port.h"
+#include "lib/http/splice.h"
+
+enum {
+    SESSIONS_MAX = 256,
+    REQUESTS_MAX = 192, /* of them, plain requests to pods: the rest is for people */
+    HOST_SIZE = 64
+};
+
+struct sessions {
+    struct sessions_config config; /* copied; what it points to is kept */
+    struct tt_list all;            /* struct session by link */
+    size_t count;                  /* in all; at most SESSIONS_MAX */
+    bool is_closing;               /* the last one frees this */
+};
+struct session {
+    struct tt_list link;           /* in sessions->all */
+    struct sessions *sessions;     /* frees itself after its last session */
+    struct tt_http_exchange *ex;   /* its user pointer is this; NULL: the client is gone */
+    struct sync_running target;    /* what it is in */
+    struct rt_call call;           /* RT_SESSION; ctx is this */
+    struct tt_http_splice *splice; /* NULL: the runtime was not reached yet */
+    struct channels channels;      /* of a client that speaks WebSocket; zero: none */
+    bool is_asking;                /* call runs */
+    bool is_accepted;              /* the client was answered 101 */
+};
+
+static void free_when_done(struct sessions *sessions)
+{
+    if (sessions->is_closing && sessions->count == 0) {
+        tt_free(sessions);
+    }
+}
+
+static void session_free(struct session *session)
+{
+    struct sessions *sessions = session->sessions;
+    tt_list_remove(&session->link);
+    sessions->count--;
+    channels_fini(&session->channels);
+    tt_free(session);
+    free_when_done(sessions);
+}
+
+/* The exchange is answered, or gone. */
+static void leave(struct session *session)
+{
+    session->ex = NULL;
+    if (session->splice != NULL) {
+        tt_http_splice_drop(session->splice);
+    }
+    if (!session->is_asking) {
+        session_free(session);
+    }
+}
+
+static void refuse(struct session *session, const struct tt_err *err)
+{
+    struct tt_http_exchange *ex = session->ex;
+    tt_http_set_user(ex, NULL);
+    leave(session);
+    port_refuse(ex, err);
+}
+
+/* ---- the stream ---- */
+
+static void client_data(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes)
+{
+    const struct session *session = tt_http_user(ex);
+    (void)ctx; /* the port's; the session knows its own */
+    tt_http_splice_data(session->splice, bytes);
+}
+
+static void client_drained(void *ctx, struct tt_http_exchange *ex)
+{
+    const struct session *session = tt_http_user(ex);
+    (void)ctx; /* likewise */
+    tt_http_splice_drained(session->splice);
+}
+
+static void runtime_accepted(void *ctx, const struct tt_http_header *headers, size_t header_count)
+{
+    struct session *session = ctx;
+    const struct tt_http_upgrade upgrade = {headers, header_count, client_data, client_drained};
+    session->is_accepted = true;
+    tt_http_upgrade(session->ex, &upgrade);
+}
+
+static void runtime_ended(void *ctx, const struct tt_err *err)
+{
+    struct session *session = ctx;
+    struct tt_http_exchange *ex = session->ex;
+    session->splice = NULL;
+    if (!session->is_accepted) {
+        refuse(session, err);
+        return;
+    }
+    leave(session);
+    tt_http_set_user(ex, NULL);
+    if (err != NULL) {
+        tt_http_stream_abort(ex);
+    } else {
+        tt_http_stream_end(ex);
+    }
+}
+
+/* "http://127.0.0.1:4711/exec/TOKEN". With TLS the runtime would want a client certificate that
+ * nobody gave us. */
+static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunnel_config *tunnel,
+                     struct tt_err *err)
+{
+    struct tt_str rest = tt_str_c(url);
+    struct tt_str place;
+    if (!tt_str_starts(rest, TT_STR("http://"))) {
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "the container runtime offers sessions at \"%s\": set "
+                       "enable_tls_streaming = false in its configuration",
+                       url);
+    }
+    rest = tt_str_skip(rest, 7);
+    ptrdiff_t slash = tt_str_find(rest, '/');
+    place = tt_str_head(rest, slash < 0 ? rest.len : (size_t)slash);
+    TT_AUTO_FREE char *text = tt_str_xdup(place);
+    int r = tt_host_port(text, host, HOST_SIZE, &tunnel->port, err);
+    tunnel->host = host;
+    tunnel->path = slash < 0 ? TT_STR("/") : tt_str_skip(rest, (size_t)slash);
+    return r;
+}
+
+/* In the client's own protocol, or translated. */
+static int join_runtime(struct session *session, struct tt_err *err)
+{
+    const struct rt_call *call = &session->call;
+    bool is_ports = call->session.kind == RT_SESSION_PORTS;
+    const struct tt_http_repeated version = {
+        {TT_STR("x-stream-protocol-version"),
+         is_ports ? TT_STR("portforward.k8s.io") : TT_STR("v4.channel.k8s.io")},
+        NULL};
+    struct tt_http_splice_events events = {.accepted = runtime_accepted, .ended = runtime_ended};
+    struct tt_http_tunnel_config tunnel = {.loop = session->sessions->config.loop,
+                                           .method = "POST",
+                                           .upgrade = TT_STR("SPDY/3.1"),
+                                           .handshake = &version};
+    char host[HOST_SIZE];
+    int r = parse_url(call->url, host, &tunnel, err);
+    if (channels_init(&session->channels, tt_http_request(session->ex), &call->session)) {
+        events.filter = &channels_filter;
+        events.filter_ctx = &session->channels;
+    }
+    return r != TT_OK ? r
+                      : tt_http_splice_start(session->ex, &tunnel, &events, session,
+                                             &session->splice, err);
+}
+
+static void runtime_answered(struct rt_call *call, const struct tt_err *cause)
+{
+    struct session *session = call->ctx;
+    struct tt_err err;
+    tt_err_init(&err);
+    session->is_asking = false;
+    if (session->ex == NULL) {
+        session_free(session);
+        return;
+    }
+    if (cause != NULL) {
+        refuse(session, cause);
+        return;
+    }
+    if (join_runtime(session, &err) != TT_OK) {
+        refuse(session, &err);
+    }
+}
+
+/* The new one is among them. */
+static int check_room(const struct sessions *sessions, size_t most, struct tt_err *err)
+{
+    return sessions->count <= most
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY, "there are %zu sessions on this node", most);
+}
+
+/* ---- ports of pods ---- */
+
+static int connect_pod(struct session *session, const struct tt_uri_path *path, struct tt_err *err)
+{
+    static const struct tt_http_splice_events events = {.accepted = runtime_accepted,
+                                                        .ended = runtime_ended};
+    struct sessions *sessions = session->sessions;
+    uint64_t port = 0;
+    if (path->count != 4 || !tt_str_to_u64(path->segment[3], &port) || port == 0 ||
+        port > UINT16_MAX || tt_http_request(session->ex)->upgrade.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "/connect/NAMESPACE/POD/PORT, with an upgrade");
+    }
+    const struct sync_target target = {.namespace = path->segment[1], .pod = path->segment[2]};
+    int r = check_room(sessions, REQUESTS_MAX, err);
+    r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
+    if (r == TT_OK && session->target.address[0] == '\0') {
+        r = TT_FAIL(err, TT_EUNAVAILABLE, "pod %.*s has no address yet", TT_STR_ARG(target.pod));
+    }
+    const struct tt_http_tunnel_config tunnel = {.loop = sessions->config.loop,
+                                                 .host = session->target.address,
+                                                 .port = (uint16_t)port,
+                                                 .is_plain = true};
+    return r != TT_OK ? r
+                      : tt_http_splice_start(session->ex, &tunnel, &events, session,
+                                             &session->splice, err);
+}
+
+/* ---- requests ---- */
+
+static int open_session(struct session *session, enum rt_session_kind kind,
+                        const struct tt_uri_path *path, struct tt_err *err)
+{
+    struct sessions *sessions = session->sessions;
+    const struct tt_http_request *request = tt_http_request(session->ex);
+    struct session_query query = {.session = {.kind = kind}};
+    bool has_container = kind != RT_SESSION_PORTS;
+    if (path->count != (has_container ? 4 : 3)) {
+        return TT_FAIL(err, TT_ENOTFOUND, "there is nothing here");
+    }
+    if (request->upgrade.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "a session needs an upgrade to SPDY or WebSocket");
+    }
+    const struct sync_target target = {.namespace = path->segment[1],
+                                       .pod = path->segment[2],
+                                       .container = has_container ? path->segment[3] : TT_STR("")};
+    int r = check_room(sessions, SESSIONS_MAX, err);
+    r = r != TT_OK ? r
+                   : session_query_parse(request->query, tt_http_arena(session->ex), &query, err);
+    r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (kind == RT_SESSION_ATTACH) { /* what the process has, not what the client thinks */
+        query.session.has_tty = session->target.has_tty;
+        query.session.wants_errors = query.session.wants_errors && !session->target.has_tty;
+    }
+    session->call = (struct rt_call){.verb = RT_SESSION,
+                                     .id = session->target.id,
+                                     .command = query.command,
+                                     .command_count = query.command_count,
+                                     .session = query.session,
+                                     .done = runtime_answered,
+                                     .ctx = session};
+    r = rt_start(sessions->config.driver, &session->call, err);
+    session->is_asking = r == TT_OK;
+    return r;
+}
+
+static struct session *session_new(struct sessions *sessions, struct tt_http_exchange *ex)
+{
+    struct session *session = TT_NEW(struct session);
+    session->sessions = sessions;
+    session->ex = ex;
+    tt_list_push_back(&sessions->all, &session->link);
+    sessions->count++;
+    tt_http_set_user(ex, session);
+    return session;
+}
+
+static void begin(struct sessions *sessions, struct tt_http_exchange *ex, enum rt_session_kind kind,
+                  const struct tt_uri_path *path)
+{
+    struct session *session = session_new(sessions, ex);
+    struct tt_err err;
+    tt_err_init(&err);
+    if (open_session(session, kind, path, &err) != TT_OK) {
+        refuse(session, &err);
+    }
+}
+
+static void on_exec(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path)
+{
+    begin(ctx, ex, RT_SESSION_EXEC, path);
+}
+
+static void on_attach(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path)
+{
+    begin(ctx, ex, RT_SESSION_ATTACH, path);
+}
+
+static void on_ports(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path)
+{
+    begin(ctx, ex, RT_SESSION_PORTS, path);
+}
+
+static void on_connect(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path)
+{
+    struct session *session = session_new(ctx, ex);
+    struct tt_err err;
+    tt_err_init(&err);
+    if (connect_pod(session, path, &err) != TT_OK) {
+        refuse(session, &err);
+    }
+}
+
+static void on_cancelled(void *ctx, struct tt_http_exchange *ex)
+{
+    (void)ctx; /* the session knows its own */
+    leave(tt_http_user(ex));
+}
+
+static void on_drain(void *ctx)
+{
+    struct sessions *sessions = ctx;
+    struct tt_list *next;
+    for (struct tt_list *node = sessions->all.next; node != &sessions->all; node = next) {
+        struct session *session = TT_CONTAINER_OF(node, struct session, link);
+        struct tt_http_exchange *ex = session->ex;
+        next = node->next;
+        if (session->is_accepted) {
+            leave(session);
+            tt_http_set_user(ex, NULL);
+            tt_http_stream_end(ex);
+        }
+    }
+}
+
+/* ---- life ---- */
+
+struct sessions *sessions_new(const struct sessions_config *config)
+{
+    struct sessions *sessions = TT_NEW(struct sessions);
+    sessions->config = *config;
+    tt_list_init(&sessions->all);
+    return sessions;
+}
+
+size_t sessions_services(struct sessions *sessions, struct port_service *services)
+{
+    services[0] = (struct port_service){"/exec/", on_exec, on_cancelled, on_drain, sessions};
+    services[1] = (struct port_service){"/attach/", on_attach, on_cancelled, on_drain, sessions};
+    services[2] =
+        (struct port_service){"/portForward/", on_ports, on_cancelled, on_drain, sessions};
+    services[3] = (struct port_service){"/connect/", on_connect, on_cancelled, on_drain, sessions};
+    return 4;
+}
+
+void sessions_close(struct sessions *sessions)
+{
+    sessions->is_closing = true;
+    free_when_done(sessions);
+}

@@ -1,0 +1,200 @@
+#include "agent/site/request.h"
+
+#include "api/client/site_request.h"
+#include "base/log.h"
+#include "lib/json/json.h"
+#include "model/object/status.h"
+
+#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/.@_-"
+enum { ARENA_CHUNK = 16 << 10, ARENA_MAX = 1 << 20 };
+
+static int read_stream(yyjson_mut_val *root, struct question *question, struct tt_err *err)
+{
+    struct tt_str upgrade = tt_json_mut_get_str(root, "upgrade");
+    struct tt_str header = tt_json_mut_get_str(root, "header");
+    struct tt_http_header headers[TT_SITE_HANDSHAKE_MAX];
+    size_t count;
+    int r = tt_site_upgrade_check(upgrade, err);
+    r = r ? r : tt_site_handshake_read(header, headers, &count, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    question->is_stream = yyjson_mut_is_true(yyjson_mut_obj_get(root, "stream"));
+    question->is_post = tt_str_eq_c(tt_json_mut_get_str(root, "method"), "POST");
+    question->upgrade = upgrade.len > 0 ? tt_str_xdup(upgrade) : NULL;
+    question->header = tt_str_xdup(header);
+    return TT_OK;
+}
+
+static char *text_of(yyjson_mut_val *root, const char *field)
+{
+    struct tt_str text = tt_json_mut_get_str(root, field);
+    return text.len > 0 ? tt_str_xdup(text) : NULL;
+}
+
+/* Home says how it is asked since it lets people change something; before, it only read. */
+static int read_change(yyjson_mut_val *root, struct question *question, struct tt_err *err)
+{
+    struct tt_str method = tt_json_mut_get_str(root, "method");
+    int64_t size = tt_json_mut_get_i64(root, "size", 0);
+    if (question->is_stream || method.len == 0 || tt_str_eq_c(method, "GET")) {
+        return TT_OK;
+    }
+    int r = tt_site_change_check(method, tt_json_mut_get_str(root, "type"),
+                                 tt_json_mut_get_str(root, "key"), err);
+    if (r != TT_OK || size < 0) {
+        return r ? r : TT_FAIL(err, TT_EBADREQUEST, "a body has a size");
+    }
+    question->is_change = true;
+    question->method = tt_str_xdup(method);
+    question->type = text_of(root, "type");
+    question->key = text_of(root, "key");
+    question->size = (size_t)size;
+    return TT_OK;
+}
+
+int question_parse(struct tt_str text, const char *home_name, struct question *ret_question,
+                   struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_mut_doc *doc = NULL;
+    int r = tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "a question");
+    }
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    int64_t id = tt_json_mut_get_i64(root, "id", -1);
+    if (id >= 0 && yyjson_mut_is_true(yyjson_mut_obj_get(root, "gone"))) {
+        *ret_question = (struct question){.id = (uint64_t)id, .is_gone = true};
+        return TT_OK;
+    }
+    struct tt_str user = tt_json_mut_get_str(root, "user");
+    struct tt_str path = tt_json_mut_get_str(root, "path");
+    struct tt_str accept = tt_json_mut_get_str(root, "accept");
+    if (id < 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "a question needs an id");
+    }
+    struct question question = {.id = (uint64_t)id};
+    r = tt_site_question_check(user, path, accept, err);
+    r = r ? r : read_stream(root, &question, err);
+    r = r ? r : read_change(root, &question, err);
+    if (r != TT_OK) {
+        question_fini(&question);
+        return TT_WRAP(err, r, "question %lld", (long long)id);
+    }
+    question.user = tt_xasprintf("site:%s/%.*s", home_name, TT_STR_ARG(user));
+    question.group = tt_xasprintf("site:%s", home_name);
+    question.path = tt_str_xdup(path);
+    question.accept = accept.len > 0 ? tt_str_xdup(accept) : NULL;
+    *ret_question = question;
+    return TT_OK;
+}
+
+int question_refuse(struct tt_buf *buf, const struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 64 << 10);
+    struct tt_status status = {0};
+    tt_status_from_err(&status, err, arena);
+    tt_buf_reset(buf);
+    tt_status_write(buf, &status);
+    return status.http_code;
+}
+
+/* From behind `mark` to the next `end`; "" when there is no such thing. */
+static struct tt_str cut_out(struct tt_str text, struct tt_str mark, char end)
+{
+    ptrdiff_t at = tt_str_find_str(text, mark);
+    struct tt_str rest = tt_str_skip(text, at >= 0 ? (size_t)at + mark.len : text.len);
+    ptrdiff_t size = tt_str_find(rest, end);
+    return tt_str_head(rest, size > 0 ? (size_t)size : 0);
+}
+
+/* An administrator copies it into a shell; much of it is as the client wrote it. */
+static bool is_plain(struct tt_str word)
+{
+    for (size_t i = 0; i < word.len; i++) {
+        if (word.ptr[i] == '\0' || strchr(PLAIN, word.ptr[i]) == NULL) {
+            return false;
+        }
+    }
+    return word.len == 0 || word.ptr[0] != '-'; /* nor an option */
+}
+
+/* `tuttictl why --can` looks for what is missing, and prints the commands that would do. */
+static bool advise_to_grant(const struct question *question, struct tt_str message,
+                            struct tt_buf *text)
+{
+    struct tt_str verb = cut_out(message, TT_STR("\" cannot "), ' ');
+    struct tt_str subresource = cut_out(message, TT_STR(" resource \""), '"');
+    struct tt_str ns = cut_out(message, TT_STR(" in the namespace \""), '"');
+    struct tt_str resource = cut_out(message, TT_STR(" path \""), '"');
+    if (resource.len == 0) {
+        (void)tt_str_cut(&subresource, '/', &resource); /* it may have none */
+    }
+    if (!is_plain(tt_str_c(question->user)) || !is_plain(verb) || !is_plain(resource) ||
+        !is_plain(subresource) || !is_plain(ns)) {
+        return false;
+    }
+    tt_buf_printf(text,
+                  "this site decides what %s may do here. Its administrators see how to allow it: "
+                  "tuttictl why --can %s %.*s %.*s",
+                  question->user, question->user, TT_STR_ARG(verb), TT_STR_ARG(resource));
+    if (subresource.len > 0) {
+        tt_buf_printf(text, " --subresource=%.*s", TT_STR_ARG(subresource));
+    }
+    if (ns.len > 0) {
+        tt_buf_printf(text, " -n %.*s", TT_STR_ARG(ns));
+    }
+    return true;
+}
+
+bool question_advise(const struct question *question, struct tt_str refusal, struct tt_buf *text)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    if (tt_json_read(arena, refusal, &doc, NULL) != TT_OK) {
+        return false;
+    }
+    struct tt_str message = tt_json_get_str(yyjson_doc_get_root(doc), "message");
+    if (tt_str_find_str(message, TT_STR("\" cannot impersonate resource ")) >= 0) {
+        tt_buf_printf(text,
+                      "this site has not let %s in: its administrators name whom its link speaks "
+                      "for, see \"Looking into a site\" in docs/guides/sites/sites.md",
+                      question->user);
+        return true;
+    }
+    if (!tt_str_eq_c(cut_out(message, TT_STR(" User \""), '"'), question->user)) {
+        return false; /* a quota, a policy: it says itself what is wrong */
+    }
+    return advise_to_grant(question, message, text);
+}
+
+void question_log(const struct question *question, int status)
+{
+    struct tt_str rest = tt_str_c(question->path);
+    struct tt_str path;
+    bool is_session = question->upgrade != NULL;
+    if ((question->is_change || is_session) && tt_str_cut(&rest, '?', &path)) {
+        TT_LOG(TT_LOG_INFO, "site",
+               is_session ? "somebody of home asked for a session"
+                          : "somebody of home asked for a change",
+               TT_F_C("user", question->user),
+               TT_F_C("method", question->is_change ? question->method
+                                : question->is_post ? "POST"
+                                                    : "GET"),
+               TT_F_STR("path", path), TT_F_I64("status", status));
+    }
+}
+
+void question_fini(struct question *question)
+{
+    tt_free(question->user);
+    tt_free(question->group);
+    tt_free(question->path);
+    tt_free(question->accept);
+    tt_free(question->method);
+    tt_free(question->type);
+    tt_free(question->key);
+    tt_free(question->upgrade);
+    tt_free(question->header);
+}

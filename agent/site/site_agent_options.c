@@ -1,0 +1,102 @@
+/* Parsing of `tuttid site`'s command line; every default is said in the help text. */
+#include "agent/site/site_agent_options.h"
+
+#include <stdio.h>
+
+enum { OPTION_COUNT = 9, COMMAND_ONLY = 2 };
+
+static void fill_table(struct link_options *o, struct tt_option table[OPTION_COUNT])
+{
+    const struct tt_option options[OPTION_COUNT] = {
+        {"name", 'n', TT_OPTION_STRING, &o->home.name, "NAME",
+         "this site's name, as it joined (required)"},
+        {"home", 0, TT_OPTION_STRING, &o->home.servers, "URL,…",
+         "servers of the cluster that the site reports to (required)"},
+        {"home-pki", 0, TT_OPTION_STRING, &o->home.pki, "DIR",
+         "what `tuttictl site join` wrote: NAME.crt, NAME.key, ca.crt (required)"},
+        {"server", 's', TT_OPTION_STRING, &o->here.servers, "URL,…",
+         "servers of the cluster that this is (required)"},
+        {"user", 'u', TT_OPTION_STRING, &o->here.name, "NAME",
+         "who acts in this cluster; what he may is what the site lets its home do [site]"},
+        {"pki", 0, TT_OPTION_STRING, &o->here.pki, "DIR",
+         "his USER.crt and USER.key, and this cluster's ca.crt (required)"},
+        {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
+         "debug, info, warn or error [info]"},
+        {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
+         "options from there, each a line \"name = value\"; those given here win"},
+        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "show this help"},
+    };
+    memcpy(table, options, sizeof options);
+}
+
+void link_options_help(struct tt_buf *buf)
+{
+    struct link_options none = {.log_level = NULL};
+    struct tt_option table[OPTION_COUNT];
+    fill_table(&none, table);
+    tt_buf_c(buf, "Usage: tuttid site [OPTIONS]\n\nReports how this cluster is to another one, its "
+                  "home, and runs what that\nwants it to. Connections go out only.\n\n");
+    const struct tt_option_set set = {table, OPTION_COUNT};
+    tt_options_help(&set, buf);
+    tt_buf_c(buf,
+             "\nBoth certificates are renewed before they end. When the home cannot be reached, "
+             "this cluster goes on as it is.\n");
+}
+
+static int check_side(struct link_side *side, enum tt_role role, const char *option,
+                      struct tt_err *err)
+{
+    int r = agent_servers_parse(side->servers, option, side->endpoint, &side->endpoint_count, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (side->endpoint_count == 0 || side->pki == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%s and its directory of certificates are required: see "
+                       "tuttid site --help",
+                       option);
+    }
+    int size =
+        snprintf(side->cert_path, sizeof side->cert_path, "%s/%s.crt", side->pki, side->name);
+    if (size < 0 || (size_t)size >= sizeof side->cert_path) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the path of %s.crt is too long", side->name);
+    }
+    /* as long, or shorter */
+    (void)snprintf(side->key_path, sizeof side->key_path, "%s/%s.key", side->pki, side->name);
+    size = snprintf(side->ca_path, sizeof side->ca_path, "%s/ca.crt", side->pki);
+    side->files = (struct identity_files){.role = role,
+                                          .name = side->name,
+                                          .cert_path = side->cert_path,
+                                          .key_path = side->key_path,
+                                          .ca_path = side->ca_path};
+    return size > 0 && (size_t)size < sizeof side->ca_path
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST, "the path of ca.crt is too long");
+}
+
+int link_options_parse(int argc, char **argv, struct link_options *ret, struct tt_err *err)
+{
+    struct link_options *o = ret;
+    *o = (struct link_options){.here = {.name = "site"}, .log_level = "info"};
+    struct tt_option table[OPTION_COUNT];
+    fill_table(o, table);
+    const struct tt_option_set set = {table, OPTION_COUNT};
+    int r = tt_options_parse_daemon(&set, COMMAND_ONLY, argc, argv, &o->config, err);
+    if (r != TT_OK || o->help) {
+        return r;
+    }
+    if (o->home.name == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--name is required: see tuttid site --help");
+    }
+    if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--log-level: debug, info, warn or error");
+    }
+    r = check_side(&o->home, TT_IDENTITY_SITE, "--home", err);
+    return r == TT_OK ? check_side(&o->here, TT_IDENTITY_USER, "--server", err) : r;
+}
+
+void link_options_free(struct link_options *options)
+{
+    tt_buf_fini(&options->config.text);
+    tt_free(options);
+}

@@ -1,0 +1,355 @@
+/* One entry for each PersistentVolume, found by its name and, while a claim has it, by the claim.
+ *
+ *   kept ──it is over──▶ removing ──directory is gone──▶ telling ──servers know──▶ told
+ *                  ▲─────────┴──────────any failure─────────┘ */
+#include "agent/volumes/claims.h"
+
+#include <stdio.h>
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "model/kinds/storage/volume.h"
+#include "model/schema/quantity.h"
+
+enum { VOLUMES_MAX = 200000, ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, RETRY_MS = 10000 };
+
+enum end { KEPT, REMOVING, TELLING, TOLD };
+struct volume {
+    char *claim;      /* "namespace/name" of the claim that has it; owned; "": none */
+    char *node;       /* where it is; owned; "": anywhere */
+    char *directory;  /* absolute; owned; "": this node cannot mount it */
+    char *type;       /* of a hostPath; owned */
+    int64_t size;     /* bytes */
+    bool is_made;     /* its directory is ours */
+    bool is_new;      /* the servers do not know yet that it was made */
+    bool is_over;     /* and has to go */
+    bool is_told;     /* the servers know that it is gone */
+    enum end end;     /* how far that is */
+    uint64_t due_ms;  /* monotonic; not before this */
+    uint64_t tell_ms; /* likewise, of telling that it was made */
+};
+struct claims {
+    struct claims_config config; /* as given */
+    struct files files;          /* removals */
+    struct tt_map *by_name;      /* name → struct volume, owned */
+    struct tt_map *by_claim;     /* "namespace/name" → the same, borrowed */
+    bool is_stopped;             /* there is no client any more */
+};
+/* The end of one volume's directory; the volume may be forgotten meanwhile. */
+struct removal {
+    struct files_job job;  /* removes it */
+    struct claims *claims; /* kept */
+    char *name;            /* of the volume; owned */
+    char *directory;       /* owned */
+};
+
+/* ---- what is known ---- */
+
+static void volume_free(void *value)
+{
+    struct volume *volume = value;
+    tt_free(volume->claim);
+    tt_free(volume->node);
+    tt_free(volume->directory);
+    tt_free(volume->type);
+    tt_free(volume);
+}
+
+struct claims *claims_new(const struct claims_config *config)
+{
+    struct claims *claims = TT_NEW(struct claims);
+    claims->config = *config;
+    files_init(&claims->files, config->loop);
+    claims->by_name = tt_map_new(VOLUMES_MAX, volume_free);
+    claims->by_claim = tt_map_new(VOLUMES_MAX, NULL);
+    return claims;
+}
+
+void claims_stop(struct claims *claims)
+{
+    if (claims != NULL) {
+        claims->is_stopped = true;
+    }
+}
+
+void claims_free(struct claims *claims)
+{
+    if (claims != NULL) {
+        TT_ASSERT(files_idle(&claims->files));
+        tt_map_free(claims->by_claim);
+        tt_map_free(claims->by_name);
+        tt_free(claims);
+    }
+}
+
+static char *join(struct tt_str head, const char *between, struct tt_str tail)
+{
+    size_t size = head.len + strlen(between) + tail.len + 1;
+    char *text = tt_xmalloc(size);
+    (void)snprintf(text, size, "%.*s%s%.*s", TT_STR_ARG(head), between, TT_STR_ARG(tail));
+    return text;
+}
+
+static char *directory_of(const struct claims *claims, const struct volume *volume,
+                          yyjson_val *spec, struct tt_str name)
+{
+    struct tt_str host = tt_json_get_str(spec, "hostPath.path");
+    return volume->is_made ? join(tt_str_c(claims->config.root), "/" TT_VOLUME_DIRECTORY, name)
+                           : tt_str_xdup(host.len > 0 ? host : tt_json_get_str(spec, "local.path"));
+}
+
+static struct volume *read_volume(const struct claims *claims, struct tt_str name, yyjson_val *root)
+{
+    struct volume *volume = TT_NEW(struct volume);
+    yyjson_val *spec = yyjson_obj_get(root, "spec");
+    bool is_bound = tt_str_eq_c(tt_json_get_str(root, "status.phase"), "Bound");
+    struct tt_quantity size;
+    volume->claim = is_bound ? join(tt_json_get_str(spec, "claimRef.namespace"), "/",
+                                    tt_json_get_str(spec, "claimRef.name"))
+                             : tt_str_xdup(TT_STR(""));
+    volume->node = tt_str_xdup(tt_volume_node(spec));
+    volume->is_made = tt_volume_is_made(spec, name);
+    volume->is_new =
+        volume->is_made && !tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_MADE);
+    volume->directory = directory_of(claims, volume, spec, name);
+    volume->type = tt_str_xdup(yyjson_obj_get(spec, "local") != NULL
+                                   ? TT_STR("Directory") /* a disk that is not mounted, say */
+                                   : tt_json_get_str(spec, "hostPath.type"));
+    volume->is_over = volume->is_made && strcmp(volume->node, claims->config.node_name) == 0 &&
+                      tt_volume_is_over(root);
+    volume->is_told = tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_REMOVED);
+    if (!tt_quantity_parse(tt_json_get_str(spec, "capacity.storage"), &size) ||
+        !tt_quantity_value(&size, &volume->size)) {
+        volume->size = 0; /* the API has checked it: beyond 64 bits, say */
+    }
+    return volume;
+}
+
+static bool is_here(const struct claims *claims, const struct volume *volume)
+{
+    return volume->node[0] == '\0' || strcmp(volume->node, claims->config.node_name) == 0;
+}
+
+void claims_volume_gone(struct claims *claims, struct tt_str name)
+{
+    struct volume *volume = tt_map_get(claims->by_name, name);
+    if (volume != NULL) {
+        if (tt_map_get(claims->by_claim, tt_str_c(volume->claim)) == volume) {
+            (void)tt_map_remove(claims->by_claim, tt_str_c(volume->claim)); /* it is there */
+        }
+        (void)tt_map_remove(claims->by_name, name); /* likewise */
+    }
+}
+
+static void end_volume(struct claims *claims, struct tt_str name, struct volume *volume);
+
+void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_str json)
+{
+    const struct volume *old = tt_map_get(claims->by_name, name);
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (tt_json_read(arena, json, &doc, &err) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "claims", "a volume cannot be read", TT_F_STR("name", name),
+               TT_F_ERR(&err));
+        return; /* what was known stays */
+    }
+    struct volume *volume = read_volume(claims, name, yyjson_doc_get_root(doc));
+    bool is_new = volume->claim[0] != '\0' && is_here(claims, volume) &&
+                  (old == NULL || strcmp(old->claim, volume->claim) != 0);
+    volume->end = old != NULL ? old->end : KEPT;
+    if (volume->is_over && (volume->end == KEPT || volume->end == TOLD)) {
+        volume->end = volume->is_told ? TOLD : KEPT; /* a restore forgets what they were told */
+    }
+    volume->due_ms = old != NULL ? old->due_ms : 0;
+    volume->tell_ms = old != NULL ? old->tell_ms : 0;
+    claims_volume_gone(claims, name);
+    if (tt_map_set(claims->by_name, name, volume, &err) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "claims", "too many volumes", TT_F_STR("name", name), TT_F_ERR(&err));
+        volume_free(volume);
+        return;
+    }
+    if (volume->claim[0] != '\0') {
+        int r = tt_map_set(claims->by_claim, tt_str_c(volume->claim), volume, &err);
+        TT_ASSERT(r == TT_OK); /* it has as much room */
+    }
+    end_volume(claims, name, volume);
+    if (is_new) {
+        claims->config.changed(claims->config.ctx);
+    }
+}
+
+static int find(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed *ret_claimed,
+                struct tt_err *err)
+{
+    const struct claims *claims = ctx;
+    char *key = join(ns, "/", claim);
+    const struct volume *volume = tt_map_get(claims->by_claim, tt_str_c(key));
+    tt_free(key);
+    if (volume == NULL) {
+        return TT_FAIL(
+            err, TT_EBUSY,
+            "persistentvolumeclaim \"%.*s\" has no volume yet (a pod that names its node "
+            "itself does not make one)",
+            TT_STR_ARG(claim));
+    }
+    if (!is_here(claims, volume)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the volume of persistentvolumeclaim \"%.*s\" is on node %s",
+                       TT_STR_ARG(claim), volume->node);
+    }
+    if (volume->directory[0] != '/') {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the volume of persistentvolumeclaim \"%.*s\" is neither local nor hostPath",
+                       TT_STR_ARG(claim));
+    }
+    *ret_claimed = (struct claimed){.directory = volume->directory,
+                                    .type = volume->type,
+                                    .is_made = volume->is_made,
+                                    .is_new = volume->is_new,
+                                    .size = volume->size};
+    return TT_OK;
+}
+
+struct claim_source claims_source(struct claims *claims)
+{
+    return (struct claim_source){.find = find, .ctx = claims};
+}
+
+/* ---- the end of a volume ---- */
+
+static void removal_free(struct removal *removal)
+{
+    tt_free(removal->name);
+    tt_free(removal->directory);
+    tt_free(removal);
+}
+
+static void reach(struct removal *removal, enum end end)
+{
+    struct claims *claims = removal->claims;
+    struct volume *volume = tt_map_get(claims->by_name, tt_str_c(removal->name));
+    if (volume != NULL) {
+        volume->end = end;
+        volume->due_ms = tt_clock_ms(claims->config.clock) + RETRY_MS;
+    }
+}
+
+static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+{
+    struct removal *removal = ctx;
+    (void)answer; /* the status is enough */
+    bool is_known = err == NULL && status >= 200 && status < 300;
+    if (!is_known) {
+        TT_LOG(TT_LOG_WARN, "claims", "the servers cannot be told yet that a volume is removed",
+               TT_F_C("name", removal->name), TT_F_I64("status", status));
+    }
+    reach(removal, is_known ? TOLD : KEPT);
+    removal_free(removal);
+}
+
+/* reason is a literal. */
+static int say(struct claims *claims, struct tt_str name, const char *reason,
+               void (*done)(void *ctx, int status, struct tt_str answer, const struct tt_err *err),
+               void *ctx)
+{
+    static const struct tt_api_resource volumes = {"", "v1", "persistentvolumes"};
+    char body[64];
+    (void)snprintf(body, sizeof body, "{\"status\":{\"reason\":\"%s\"}}", reason);
+    const struct request request = {.method = "PATCH",
+                                    .resource = &volumes,
+                                    .name = name,
+                                    .subresource = TT_STR("status"),
+                                    .body = tt_str_c(body),
+                                    .content_type = REQUEST_MERGE_PATCH,
+                                    .done = done,
+                                    .ctx = ctx};
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = claims->is_stopped ? TT_FAIL(&err, TT_EUNAVAILABLE, "the next start of the agent does")
+                               : claims->config.send(claims->config.client, &request, &err);
+    if (r != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "claims", "the servers cannot be told of a volume yet",
+               TT_F_STR("name", name), TT_F_ERR(&err));
+    }
+    return r;
+}
+
+static void tell(struct removal *removal)
+{
+    reach(removal, TELLING);
+    if (say(removal->claims, tt_str_c(removal->name), TT_VOLUME_REMOVED, told, removal) != TT_OK) {
+        reach(removal, KEPT);
+        removal_free(removal);
+    }
+}
+
+static int remove_directory(struct files_job *job, struct tt_err *err)
+{
+    const struct removal *removal = job->ctx;
+    return tt_dir_remove_tree(removal->directory, err);
+}
+
+static void removed(struct files_job *job, const struct tt_err *err)
+{
+    struct removal *removal = job->ctx;
+    if (err != NULL) {
+        TT_LOG(TT_LOG_WARN, "claims", "the directory of a volume cannot be removed yet",
+               TT_F_C("name", removal->name), TT_F_ERR(err));
+        reach(removal, KEPT);
+        removal_free(removal);
+        return;
+    }
+    TT_LOG(TT_LOG_INFO, "claims", "the directory of a volume is removed",
+           TT_F_C("name", removal->name));
+    tell(removal);
+}
+
+static void end_volume(struct claims *claims, struct tt_str name, struct volume *volume)
+{
+    if (!volume->is_over || volume->end != KEPT ||
+        tt_clock_ms(claims->config.clock) < volume->due_ms) {
+        return;
+    }
+    struct removal *removal = TT_NEW(struct removal);
+    removal->claims = claims;
+    removal->name = tt_str_xdup(name);
+    removal->directory = tt_xstrndup(volume->directory, strlen(volume->directory));
+    removal->job.work = remove_directory;
+    removal->job.done = removed;
+    removal->job.ctx = removal;
+    (void)snprintf(removal->job.pod, sizeof removal->job.pod, "%.63s", removal->name);
+    volume->end = REMOVING;
+    files_run(&claims->files, &removal->job);
+}
+
+static void made_is_told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+{
+    (void)ctx;    /* the volume itself comes back with it; otherwise it is told again */
+    (void)status; /* likewise */
+    (void)answer;
+    (void)err;
+}
+
+static void tell_if_made(struct claims *claims, struct tt_str name, struct volume *volume)
+{
+    uint64_t now_ms = tt_clock_ms(claims->config.clock);
+    if (volume->is_new && volume->claim[0] != '\0' && is_here(claims, volume) &&
+        now_ms >= volume->tell_ms && tt_path_exists(volume->directory)) {
+        volume->tell_ms = now_ms + RETRY_MS;
+        (void)say(claims, name, TT_VOLUME_MADE, made_is_told, claims); /* again later */
+    }
+}
+
+void claims_tick(struct claims *claims)
+{
+    size_t cursor = 0;
+    struct tt_str name;
+    void *value;
+    while (tt_map_next(claims->by_name, &cursor, &name, &value)) {
+        tell_if_made(claims, name, value);
+        end_volume(claims, name, value);
+    }
+}

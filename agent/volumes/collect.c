@@ -1,0 +1,293 @@
+/* Collectors add files one by one; each kind of source is one function. The files' paths are
+ * checked when they are committed. */
+#include "agent/volumes/collect.h"
+
+#include "agent/pod/resource_field.h"
+#include "base/buf.h"
+#include "lib/json/json.h"
+
+enum { FILE_MODE = 0644, GROUP_READS = 0040 };
+
+struct collector {
+    const struct env_context *context; /* borrowed; the pod and its sources */
+    struct tt_arena *arena;            /* the caller's; of paths and bytes */
+    struct project_file *files;        /* PROJECT_FILES_MAX */
+    size_t count;                      /* filled of files */
+    unsigned mode;                     /* of files that name none */
+    unsigned group;                    /* the pod's fsGroup, which reads them; 0: none */
+};
+
+static int add_file(struct collector *collector, struct tt_str path, struct tt_str bytes,
+                    unsigned mode, struct tt_err *err)
+{
+    const char *copy = tt_arena_strndup(collector->arena, path.ptr, path.len);
+    if (copy == NULL || collector->count == PROJECT_FILES_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the volume has too many files");
+    }
+    mode |= collector->group > 0 ? GROUP_READS : 0;
+    collector->files[collector->count++] =
+        (struct project_file){copy, bytes, mode, collector->group};
+    return TT_OK;
+}
+
+static unsigned mode_of(yyjson_val *object, const char *name, unsigned fallback)
+{
+    int64_t mode = tt_json_get_i64(object, name, (int64_t)fallback);
+    return mode >= 0 && mode <= 0777 ? (unsigned)mode : fallback;
+}
+
+/* Text of data; base64 of a Secret's data and of binaryData. */
+static int bytes_of(struct collector *collector, struct tt_str text, bool is_base64,
+                    struct tt_str *ret_bytes, struct tt_err *err)
+{
+    int r = budget_spend(collector->context->budget, text.len / (is_base64 ? 8 : 16) + 1, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!is_base64) {
+        char *copy = tt_arena_strndup(collector->arena, text.ptr ? text.ptr : "", text.len);
+        *ret_bytes = tt_str(copy, text.len);
+        return copy != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the volume is too large");
+    }
+    char *out = tt_arena_alloc(collector->arena, text.len + 1);
+    ptrdiff_t size = out != NULL ? tt_base64_decode(text, out, text.len) : -1;
+    if (size < 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "a value of the volume is no base64");
+    }
+    *ret_bytes = tt_str(out, (size_t)size);
+    return TT_OK;
+}
+
+/* item: {key, path, mode} of a volume's items. */
+static int add_item(struct collector *collector, yyjson_val *object, bool is_secret,
+                    yyjson_val *item, struct tt_err *err)
+{
+    struct tt_str key = tt_json_get_str(item, "key");
+    struct tt_str bytes;
+    struct budget *budget = collector->context->budget;
+    yyjson_val *value;
+    bool is_base64 = is_secret;
+    int r = budget_member(budget, yyjson_obj_get(object, "data"), key, &value, err);
+    if (r == TT_OK && value == NULL && !is_secret) {
+        r = budget_member(budget, yyjson_obj_get(object, "binaryData"), key, &value, err);
+        is_base64 = true;
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (value == NULL) {
+        return TT_FAIL(err, TT_ENOTFOUND, "references non-existent key: %.*s", TT_STR_ARG(key));
+    }
+    r = bytes_of(collector, tt_json_str_of(value), is_base64, &bytes, err);
+    return r != TT_OK ? r
+                      : add_file(collector, tt_json_get_str(item, "path"), bytes,
+                                 mode_of(item, "mode", collector->mode), err);
+}
+
+static int add_map(struct collector *collector, yyjson_val *map, bool is_base64, struct tt_err *err)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *key;
+    yyjson_val *value;
+    yyjson_obj_foreach(map, index, count, key, value)
+    {
+        struct tt_str bytes;
+        int r = bytes_of(collector, tt_json_str_of(value), is_base64, &bytes, err);
+        if (r == TT_OK) {
+            r = add_file(collector, tt_json_str_of(key), bytes, collector->mode, err);
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+/* source: the configMap or secret part of a volume or of a projected source. */
+static int add_object(struct collector *collector, yyjson_val *source, const char *name_member,
+                      bool is_secret, struct tt_err *err)
+{
+    const struct env_context *context = collector->context;
+    bool optional = yyjson_is_true(yyjson_obj_get(source, "optional"));
+    const struct ref_query query = {is_secret ? POD_SECRET : POD_CONFIG_MAP, optional,
+                                    tt_json_get_str(source, name_member)};
+    yyjson_val *object;
+    int r = ref_find(&context->refs, context->pod, &query, &object, err);
+    if (r != TT_OK || object == NULL) {
+        return r;
+    }
+    yyjson_val *items = yyjson_obj_get(source, "items");
+    if (yyjson_arr_size(items) == 0) {
+        r = add_map(collector, yyjson_obj_get(object, "data"), is_secret, err);
+        return r != TT_OK || is_secret
+                   ? r
+                   : add_map(collector, yyjson_obj_get(object, "binaryData"), true, err);
+    }
+    size_t index;
+    size_t count;
+    yyjson_val *item;
+    yyjson_arr_foreach(items, index, count, item)
+    {
+        r = add_item(collector, object, is_secret, item, err);
+        if (r != TT_OK && !(r == TT_ENOTFOUND && optional)) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+/* metadata.labels and .annotations as a whole are lines KEY="VALUE". */
+static const char *map_text(struct collector *collector, const char *dotted)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    size_t index;
+    size_t count;
+    yyjson_val *key;
+    yyjson_val *value;
+    yyjson_obj_foreach(tt_json_get(collector->context->pod->root, dotted), index, count, key, value)
+    {
+        tt_buf_printf(&text, "%s%s=", text.len > 0 ? "\n" : "", yyjson_get_str(key));
+        tt_json_write(&text, value); /* in quotes, with line breaks and quotes escaped */
+    }
+    return tt_buf_ok(&text) ? tt_arena_strndup(collector->arena, text.ptr ? text.ptr : "", text.len)
+                            : NULL;
+}
+
+static int downward_value(struct collector *collector, yyjson_val *item, const char **ret_value,
+                          struct tt_err *err)
+{
+    struct tt_str field = tt_json_get_str(item, "fieldRef.fieldPath");
+    yyjson_val *resource = yyjson_obj_get(item, "resourceFieldRef");
+    if (resource != NULL) {
+        return resource_field(collector->context, NULL, resource, collector->arena, ret_value, err);
+    }
+    if (!tt_str_eq_c(field, "metadata.labels") && !tt_str_eq_c(field, "metadata.annotations")) {
+        return env_field(collector->context, field, collector->arena, ret_value, err);
+    }
+    TT_AUTO_FREE char *dotted = tt_str_xdup(field);
+    *ret_value = map_text(collector, dotted);
+    return *ret_value != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the volume is too large");
+}
+
+static int add_downward(struct collector *collector, yyjson_val *items, struct tt_err *err)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *item;
+    yyjson_arr_foreach(items, index, count, item)
+    {
+        const char *value = NULL;
+        int r = downward_value(collector, item, &value, err);
+        if (r == TT_OK) {
+            r = budget_spend(collector->context->budget, strlen(value) / 4 + 1, err);
+        }
+        if (r == TT_OK) {
+            r = add_file(collector, tt_json_get_str(item, "path"), tt_str_c(value),
+                         mode_of(item, "mode", collector->mode), err);
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+static int add_token(struct collector *collector, yyjson_val *part, struct tt_err *err)
+{
+    const struct token_source *tokens = &collector->context->tokens;
+    const struct token_wish wish = {.pod = collector->context->pod,
+                                    .audience = tt_json_get_str(part, "audience"),
+                                    .life_s = tt_json_get_i64(part, "expirationSeconds", 3600)};
+    struct tt_str token;
+    struct tt_str copy;
+    int r = tokens->get != NULL ? tokens->get(tokens->ctx, &wish, &token, err)
+                                : TT_FAIL(err, TT_EBADREQUEST, "tokens are not supported here");
+    if (r == TT_OK) {
+        r = bytes_of(collector, token, false, &copy, err);
+    }
+    return r != TT_OK
+               ? r
+               : add_file(collector, tt_json_get_str(part, "path"), copy, collector->mode, err);
+}
+
+static int add_sources(struct collector *collector, yyjson_val *sources, struct tt_err *err)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *source;
+    yyjson_arr_foreach(sources, index, count, source)
+    {
+        yyjson_val *part;
+        int r;
+        if ((part = yyjson_obj_get(source, "configMap")) != NULL) {
+            r = add_object(collector, part, "name", false, err);
+        } else if ((part = yyjson_obj_get(source, "secret")) != NULL) {
+            r = add_object(collector, part, "name", true, err);
+        } else if ((part = yyjson_obj_get(source, "downwardAPI")) != NULL) {
+            r = add_downward(collector, yyjson_obj_get(part, "items"), err);
+        } else if ((part = yyjson_obj_get(source, "serviceAccountToken")) != NULL) {
+            r = add_token(collector, part, err);
+        } else {
+            r = TT_FAIL(err, TT_EBADREQUEST, "a projected source is not supported");
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+yyjson_val *collect_part(yyjson_val *volume)
+{
+    static const char *const names[] = {"configMap", "secret", "projected", "downwardAPI"};
+    yyjson_val *part = NULL;
+    for (size_t i = 0; part == NULL && i < sizeof names / sizeof names[0]; i++) {
+        part = yyjson_obj_get(volume, names[i]);
+    }
+    return part;
+}
+
+bool collect_is_secret(yyjson_val *volume)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *source;
+    if (yyjson_obj_get(volume, "secret") != NULL) {
+        return true;
+    }
+    yyjson_arr_foreach(tt_json_get(volume, "projected.sources"), index, count, source)
+    {
+        if (yyjson_obj_get(source, "secret") != NULL ||
+            yyjson_obj_get(source, "serviceAccountToken") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int collect_files(const struct env_context *context, yyjson_val *volume, struct tt_arena *arena,
+                  struct collected *ret_files, struct tt_err *err)
+{
+    yyjson_val *part = collect_part(volume);
+    struct collector collector = {.context = context,
+                                  .arena = arena,
+                                  .mode = mode_of(part, "defaultMode", FILE_MODE),
+                                  .group = pod_fs_group(context->pod)};
+    collector.files = tt_arena_alloc(arena, PROJECT_FILES_MAX * sizeof *collector.files);
+    int r;
+    if (collector.files == NULL) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "the volume is too large");
+    } else if (yyjson_obj_get(volume, "configMap") != NULL) {
+        r = add_object(&collector, part, "name", false, err);
+    } else if (yyjson_obj_get(volume, "secret") != NULL) {
+        r = add_object(&collector, part, "secretName", true, err);
+    } else if (yyjson_obj_get(volume, "projected") != NULL) {
+        r = add_sources(&collector, yyjson_obj_get(part, "sources"), err);
+    } else {
+        r = add_downward(&collector, yyjson_obj_get(part, "items"), err);
+    }
+    *ret_files = (struct collected){.files = collector.files, .count = collector.count};
+    return r;
+}

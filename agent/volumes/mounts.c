@@ -1,0 +1,467 @@
+#include "agent/volumes/mounts.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "agent/pod/expand.h"
+#include "agent/volumes/atomic_writer.h"
+#include "agent/volumes/collect.h"
+#include "agent/volumes/hosts_file.h"
+#include "agent/volumes/unmount.h"
+#include "base/file.h"
+
+enum {
+    LOOK_WORK = 4, /* to look at one volume for a mount */
+    PRIVATE_MODE = 0700,
+    MESSAGE_MODE = 0666, /* whoever the container runs as writes it */
+    HOSTS_MODE = 0644,
+    PROPAGATION_PRIVATE = 0,
+    PROPAGATION_FROM_HOST = 1,
+    PROPAGATION_BOTH = 2,
+};
+
+#define HOSTS_FILE "/etc/hosts"
+
+struct planner {
+    const char *root;                   /* the data directory */
+    const struct env_context *context;  /* borrowed; the pod */
+    struct tt_arena *arena;             /* the caller's */
+    struct rt_container_config *config; /* the caller's: what is filled in */
+    struct mount_parts *parts;          /* the caller's: what is to be made */
+    struct expander *variables;         /* of subPathExpr */
+};
+
+static int too_many(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "too many mounts");
+}
+
+/* ---- planning ---- */
+
+static yyjson_val *find_volume(const struct pod *pod, struct tt_str name)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *volume;
+    yyjson_arr_foreach(yyjson_obj_get(pod->spec, "volumes"), index, count, volume)
+    {
+        if (tt_str_eq(tt_json_get_str(volume, "name"), name)) {
+            return volume;
+        }
+    }
+    return NULL;
+}
+
+static int host_path(const struct planner *planner, yyjson_val *volume, const char **ret_path,
+                     struct tt_err *err)
+{
+    char path[VOLUMES_PATH_SIZE];
+    struct tt_str given = tt_json_get_str(volume, "hostPath.path");
+    int r = TT_OK;
+    if (given.len == 0) {
+        r = volumes_path(planner->root, planner->context->pod, tt_json_get_str(volume, "name"),
+                         path, err);
+        given = tt_str_c(path);
+    }
+    if (r == TT_OK) {
+        *ret_path = tt_arena_strndup(planner->arena, given.ptr, given.len);
+    }
+    return r != TT_OK || *ret_path != NULL ? r : too_many(err);
+}
+
+/* subPath, or subPathExpr with the container's variables; "" when there is neither. */
+static int sub_path_of(const struct planner *planner, yyjson_val *item, const char **ret_path,
+                       struct tt_err *err)
+{
+    struct tt_str plain = tt_json_get_str(item, "subPath");
+    struct tt_str expression = tt_json_get_str(item, "subPathExpr");
+    const char *path = "";
+    if (expression.len > 0) {
+        int r = expander_value(planner->variables, expression, &path, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        if (strstr(path, "$(") != NULL) {
+            return TT_FAIL(err, TT_EBADREQUEST, "subPathExpr \"%.*s\" names an unknown variable",
+                           TT_STR_ARG(tt_str_head(expression, 128)));
+        }
+    } else if (plain.len > 0) {
+        path = tt_arena_strndup(planner->arena, plain.ptr, plain.len);
+    }
+    if (path == NULL) {
+        return too_many(err);
+    }
+    *ret_path = path;
+    return path[0] == '\0' || project_path_valid(path)
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST, "subPath \"%.128s\" is no path below its volume",
+                         path);
+}
+
+static int add_part(const struct planner *planner, yyjson_val *volume, const char *sub_path,
+                    struct rt_mount *mount, struct tt_err *err)
+{
+    struct mount_parts *parts = planner->parts;
+    const char *target = tt_arena_printf(
+        planner->arena, "%s/%s.%zu", parts->directory,
+        planner->context->pod->containers[planner->config->index].name, parts->count);
+    if (target == NULL) {
+        return too_many(err);
+    }
+    parts->parts[parts->count++] = (struct mount_part){.target = target,
+                                                       .volume = mount->host_path,
+                                                       .sub_path = sub_path,
+                                                       .is_made = collect_part(volume) == NULL};
+    mount->host_path = target;
+    return TT_OK;
+}
+
+static int propagation_of(const struct planner *planner, yyjson_val *item, int *ret_propagation,
+                          struct tt_err *err)
+{
+    struct tt_str said = tt_json_get_str(item, "mountPropagation");
+    const struct pod_container *own = &planner->context->pod->containers[planner->config->index];
+    *ret_propagation = tt_str_eq_c(said, "Bidirectional")     ? PROPAGATION_BOTH
+                       : tt_str_eq_c(said, "HostToContainer") ? PROPAGATION_FROM_HOST
+                                                              : PROPAGATION_PRIVATE;
+    if (*ret_propagation == PROPAGATION_BOTH &&
+        !yyjson_is_true(tt_json_get(own->spec, "securityContext.privileged"))) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "mountPropagation: Bidirectional is for privileged ones");
+    }
+    if (tt_str_eq_c(tt_json_get_str(item, "recursiveReadOnly"), "Enabled")) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "recursiveReadOnly: Enabled: mounts below a mount cannot be made read-only");
+    }
+    return TT_OK;
+}
+
+static int plan_mount(const struct planner *planner, yyjson_val *item, struct rt_mount *ret_mount,
+                      struct tt_err *err)
+{
+    struct tt_str name = tt_json_get_str(item, "name");
+    struct tt_str target = tt_json_get_str(item, "mountPath");
+    yyjson_val *volume = find_volume(planner->context->pod, name);
+    const char *sub_path = "";
+    if (volume == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "volume \"%.*s\" is not in the pod", TT_STR_ARG(name));
+    }
+    int r = host_path(planner, volume, &ret_mount->host_path, err);
+    if (r == TT_OK) {
+        r = propagation_of(planner, item, &ret_mount->propagation, err);
+    }
+    if (r == TT_OK) {
+        r = sub_path_of(planner, item, &sub_path, err);
+    }
+    if (r == TT_OK && sub_path[0] != '\0') {
+        r = add_part(planner, volume, sub_path, ret_mount, err);
+    }
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "volume \"%.*s\"", TT_STR_ARG(name));
+    }
+    ret_mount->container_path = tt_arena_strndup(planner->arena, target.ptr, target.len);
+    ret_mount->read_only = collect_part(volume) != NULL ||
+                           yyjson_is_true(yyjson_obj_get(item, "readOnly")) ||
+                           yyjson_is_true(tt_json_get(volume, "persistentVolumeClaim.readOnly"));
+    return ret_mount->container_path != NULL ? TT_OK : too_many(err);
+}
+
+int mounts_message_path(const char *root, const char *uid, const char *container, uint32_t attempt,
+                        char out[VOLUMES_PATH_SIZE], struct tt_err *err)
+{
+    char pod[VOLUMES_PATH_SIZE];
+    int r = volumes_pod_path(root, uid, pod, err);
+    int size = r == TT_OK ? snprintf(out, VOLUMES_PATH_SIZE, "%s/parts/%s.message.%u", pod,
+                                     container, attempt)
+                          : 0;
+    return size < VOLUMES_PATH_SIZE ? r
+                                    : TT_FAIL(err, TT_EBADREQUEST, "a path of the pod is too long");
+}
+
+static bool is_taken(const struct rt_mount *mounts, size_t count, struct tt_str where)
+{
+    bool taken = false;
+    for (size_t i = 0; i < count && !taken; i++) {
+        taken = tt_str_eq_c(where, mounts[i].container_path);
+    }
+    return taken;
+}
+
+/* A hosts file of its own, unless a volume is mounted there or the node's is what the pod wants: a
+ * runtime would give every pod a copy of that, in which the pod's own name is missing. */
+static int plan_hosts(const struct planner *planner, struct rt_mount *mounts, size_t *count,
+                      struct tt_err *err)
+{
+    struct mount_parts *parts = planner->parts;
+    const struct pod *pod = planner->context->pod;
+    struct tt_str text = TT_STR_NONE;
+    bool has_aliases = yyjson_arr_size(yyjson_obj_get(pod->spec, "hostAliases")) > 0;
+    if ((pod->host_network && !has_aliases) || is_taken(mounts, *count, TT_STR(HOSTS_FILE))) {
+        return TT_OK;
+    }
+    int r = hosts_file_text(planner->context, HOSTS_FILE, planner->arena, &text, err);
+    const char *target = r == TT_OK
+                             ? tt_arena_printf(planner->arena, "%s/%s.hosts", parts->directory,
+                                               pod->containers[planner->config->index].name)
+                             : NULL;
+    if (r == TT_OK && target != NULL) {
+        parts->parts[parts->count++] = (struct mount_part){.target = target, .text = text};
+        mounts[(*count)++] = (struct rt_mount){.host_path = target, .container_path = HOSTS_FILE};
+    }
+    return r != TT_OK || target != NULL ? r : too_many(err);
+}
+
+/* The file of its last words, unless a volume is mounted there. */
+static int plan_message(const struct planner *planner, struct rt_mount *mounts, size_t *count,
+                        struct tt_err *err)
+{
+    struct rt_container_config *config = planner->config;
+    const struct pod_container *own = &config->pod->containers[config->index];
+    struct tt_str where = tt_json_get_str(own->spec, "terminationMessagePath");
+    char path[VOLUMES_PATH_SIZE];
+    where = where.len > 0 ? where : TT_STR("/dev/termination-log");
+    if (is_taken(mounts, *count, where)) {
+        return TT_OK;
+    }
+    int r =
+        mounts_message_path(planner->root, config->pod->uid, own->name, config->attempt, path, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const char *target = tt_arena_strndup(planner->arena, path, strlen(path));
+    const char *seen = tt_arena_strndup(planner->arena, where.ptr, where.len);
+    if (target == NULL || seen == NULL) {
+        return too_many(err);
+    }
+    config->message_path = target;
+    planner->parts->parts[planner->parts->count++] = (struct mount_part){.target = target};
+    mounts[(*count)++] = (struct rt_mount){.host_path = target, .container_path = seen};
+    return TT_OK;
+}
+
+static int plan_all(const struct planner *planner, yyjson_val *list, struct tt_err *err)
+{
+    size_t room = yyjson_arr_size(list) + 2;
+    struct rt_mount *mounts = tt_arena_alloc(planner->arena, room * sizeof *mounts);
+    struct mount_parts *parts = planner->parts;
+    parts->parts = tt_arena_alloc(planner->arena, room * sizeof *parts->parts);
+    if (mounts == NULL || parts->parts == NULL) {
+        return too_many(err);
+    }
+    size_t index;
+    size_t max;
+    size_t count = 0;
+    yyjson_val *item;
+    yyjson_arr_foreach(list, index, max, item)
+    {
+        mounts[count] = (struct rt_mount){.host_path = NULL};
+        int r = plan_mount(planner, item, &mounts[count++], err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    int r = plan_message(planner, mounts, &count, err);
+    if (r == TT_OK) {
+        r = plan_hosts(planner, mounts, &count, err);
+    }
+    planner->config->mounts = mounts;
+    planner->config->mount_count = count;
+    return r;
+}
+
+/* The variables that subPathExpr may name. */
+static int know_variables(struct expander *variables, const struct rt_container_config *config,
+                          struct tt_err *err)
+{
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < config->env_count; i++) {
+        r = expander_add(variables, &config->env[i], err);
+    }
+    return r;
+}
+
+int mounts_plan(const char *root, const struct env_context *context, struct tt_arena *arena,
+                struct rt_container_config *config, struct mount_parts *ret_parts,
+                struct tt_err *err)
+{
+    yyjson_val *list = yyjson_obj_get(context->pod->containers[config->index].spec, "volumeMounts");
+    uint64_t volumes = yyjson_arr_size(yyjson_obj_get(context->pod->spec, "volumes"));
+    struct budget budget;
+    char pod[VOLUMES_PATH_SIZE];
+    *ret_parts = (struct mount_parts){.count = 0};
+    budget_init(&budget);
+    int r = budget_spend(&budget, yyjson_arr_size(list) * volumes * LOOK_WORK, err);
+    if (r == TT_OK) {
+        r = volumes_pod_path(root, context->pod->uid, pod, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    ret_parts->directory = tt_arena_printf(arena, "%s/parts", pod);
+    if (ret_parts->directory == NULL) {
+        return too_many(err);
+    }
+    struct expander variables;
+    expander_init(&variables, arena);
+    const struct planner planner = {root, context, arena, config, ret_parts, &variables};
+    r = know_variables(&variables, config, err);
+    if (r == TT_OK) {
+        r = plan_all(&planner, list, err);
+    }
+    expander_fini(&variables);
+    return r;
+}
+
+/* ---- applying ---- */
+
+/* Opens a path below a directory: no link and no ".." leads out of it. */
+static int open_below(int directory, const char *path)
+{
+    const struct open_how how = {.flags = O_PATH | O_CLOEXEC,
+                                 .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS};
+    return (int)syscall(SYS_openat2, directory, path, &how, sizeof how);
+}
+
+/* A new directory of this mode whatever the umask; one that is there stays as it is. 0 or errno. A
+ * container may have put a link in its place by the time its mode is set. */
+static int make_at(int parent, const char *name, mode_t mode)
+{
+    if (mkdirat(parent, name, PRIVATE_MODE) != 0) {
+        return errno == EEXIST ? 0 : errno;
+    }
+    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int failed = fd >= 0 && fchmod(fd, mode) == 0 ? 0 : errno;
+    if (fd >= 0) {
+        (void)close(fd); /* nothing was written */
+    }
+    return failed;
+}
+
+/* Makes what is missing of a path, one directory after the other; 0 or errno. */
+static int make_below(int directory, const char *path, mode_t mode)
+{
+    char part[PATH_MAX];
+    int failed = 0;
+    size_t done = 0; /* the directory that path[done] stands in is there */
+    while (failed == 0 && path[done] != '\0') {
+        size_t size = strcspn(path + done, "/");
+        (void)snprintf(part, sizeof part, "%.*s", (int)(done > 0 ? done - 1 : 0), path);
+        int parent = done > 0 ? open_below(directory, part) : dup(directory);
+        (void)snprintf(part, sizeof part, "%.*s", (int)size, path + done);
+        if (parent < 0) {
+            return errno;
+        }
+        failed = make_at(parent, part, mode);
+        (void)close(parent); /* it was only a place */
+        done += size + (path[done + size] == '/' ? 1 : 0);
+    }
+    return failed;
+}
+
+/* Never more than the place itself: what is bound to it is somebody's. */
+static int remove_place(const char *target, struct tt_err *err)
+{
+    int r = unmount_all_at(target, err); /* an agent that was killed may have bound twice */
+    if (r == TT_OK && unlink(target) != 0 && errno != ENOENT && rmdir(target) != 0) {
+        r = TT_FAIL_ERRNO(err, errno, "remove %s", target);
+    }
+    return r;
+}
+
+static int make_file(const char *path, struct tt_err *err)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, MESSAGE_MODE);
+    if (fd < 0) {
+        return TT_FAIL_ERRNO(err, errno, "%s", path);
+    }
+    int failed = fchmod(fd, MESSAGE_MODE) == 0 ? 0 : errno;
+    (void)close(fd); /* nothing was written */
+    return failed == 0 ? TT_OK : TT_FAIL_ERRNO(err, failed, "%s", path);
+}
+
+static int bind_fd(int fd, const char *target, struct tt_err *err)
+{
+    char source[64];
+    struct stat st;
+    (void)snprintf(source, sizeof source, "/proc/self/fd/%d", fd);
+    if (fstat(fd, &st) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "%s", target);
+    }
+    int r = remove_place(target, err);
+    if (r == TT_OK) {
+        r = S_ISDIR(st.st_mode) ? tt_dir_make(target, PRIVATE_MODE, err) : make_file(target, err);
+    }
+    if (r == TT_OK && mount(source, target, NULL, MS_BIND | MS_REC, NULL) != 0) {
+        r = TT_FAIL_ERRNO(err, errno, "bind %s", target);
+    }
+    return r;
+}
+
+static int apply_part(const struct mount_part *part, struct tt_err *err)
+{
+    struct stat st;
+    if (part->volume == NULL) {
+        const struct project_file file = {.bytes = part->text, .mode = HOSTS_MODE};
+        return part->text.len > 0 ? project_write(part->target, &file, err)
+                                  : make_file(part->target, err);
+    }
+    int directory = open(part->volume, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0 || fstat(directory, &st) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "subPath of %s", part->volume);
+    }
+    int fd = open_below(directory, part->sub_path);
+    int failed = fd < 0 ? errno : 0;
+    if (failed == ENOENT && part->is_made) {
+        failed = make_below(directory, part->sub_path, st.st_mode & 07777);
+        fd = failed == 0 ? open_below(directory, part->sub_path) : -1;
+        failed = failed == 0 && fd < 0 ? errno : failed;
+    }
+    int r = fd >= 0           ? bind_fd(fd, part->target, err)
+            : failed == EXDEV ? TT_FAIL(err, TT_EBADREQUEST,
+                                        "subPath \"%s\" leads out of its volume", part->sub_path)
+            : failed == ENOENT
+                ? TT_FAIL(err, TT_ENOTFOUND, "subPath \"%s\" is not in its volume", part->sub_path)
+                : TT_FAIL_ERRNO(err, failed, "subPath \"%s\"", part->sub_path);
+    if (fd >= 0) {
+        (void)close(fd); /* the mount holds it */
+    }
+    (void)close(directory); /* it was only a place */
+    return r;
+}
+
+int mounts_apply(const struct mount_parts *parts, struct tt_err *err)
+{
+    int r = parts->count > 0 ? tt_dir_make(parts->directory, PRIVATE_MODE, err) : TT_OK;
+    for (size_t i = 0; r == TT_OK && i < parts->count; i++) {
+        r = apply_part(&parts->parts[i], err);
+    }
+    return r;
+}
+
+int mounts_remove(const char *root, const char *uid, struct tt_err *err)
+{
+    char pod[VOLUMES_PATH_SIZE];
+    char path[VOLUMES_PATH_SIZE + 8];
+    int r = volumes_pod_path(root, uid, pod, err);
+    (void)snprintf(path, sizeof path, "%s/parts", r == TT_OK ? pod : "");
+    DIR *dir = r == TT_OK ? opendir(path) : NULL;
+    if (dir == NULL) {
+        return r != TT_OK || errno == ENOENT ? r : TT_FAIL_ERRNO(err, errno, "%s", path);
+    }
+    for (struct dirent *entry = readdir(dir); r == TT_OK && entry != NULL; entry = readdir(dir)) {
+        char target[VOLUMES_PATH_SIZE + 8 + 256 + 1];
+        (void)snprintf(target, sizeof target, "%s/%s", path, entry->d_name);
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
+            r = remove_place(target, err);
+        }
+    }
+    (void)closedir(dir);
+    return r;
+}

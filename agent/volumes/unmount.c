@@ -1,0 +1,118 @@
+/* The kernel's list says what is mounted; each place is then looked up below the directory, where a
+ * link cannot lead elsewhere, and what was found is what is unmounted. */
+#include "agent/volumes/unmount.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/file.h"
+
+enum {
+    LAYERS_MAX = 64,
+    ROUNDS_MAX = 64,           /* a mount may hide others, which are seen once it is gone */
+    LIST_SIZE_MAX = 256 << 20, /* 100,000 mounts with the longest names */
+    PLACE_FIELD = 4,           /* of a line of mountinfo, from 0 */
+};
+
+/* 0 or errno; EINVAL when nothing is mounted there. Private first: unmounting a tree of mounts
+ * takes those in it away from all places that they are shared with, which are the node's own. */
+static int unmount_fd(int fd)
+{
+    char path[64];
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    return mount(NULL, path, NULL, MS_REC | MS_PRIVATE, NULL) == 0 && umount2(path, MNT_DETACH) == 0
+               ? 0
+               : errno;
+}
+
+int unmount_all_at(const char *path, struct tt_err *err)
+{
+    for (int i = 0; i < LAYERS_MAX; i++) {
+        int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        int failed = fd >= 0 ? unmount_fd(fd) : errno;
+        if (fd >= 0) {
+            (void)close(fd); /* it was only a place */
+        }
+        if (failed != 0) {
+            return failed == EINVAL || failed == ENOENT
+                       ? TT_OK
+                       : TT_FAIL_ERRNO(err, failed, "unmount %s", path);
+        }
+    }
+    return TT_FAIL(err, TT_EBUSY, "%s is mounted again and again", path);
+}
+
+/* The path of a mount: blanks and the like are written as \ and three octal digits. */
+static void read_place(struct tt_str line, struct tt_buf *place)
+{
+    struct tt_str field = TT_STR_NONE;
+    for (int i = 0; i <= PLACE_FIELD; i++) {
+        (void)tt_str_cut(&line, ' ', &field); /* the kernel writes them all */
+    }
+    tt_buf_reset(place);
+    while (field.len > 0) {
+        bool is_escaped = field.ptr[0] == '\\' && field.len >= 4;
+        const char *c = field.ptr;
+        tt_buf_char(place, is_escaped ? (char)((c[1] - '0') * 64 + (c[2] - '0') * 8 + (c[3] - '0'))
+                                      : c[0]);
+        field = tt_str_skip(field, is_escaped ? 4 : 1);
+    }
+    tt_buf_char(place, '\0');
+}
+
+static bool unmount_beneath(int directory, const char *path)
+{
+    const struct open_how how = {.flags = O_PATH | O_NOFOLLOW | O_CLOEXEC,
+                                 .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
+    int fd = (int)syscall(SYS_openat2, directory, path, &how, sizeof how);
+    if (fd < 0) {
+        return false;
+    }
+    bool is_done = unmount_fd(fd) == 0;
+    (void)close(fd); /* it was only a place */
+    return is_done;
+}
+
+/* One walk over the list. Places that cannot be reached now may be hidden by another mount. */
+static int unmount_listed(int directory, struct tt_str top, size_t *ret_count, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf place;
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&place, (size_t)2 * PATH_MAX);
+    int r = tt_file_read("/proc/self/mountinfo", LIST_SIZE_MAX, &list, err);
+    struct tt_str rest = tt_buf_view(&list);
+    struct tt_str line;
+    *ret_count = 0;
+    while (r == TT_OK && tt_str_cut(&rest, '\n', &line)) {
+        read_place(line, &place);
+        struct tt_str path = tt_buf_view(&place);
+        if (tt_str_starts(path, top) && path.len > top.len && path.ptr[top.len] == '/' &&
+            unmount_beneath(directory, path.ptr + top.len + 1)) {
+            (*ret_count)++;
+        }
+    }
+    return r;
+}
+
+int unmount_all_below(const char *directory, struct tt_err *err)
+{
+    char top[PATH_MAX];
+    size_t count = 1;
+    int fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int failed = fd >= 0 && realpath(directory, top) != NULL ? 0 : errno;
+    int r = failed == 0 || failed == ENOENT ? TT_OK : TT_FAIL_ERRNO(err, failed, "%s", directory);
+    for (int i = 0; failed == 0 && r == TT_OK && count > 0 && i < ROUNDS_MAX; i++) {
+        r = unmount_listed(fd, tt_str_c(top), &count, err);
+    }
+    if (fd >= 0) {
+        (void)close(fd); /* it was only a place */
+    }
+    return r;
+}

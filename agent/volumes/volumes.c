@@ -1,0 +1,541 @@
+/* A plan holds one item per volume: its directory and what becomes of it. Projected kinds carry all
+ * their files and commit them, the others make a directory or look at one of the host. That of a
+ * claim is a link to where its volume is, which outlives the pod.
+ *
+ * Volumes with a Secret, and empty ones that ask for memory, lie in a file system of their own in
+ * memory (memory_fs.h), so that no secret comes to a disk. Removal unmounts before it deletes, also
+ * what the pod's containers mounted themselves. */
+#include "agent/volumes/volumes.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "agent/volumes/collect.h"
+#include "agent/volumes/memory_fs.h"
+#include "agent/volumes/mounts.h"
+#include "agent/volumes/unmount.h"
+#include "base/file.h"
+#include "model/schema/quantity.h"
+
+enum {
+    ARENA_CHUNK = 64 << 10,
+    ARENA_MAX = 64 << 20,
+    PRIVATE_MODE = 0700,
+    SHARED_MODE = 0777,
+    FILE_MODE = 0644,
+    PROJECTED_MODE = 0755,
+    MOUNT_WORK = 8,             /* to look at one volume for a mount */
+    SECRET_SIZE_MAX = 32 << 20, /* of a volume: both contents while one replaces the other */
+};
+
+enum item_kind { ITEM_PROJECTED, ITEM_EMPTY, ITEM_HOST_PATH, ITEM_CLAIM };
+struct item {                 /* all in the plan's arena */
+    enum item_kind kind;      /* what apply does with it */
+    const char *volume;       /* its name, for errors */
+    const char *directory;    /* a host path for ITEM_HOST_PATH */
+    const char *type;         /* of a host path, or of claimed.directory */
+    struct claimed claimed;   /* ITEM_CLAIM: what the directory links to; texts in the arena */
+    struct collected content; /* ITEM_PROJECTED: files with all bytes */
+    struct tt_err *unknown;   /* why the content is not known now; NULL: it is */
+    bool in_memory;           /* lies in a file system in memory */
+    uint64_t size_max;        /* of a file system in memory; 0: the kernel's default */
+    unsigned group;           /* owns it and all that is made in it; 0: none */
+};
+struct volumes {
+    struct tt_arena *arena;            /* owned; items, texts and contents */
+    char directory[VOLUMES_PATH_SIZE]; /* of the pod */
+    struct item *items;                /* in the arena; in the order of the spec */
+    size_t item_count;                 /* at most spec.volumes */
+    const char **log_directories;      /* in the arena; absolute, one per container */
+    size_t log_count;                  /* at most the pod's containers */
+};
+
+static int format(char out[VOLUMES_PATH_SIZE], struct tt_err *err, const char *fmt, ...)
+    TT_PRINTF(3, 4);
+static int format(char out[VOLUMES_PATH_SIZE], struct tt_err *err, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    int size = vsnprintf(out, VOLUMES_PATH_SIZE, fmt, args);
+    va_end(args);
+    return size > 0 && size < VOLUMES_PATH_SIZE
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST, "a path of the pod is too long");
+}
+
+/* uid, names: one path segment each. The API has checked them; a path is built from them only when
+ * they are what they should be. */
+static int check_segment(const char *text, struct tt_err *err)
+{
+    if (text[0] == '\0' || text[0] == '.' || strchr(text, '/') != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\" cannot be part of a path", text);
+    }
+    return TT_OK;
+}
+
+int volumes_pod_path(const char *root, const char *uid, char out[VOLUMES_PATH_SIZE],
+                     struct tt_err *err)
+{
+    int r = check_segment(uid, err);
+    return r != TT_OK ? r : format(out, err, "%s/pods/%s", root, uid);
+}
+
+int volumes_log_path(const char *root, const char *ns, const char *pod, const char *uid,
+                     char out[VOLUMES_PATH_SIZE], struct tt_err *err)
+{
+    int r = check_segment(ns, err);
+    if (r == TT_OK) {
+        r = check_segment(pod, err);
+    }
+    if (r == TT_OK) {
+        r = check_segment(uid, err);
+    }
+    return r != TT_OK ? r : format(out, err, "%s/logs/%s_%s_%s", root, ns, pod, uid);
+}
+
+int volumes_path(const char *root, const struct pod *pod, struct tt_str name,
+                 char out[VOLUMES_PATH_SIZE], struct tt_err *err)
+{
+    TT_AUTO_FREE char *segment = tt_str_xdup(name);
+    int r = check_segment(segment, err);
+    return r != TT_OK ? r : format(out, err, "%s/pods/%s/volumes/%s", root, pod->uid, segment);
+}
+
+/* ---- planning: on the loop ---- */
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the pod's volumes are too large");
+}
+
+static int copy_text(struct tt_arena *arena, struct tt_str text, const char **ret,
+                     struct tt_err *err)
+{
+    *ret = tt_arena_strndup(arena, text.ptr ? text.ptr : "", text.len);
+    return *ret != NULL ? TT_OK : no_room(err);
+}
+
+/* The servers are away, or slow: what was there serves on, if it was. */
+static int put_off(struct volumes *plan, struct item *item, const struct tt_err *cause,
+                   struct tt_err *err)
+{
+    item->unknown = tt_arena_alloc(plan->arena, sizeof *item->unknown);
+    if (item->unknown == NULL) {
+        return no_room(err);
+    }
+    *item->unknown = *cause;
+    return TT_OK;
+}
+
+static int plan_claim(struct volumes *plan, const struct env_context *context, yyjson_val *source,
+                      struct item *item, struct tt_err *err)
+{
+    struct claimed claimed;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    item->kind = ITEM_CLAIM;
+    item->group = pod_fs_group(context->pod);
+    int r = context->claims.find(context->claims.ctx, tt_str_c(context->pod->namespace),
+                                 tt_json_get_str(source, "claimName"), &claimed, &cause);
+    if (r == TT_EBUSY) {
+        return put_off(plan, item, &cause, err);
+    }
+    if (r != TT_OK) {
+        if (err != NULL) {
+            *err = cause;
+        }
+        return r;
+    }
+    item->claimed = claimed;
+    r = copy_text(plan->arena, tt_str_c(claimed.directory), &item->claimed.directory, err);
+    return r == TT_OK ? copy_text(plan->arena, tt_str_c(claimed.type), &item->type, err) : r;
+}
+
+static int plan_projected(struct volumes *plan, const struct env_context *context,
+                          yyjson_val *volume, struct item *item, struct tt_err *err)
+{
+    item->kind = ITEM_PROJECTED;
+    item->in_memory = collect_is_secret(volume);
+    item->size_max = SECRET_SIZE_MAX;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = collect_files(context, volume, plan->arena, &item->content, &cause);
+    if (r == TT_EBUSY) {
+        return put_off(plan, item, &cause, err);
+    }
+    if (r != TT_OK && err != NULL) {
+        *err = cause;
+    }
+    return r;
+}
+
+static void plan_empty(yyjson_val *source, struct item *item)
+{
+    struct tt_quantity size;
+    int64_t bytes = 0;
+    item->kind = ITEM_EMPTY;
+    item->in_memory = tt_str_eq_c(tt_json_get_str(source, "medium"), "Memory");
+    if (tt_quantity_parse(tt_json_get_str(source, "sizeLimit"), &size) &&
+        tt_quantity_value(&size, &bytes) && bytes > 0) {
+        item->size_max = (uint64_t)bytes;
+    }
+}
+
+static int plan_volume(struct volumes *plan, const char *root, const struct env_context *context,
+                       yyjson_val *volume, struct tt_err *err)
+{
+    char directory[VOLUMES_PATH_SIZE];
+    struct item *item = &plan->items[plan->item_count++];
+    struct tt_str name = tt_json_get_str(volume, "name");
+    yyjson_val *source = yyjson_obj_get(volume, "hostPath");
+    *item = (struct item){.kind = ITEM_HOST_PATH};
+    int r = volumes_path(root, context->pod, name, directory, err);
+    if (r == TT_OK) {
+        r = copy_text(plan->arena, name, &item->volume, err);
+    }
+    if (r == TT_OK && source != NULL) {
+        r = copy_text(plan->arena, tt_json_get_str(source, "type"), &item->type, err);
+    }
+    if (r == TT_OK) {
+        struct tt_str path = source != NULL ? tt_json_get_str(source, "path") : tt_str_c(directory);
+        r = copy_text(plan->arena, path, &item->directory, err);
+    }
+    if (r != TT_OK || source != NULL) {
+        return r;
+    }
+    if (collect_part(volume) != NULL) {
+        r = plan_projected(plan, context, volume, item, err);
+    } else if ((source = yyjson_obj_get(volume, "emptyDir")) != NULL) {
+        plan_empty(source, item);
+        item->group = pod_fs_group(context->pod);
+    } else if ((source = yyjson_obj_get(volume, "persistentVolumeClaim")) != NULL &&
+               context->claims.find != NULL) {
+        r = plan_claim(plan, context, source, item, err);
+    } else {
+        r = TT_FAIL(err, TT_EBADREQUEST, "its type is not supported");
+    }
+    return r != TT_OK ? TT_WRAP(err, r, "volume \"%.*s\"", TT_STR_ARG(name)) : TT_OK;
+}
+
+static int plan_logs(struct volumes *plan, const char *root, const struct pod *pod,
+                     struct tt_err *err)
+{
+    char path[VOLUMES_PATH_SIZE];
+    int r = volumes_log_path(root, pod->namespace, pod->name, pod->uid, path, err);
+    for (size_t i = 0; r == TT_OK && i < pod->container_count; i++) {
+        const char *logs = tt_arena_printf(plan->arena, "%s/%s", path, pod->containers[i].name);
+        if (logs == NULL) {
+            return no_room(err);
+        }
+        plan->log_directories[plan->log_count++] = logs;
+    }
+    return r;
+}
+
+static int plan_all(const char *root, const struct env_context *context, struct volumes **ret_plan,
+                    struct tt_err *err)
+{
+    const struct pod *pod = context->pod;
+    yyjson_val *list = yyjson_obj_get(pod->spec, "volumes");
+    TT_AUTO(volumes) plan = TT_NEW(struct volumes);
+    plan->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    plan->items = tt_arena_alloc(plan->arena, (yyjson_arr_size(list) + 1) * sizeof *plan->items);
+    plan->log_directories =
+        tt_arena_alloc(plan->arena, (pod->container_count + 1) * sizeof(const char *));
+    if (plan->items == NULL || plan->log_directories == NULL) {
+        return no_room(err);
+    }
+    int r = volumes_pod_path(root, pod->uid, plan->directory, err);
+    size_t index;
+    size_t count;
+    yyjson_val *volume;
+    yyjson_arr_foreach(list, index, count, volume)
+    {
+        if (r == TT_OK) {
+            r = plan_volume(plan, root, context, volume, err);
+        }
+    }
+    if (r == TT_OK) {
+        r = plan_logs(plan, root, pod, err);
+    }
+    if (r == TT_OK) {
+        *ret_plan = TT_TAKE(plan);
+    }
+    return r;
+}
+
+int volumes_plan(const char *root, const struct env_context *context, struct volumes **ret_plan,
+                 struct tt_err *err)
+{
+    struct budget budget;
+    struct env_context counted = *context;
+    budget_init(&budget);
+    counted.budget = context->budget != NULL ? context->budget : &budget;
+    int r = plan_all(root, &counted, ret_plan, err);
+    budget_fini(&budget);
+    return r;
+}
+
+void volumes_free(struct volumes *plan)
+{
+    if (plan == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < plan->item_count; i++) {
+        const struct item *item = &plan->items[i];
+        for (size_t f = 0; item->in_memory && f < item->content.count; f++) {
+            struct tt_str bytes = item->content.files[f].bytes; /* secrets, in the own arena */
+            explicit_bzero((void *)(uintptr_t)bytes.ptr, bytes.len);
+        }
+    }
+    tt_arena_free(plan->arena);
+    tt_free(plan);
+}
+
+/* ---- applying: on any thread ---- */
+
+/* What a path has to be, as its type says; "" is anything. */
+static bool fits(struct tt_str type, mode_t mode)
+{
+    return type.len == 0 || (tt_str_eq_c(type, "Directory") && S_ISDIR(mode)) ||
+           (tt_str_eq_c(type, "File") && S_ISREG(mode)) ||
+           (tt_str_eq_c(type, "FileOrCreate") && S_ISREG(mode)) ||
+           (tt_str_eq_c(type, "Socket") && S_ISSOCK(mode)) ||
+           (tt_str_eq_c(type, "CharDevice") && S_ISCHR(mode)) ||
+           (tt_str_eq_c(type, "BlockDevice") && S_ISBLK(mode));
+}
+
+static int apply_host_path(const char *path, const char *wanted, struct tt_err *err)
+{
+    struct tt_str type = tt_str_c(wanted);
+    struct stat st;
+    if (tt_str_eq_c(type, "DirectoryOrCreate")) {
+        return tt_dir_make(path, 0755, err);
+    }
+    if (tt_str_eq_c(type, "FileOrCreate")) {
+        int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+        if (fd >= 0) {
+            (void)close(fd); /* nothing was written */
+        }
+    }
+    if (stat(path, &st) != 0) {
+        return type.len == 0 ? tt_dir_make(path, 0755, err)
+                             : TT_FAIL_ERRNO(err, errno, "hostPath %s", path);
+    }
+    return fits(type, st.st_mode)
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST, "hostPath %s is no %s", path, wanted);
+}
+
+/* Gives the directory to the group, with what is made in it from now on. */
+static int give_to_group(const char *directory, unsigned group, struct tt_err *err)
+{
+    struct stat st;
+    if (group == 0) {
+        return TT_OK;
+    }
+    bool ok = stat(directory, &st) == 0 &&
+              (st.st_gid == group || chown(directory, (uid_t)-1, group) == 0) &&
+              chmod(directory, (st.st_mode & 07777) | S_ISGID | S_IRWXG) == 0;
+    return ok ? TT_OK : TT_FAIL_ERRNO(err, errno, "%s", directory);
+}
+
+static int top_of(const char *path, char out[VOLUMES_PATH_SIZE], struct tt_err *err)
+{
+    const char *end = strrchr(path, '/');
+    return format(out, err, "%.*s", end != NULL ? (int)(end - path) : 0, path);
+}
+
+/* The size is asked for once, when the volume begins: later it may take what the disk has. */
+static int make_claimed(const struct claimed *claimed, struct tt_err *err)
+{
+    char top[VOLUMES_PATH_SIZE];
+    struct statvfs fs;
+    int r = top_of(claimed->directory, top, err);
+    if (r != TT_OK || tt_path_exists(claimed->directory)) {
+        return r;
+    }
+    if (!claimed->is_new) {
+        return TT_FAIL(err, TT_ENOTFOUND,
+                       "its data is missing: %s was there before (is its disk mounted? to begin "
+                       "with an empty one, delete the claim)",
+                       claimed->directory);
+    }
+    r = tt_dir_make(top, PRIVATE_MODE, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (statvfs(top, &fs) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "%s", top);
+    }
+    uint64_t free_mib = ((uint64_t)fs.f_bavail * fs.f_frsize) >> 20;
+    uint64_t size_mib = (uint64_t)(claimed->size > 0 ? claimed->size : 0) >> 20;
+    if (free_mib < size_mib) {
+        return TT_FAIL(err, TT_ENOSPACE,
+                       "the claim asks for %llu MiB, and the node has %llu MiB free",
+                       (unsigned long long)size_mib, (unsigned long long)free_mib);
+    }
+    r = tt_dir_make(claimed->directory, SHARED_MODE, err);
+    return r != TT_OK || chmod(claimed->directory, SHARED_MODE) == 0
+               ? r
+               : TT_FAIL_ERRNO(err, errno, "%s", claimed->directory);
+}
+
+static int link_to(const char *target, const char *link, struct tt_err *err)
+{
+    char top[VOLUMES_PATH_SIZE];
+    char there[PATH_MAX];
+    ssize_t size = readlink(link, there, sizeof there);
+    if (size > 0 && tt_str_eq_c(tt_str(there, (size_t)size), target)) {
+        return TT_OK;
+    }
+    int r = top_of(link, top, err);
+    r = r == TT_OK ? tt_dir_make(top, PROJECTED_MODE, err) : r;
+    if (r == TT_OK && ((size > 0 && unlink(link) != 0) || symlink(target, link) != 0)) {
+        r = TT_FAIL_ERRNO(err, errno, "%s", link);
+    }
+    return r;
+}
+
+static int apply_claim(const struct item *item, struct tt_err *err)
+{
+    const struct claimed *claimed = &item->claimed;
+    if (item->unknown != NULL) {
+        if (tt_path_exists(item->directory)) {
+            return TT_OK;
+        }
+        if (err != NULL) {
+            *err = *item->unknown;
+        }
+        return item->unknown->code;
+    }
+    int r = claimed->is_made ? make_claimed(claimed, err)
+                             : apply_host_path(claimed->directory, item->type, err);
+    if (r == TT_OK && claimed->is_made) {
+        r = give_to_group(claimed->directory, item->group, err);
+    }
+    return r == TT_OK ? link_to(claimed->directory, item->directory, err) : r;
+}
+
+static int apply_empty(const struct item *item, struct tt_err *err)
+{
+    const struct memory_fs_options options = {.size_max = item->size_max, .mode = SHARED_MODE};
+    int r = tt_dir_make(item->directory, SHARED_MODE, err);
+    if (r == TT_OK && item->in_memory) {
+        r = memory_fs_mount(item->directory, &options, err);
+    }
+    if (r == TT_OK && item->group > 0 && chown(item->directory, (uid_t)-1, item->group) != 0) {
+        r = TT_FAIL_ERRNO(err, errno, "%s", item->directory);
+    }
+    mode_t mode = SHARED_MODE | (item->group > 0 ? S_ISGID : 0);
+    if (r == TT_OK && chmod(item->directory, mode) != 0) {
+        r = TT_FAIL_ERRNO(err, errno, "%s", item->directory);
+    }
+    return r;
+}
+
+static int apply_projected(const struct item *item, struct tt_err *err)
+{
+    if (item->unknown != NULL) {
+        if (project_is_there(item->directory)) {
+            return TT_OK;
+        }
+        if (err != NULL) {
+            *err = *item->unknown;
+        }
+        return item->unknown->code;
+    }
+    const struct memory_fs_options options = {
+        .size_max = item->size_max, .mode = PROJECTED_MODE, .no_programs = true};
+    int r = TT_OK;
+    if (item->in_memory) {
+        r = tt_dir_make(item->directory, PROJECTED_MODE, err);
+    }
+    if (r == TT_OK && item->in_memory) {
+        r = memory_fs_mount(item->directory, &options, err);
+    }
+    return r == TT_OK
+               ? project_commit(item->directory, item->content.files, item->content.count, err)
+               : r;
+}
+
+static int apply_item(const struct item *item, struct tt_err *err)
+{
+    int r;
+    switch (item->kind) {
+    case ITEM_PROJECTED:
+        r = apply_projected(item, err);
+        break;
+    case ITEM_EMPTY:
+        r = apply_empty(item, err);
+        break;
+    case ITEM_CLAIM:
+        r = apply_claim(item, err);
+        break;
+    case ITEM_HOST_PATH:
+    default:
+        r = apply_host_path(item->directory, item->type, err);
+        break;
+    }
+    return r != TT_OK ? TT_WRAP(err, r, "volume \"%s\"", item->volume) : TT_OK;
+}
+
+int volumes_apply(const struct volumes *plan, struct tt_err *err)
+{
+    int r = tt_dir_make(plan->directory, PRIVATE_MODE, err);
+    for (size_t i = 0; r == TT_OK && i < plan->item_count; i++) {
+        r = apply_item(&plan->items[i], err);
+    }
+    for (size_t i = 0; r == TT_OK && i < plan->log_count; i++) {
+        r = tt_dir_make(plan->log_directories[i], PRIVATE_MODE, err);
+    }
+    return r;
+}
+
+/* ---- removal ---- */
+
+/* The log directory carries the uid at its end; the other parts may not be known any more. */
+static int remove_logs(const char *root, const char *uid, struct tt_err *err)
+{
+    char path[VOLUMES_PATH_SIZE];
+    int r = format(path, err, "%s/logs", root);
+    DIR *dir = r == TT_OK ? opendir(path) : NULL;
+    if (dir == NULL) {
+        return r;
+    }
+    for (struct dirent *entry = readdir(dir); r == TT_OK && entry != NULL; entry = readdir(dir)) {
+        struct tt_str name = tt_str_c(entry->d_name);
+        size_t size = strlen(uid);
+        if (name.len > size && name.ptr[name.len - size - 1] == '_' &&
+            tt_str_ends(name, tt_str_c(uid))) {
+            char logs[VOLUMES_PATH_SIZE];
+            r = format(logs, err, "%s/logs/%s", root, entry->d_name);
+            if (r == TT_OK) {
+                r = tt_dir_remove_tree(logs, err);
+            }
+        }
+    }
+    (void)closedir(dir);
+    return r;
+}
+
+int volumes_remove(const char *root, const char *uid, struct tt_err *err)
+{
+    char path[VOLUMES_PATH_SIZE];
+    int r = volumes_pod_path(root, uid, path, err);
+    if (r == TT_OK) {
+        r = unmount_all_below(path, err);
+    }
+    if (r == TT_OK) {
+        r = mounts_remove(root, uid, err);
+    }
+    if (r == TT_OK) {
+        r = tt_dir_remove_tree(path, err);
+    }
+    return r == TT_OK ? remove_logs(root, uid, err) : r;
+}

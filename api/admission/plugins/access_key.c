@@ -1,0 +1,101 @@
+/* Who makes a key acts as its ServiceAccount from then on, so he needs the same right as for a
+ * token. What was decided then stays true: the Secret is immutable from its beginning, whoever
+ * writes it later. */
+#include "api/admission/plugins/access_key.h"
+
+#include "api/admission/hooks.h"
+
+enum { TEXT_SIZE_MAX = 512 };
+
+/* A member of a Secret's data, decoded into the arena; TT_STR_NONE: there is none. */
+static struct tt_str decode(struct tt_arena *arena, struct tt_str encoded)
+{
+    char *out =
+        encoded.len > 0 && encoded.len <= TEXT_SIZE_MAX ? tt_arena_alloc(arena, encoded.len) : NULL;
+    ptrdiff_t size = out ? tt_base64_decode(encoded, out, encoded.len) : -1;
+    return size > 0 ? tt_str(out, (size_t)size) : TT_STR_NONE;
+}
+
+/* ---- making one ---- */
+
+static bool may_act_as(struct tt_admission *admission, struct tt_str ns, struct tt_str account)
+{
+    const struct tt_rbac_request question = {.verb = TT_STR("create"),
+                                             .group = TT_STR(""),
+                                             .resource = TT_STR("serviceaccounts"),
+                                             .subresource = TT_STR("token"),
+                                             .ns = ns,
+                                             .name = account};
+    return admission->subject && tt_admission_may(admission, &question);
+}
+
+static bool put_uid(struct tt_object *secret, struct tt_str uid)
+{
+    char encoded[TEXT_SIZE_MAX];
+    if (tt_base64_encoded_size(uid.len) >= sizeof encoded) {
+        return false;
+    }
+    size_t size = tt_base64_encode(uid.ptr, uid.len, encoded);
+    return tt_json_set_str(secret->doc, secret->root, "data.serviceAccountUid",
+                           tt_str(encoded, size)) &&
+           tt_json_set(secret->doc, secret->root, "immutable", yyjson_mut_true(secret->doc));
+}
+
+int admission_secret_create(struct tt_admission *admission, struct tt_object *secret,
+                            struct tt_err *err)
+{
+    const struct tt_token_source source = {admission->version, NULL, admission->arena,
+                                           admission->now_ms};
+    yyjson_val *object = NULL;
+    if (!tt_str_eq_c(tt_json_mut_get_str(secret->root, "type"), TT_ACCESS_KEY_TYPE)) {
+        return TT_OK;
+    }
+    struct tt_str ns = tt_object_namespace(secret);
+    struct tt_str account =
+        decode(admission->arena, tt_json_mut_get_str(secret->root, "data.serviceAccount"));
+    if (account.len == 0 || !may_act_as(admission, ns, account)) {
+        return TT_FAIL(
+            err, TT_EFORBIDDEN,
+            "secrets \"%.*s\" is forbidden: an access key needs a serviceAccount, and its "
+            "writer the right to create serviceaccounts/token of it",
+            TT_STR_ARG(tt_object_name(secret)));
+    }
+    int r = tt_token_find(&source, "serviceaccounts", ns, account, &object, err);
+    if (r == TT_OK && !object) {
+        r = TT_FAIL(err, TT_ENOTFOUND, "serviceaccounts \"%.*s\" not found", TT_STR_ARG(account));
+    }
+    if (r == TT_OK && !put_uid(secret, tt_json_get_str(object, "metadata.uid"))) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    return r;
+}
+
+/* ---- reading it ---- */
+
+int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
+                       struct tt_access_key *ret_key, struct tt_err *err)
+{
+    yyjson_val *secret = NULL;
+    struct tt_str name = id, ns;
+    struct tt_access_key key = {.secret = TT_STR("")};
+    if (!tt_str_cut(&name, '.', &ns) || ns.len == 0) {
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "an access key's id is NAMESPACE.NAME");
+    }
+    int r = tt_token_find(source, "secrets", ns, name, &secret, err);
+    if (r) {
+        return r;
+    }
+    if (!tt_str_eq_c(tt_json_get_str(secret, "type"), TT_ACCESS_KEY_TYPE)) {
+        return TT_FAIL(err, TT_ENOTFOUND, "there is no such access key");
+    }
+    key.token.ns = ns;
+    key.token.account.name = decode(source->arena, tt_json_get_str(secret, "data.serviceAccount"));
+    key.token.account.uid =
+        decode(source->arena, tt_json_get_str(secret, "data.serviceAccountUid"));
+    key.secret = decode(source->arena, tt_json_get_str(secret, "data.secretAccessKey"));
+    if (key.token.account.name.len == 0 || key.secret.len == 0) {
+        return TT_FAIL(err, TT_ENOTFOUND, "the access key is not complete");
+    }
+    *ret_key = key;
+    return tt_token_check(source, &key.token, err);
+}

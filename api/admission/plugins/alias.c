@@ -1,0 +1,245 @@
+/* A StateMachineAlias leads to one version of its StateMachine, or to two that share what is
+ * started. Which one an Execution begins with is drawn when it is created, with its uid as the die:
+ * admission stays a function of what it is given, and the choice stands in the object.
+ *
+ *   an alias is written → its versions are there (their rows are compared), and the row
+ *                         t/workflow/aliases is written
+ *   a version is deleted → no alias leads to it, and nobody wrote that row meanwhile
+ * So no alias is left without its version, though two requests do not see each other. */
+#include "api/admission/hooks.h"
+#include "base/clock.h"
+#include "lib/json/build.h"
+#include "lib/json/find.h"
+#include "model/kinds/workflow/workflow.h"
+
+enum { ALIASES_MAX = 100 /* of one StateMachine */, ROUTES_MAX = 2, WHOLE = 100 };
+
+static int too_large(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+static int refuse(const struct tt_object *alias, struct tt_err *err, const char *why)
+{
+    return TT_FAIL(err, TT_EINVALID, "StateMachineAlias.workflow.tutti.dev \"%.*s\" is invalid: %s",
+                   TT_STR_ARG(tt_object_name(alias)), why);
+}
+
+/* ---- one that is written ---- */
+
+/* spec.title, or what follows the name of the StateMachine. */
+static int settle_name(struct tt_admission *admission, const struct tt_object *alias,
+                       struct tt_str machine, struct tt_err *err)
+{
+    struct tt_str name = tt_object_name(alias);
+    struct tt_str title = tt_json_mut_get_str(alias->root, "spec.title");
+    if (title.len == 0 && tt_str_starts(name, machine) && name.len > machine.len + 1) {
+        title = tt_str_skip(name, machine.len + 1);
+    }
+    struct tt_str wanted = tt_workflow_alias_name(admission->arena, machine, title);
+    if (!tt_workflow_is_alias(title)) {
+        return refuse(alias, err,
+                      "behind the state machine's name and a dot it has letters, digits, '-', '_' "
+                      "and '.', and is no number");
+    }
+    if (!tt_str_eq(name, wanted)) {
+        return TT_FAIL(err, TT_EINVALID, "the alias %.*s of %.*s is to have the name %.*s",
+                       TT_STR_ARG(title), TT_STR_ARG(machine), TT_STR_ARG(wanted));
+    }
+    return tt_json_set_str(alias->doc, alias->root, "spec.title", title) ? TT_OK : too_large(err);
+}
+
+static bool is_leaving(const struct tt_item *item)
+{
+    return tt_json_find_str(item->value.bytes, TT_STR("metadata"), TT_STR("deletionTimestamp"))
+               .len > 0;
+}
+
+static int check_routes(struct tt_admission *admission, const struct tt_object *alias,
+                        struct tt_str machine, struct tt_err *err)
+{
+    yyjson_mut_val *routes = tt_json_mut_get(alias->root, "spec.routes"), *route;
+    int64_t sum = 0, before = 0;
+    size_t i, count = yyjson_mut_arr_size(routes);
+    int r = count > 0 && count <= ROUTES_MAX
+                ? TT_OK
+                : refuse(alias, err, "spec.routes: one version, or two");
+    yyjson_mut_arr_foreach(routes, i, count, route)
+    {
+        int64_t version = tt_json_mut_get_i64(route, "version", 0);
+        int64_t weight = tt_json_mut_get_i64(route, "weight", 0);
+        const struct tt_item *item =
+            r == TT_OK && version > 0
+                ? admission_machine(admission, tt_object_namespace(alias), machine, version)
+                : NULL;
+        if (r != TT_OK) {
+            break;
+        }
+        if (item == NULL || is_leaving(item)) {
+            return TT_FAIL(err, TT_ENOTFOUND, "%.*s has no version %lld", TT_STR_ARG(machine),
+                           (long long)version);
+        }
+        if (version == before || weight < 0 || weight > WHOLE) {
+            return refuse(alias, err, "spec.routes: two versions, with weights of 0 to 100");
+        }
+        sum += weight;
+        before = version;
+        r = tt_admission_compare(admission, item->key, item->mod_revision, err);
+    }
+    return r != TT_OK || sum == WHOLE
+               ? r
+               : refuse(alias, err, "spec.routes: the weights together are to be 100");
+}
+
+/* The row that all write who lead an alias somewhere; ret_key in the arena. */
+static int row_key(const struct tt_admission *admission, struct tt_str *ret_key, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_row(&key, TT_STR("workflow"), TT_STR("aliases"), err);
+    char *copy = r == TT_OK ? tt_arena_strndup(admission->arena, key.ptr, key.len) : NULL;
+    *ret_key = tt_str(copy, key.len);
+    return r != TT_OK || copy != NULL ? r : too_large(err);
+}
+
+static int note_change(struct tt_admission *admission, const struct tt_object *alias,
+                       struct tt_err *err)
+{
+    struct tt_txn_op turn = {.kind = TT_OP_PUT,
+                             .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+    char now[TT_TIME_TEXT_SIZE];
+    size_t size = tt_time_format(admission->now_ms, now);
+    if (!tt_json_set_str(alias->doc, alias->root, "status.updateTime", tt_str(now, size))) {
+        return too_large(err);
+    }
+    int r = row_key(admission, &turn.key, err);
+    return r == TT_OK ? tt_admission_also(admission, &turn, err) : r;
+}
+
+int admission_alias_create(struct tt_admission *admission, struct tt_object *alias,
+                           struct tt_err *err)
+{
+    const struct tt_item *item;
+    yyjson_val *machine;
+    const struct tt_object_ref all = {.group = TT_STR("workflow.tutti.dev"),
+                                      .resource = TT_STR("statemachinealiases"),
+                                      .ns = tt_object_namespace(alias),
+                                      .name =
+                                          tt_json_mut_get_str(alias->root, "spec.stateMachine")};
+    int r = admission_machine_read(admission, alias, &item, &machine, err);
+    r = r == TT_OK ? settle_name(admission, alias, all.name, err) : r;
+    r = r == TT_OK ? check_routes(admission, alias, all.name, err) : r;
+    r = r == TT_OK ? admission_count(admission, &all, ALIASES_MAX, err) : r;
+    if (r == TT_OK && !admission_own(alias, machine)) {
+        r = too_large(err);
+    }
+    return r == TT_OK ? note_change(admission, alias, err) : r;
+}
+
+int admission_alias_update(struct tt_admission *admission, struct tt_object *alias,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    static const char title[] = "spec.title"; /* it was settled when the alias was created */
+    if (tt_json_mut_get(alias->root, title) == NULL &&
+        !tt_json_set_str(alias->doc, alias->root, title, tt_json_mut_get_str(old->root, title))) {
+        return too_large(err);
+    }
+    int r = admission_stay_owned(admission, alias, old, err);
+    if (r != TT_OK ||
+        tt_json_equal(tt_json_mut_get(alias->root, "spec"), tt_json_mut_get(old->root, "spec"))) {
+        return r;
+    }
+    r = check_routes(admission, alias, tt_json_mut_get_str(old->root, "spec.stateMachine"), err);
+    return r == TT_OK ? note_change(admission, alias, err) : r;
+}
+
+/* ---- a version that is deleted ---- */
+
+struct search {
+    struct tt_arena *arena; /* borrowed */
+    uint64_t version;       /* who leads to it? */
+    struct tt_buf names;    /* of those, with commas */
+};
+
+static int see_alias(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct search *search = ctx;
+    size_t i, count;
+    yyjson_val *route;
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read(search->arena, item->value.bytes, &doc, err);
+    yyjson_val *alias = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    yyjson_arr_foreach(tt_json_get(alias, "spec.routes"), i, count, route)
+    {
+        if ((uint64_t)tt_json_get_i64(route, "version", 0) == search->version) {
+            tt_buf_printf(&search->names, "%s%.*s", search->names.len > 0 ? ", " : "",
+                          TT_STR_ARG(tt_json_get_str(alias, "spec.title")));
+        }
+    }
+    return r;
+}
+
+int admission_version_delete(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
+                             struct tt_err *err)
+{
+    size_t dot = name.len; /* <machine>.<number>: admission saw to that */
+    while (dot > 0 && name.ptr[dot - 1] != '.') {
+        dot--;
+    }
+    const struct tt_object_ref aliases = {.group = TT_STR("workflow.tutti.dev"),
+                                          .resource = TT_STR("statemachinealiases"),
+                                          .ns = ns,
+                                          .name = tt_str_head(name, dot > 0 ? dot - 1 : 0)};
+    struct search search = {.arena = admission->arena};
+    struct tt_str key;
+    if (!tt_str_to_u64(tt_str_skip(name, dot), &search.version)) {
+        return TT_OK;
+    }
+    tt_buf_init(&search.names, ALIASES_MAX * 100);
+    int r = admission_each_of_machine(admission, &aliases, see_alias, &search, err);
+    if (r == TT_OK && search.names.len > 0) {
+        r = TT_FAIL(err, TT_ECONFLICT,
+                    "Version to be deleted must not be referenced by an alias. Current list of "
+                    "aliases referencing this version: [%.*s]",
+                    TT_STR_ARG(tt_buf_view(&search.names)));
+    }
+    tt_buf_fini(&search.names);
+    r = r == TT_OK ? row_key(admission, &key, err) : r;
+    const struct tt_item *item = r == TT_OK ? tt_version_get(admission->version, key) : NULL;
+    return r == TT_OK
+               ? tt_admission_compare(admission, key, item != NULL ? item->mod_revision : 0, err)
+               : r;
+}
+
+/* ---- an execution that is started ---- */
+
+/* Nothing to choose from leaves it without a version, upon which it fails as it begins. */
+bool admission_alias_choose(const struct tt_admission *admission, const struct tt_object *execution)
+{
+    static const char field[] = "spec.version";
+    struct tt_str alias = tt_json_mut_get_str(execution->root, "spec.alias");
+    struct tt_str machine = tt_json_mut_get_str(execution->root, "spec.stateMachine");
+    size_t i, count;
+    yyjson_val *route;
+    yyjson_doc *doc = NULL;
+    if (alias.len == 0 || tt_json_mut_get_i64(execution->root, field, 0) > 0) {
+        return true;
+    }
+    const struct tt_item *item =
+        admission_alias(admission, tt_object_namespace(execution), machine, alias);
+    if (item == NULL || tt_json_read(admission->arena, item->value.bytes, &doc, NULL) != TT_OK) {
+        return true;
+    }
+    /* The first step has the whole uid as its seed: this is to say nothing about that. */
+    int64_t die = (int64_t)(tt_str_hash(tt_str_skip(tt_object_uid(execution), 1)) % WHOLE);
+    int64_t chosen = 0;
+    yyjson_arr_foreach(tt_json_get(yyjson_doc_get_root(doc), "spec.routes"), i, count, route)
+    {
+        if (chosen == 0 && die < tt_json_get_i64(route, "weight", 0)) {
+            chosen = tt_json_get_i64(route, "version", 0);
+        }
+        die -= tt_json_get_i64(route, "weight", 0);
+    }
+    return chosen == 0 || tt_json_set(execution->doc, execution->root, field,
+                                      yyjson_mut_sint(execution->doc, chosen));
+}

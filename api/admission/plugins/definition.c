@@ -1,0 +1,13 @@
+/* A CustomResourceDefinition stays until its objects are gone: reconciler/core/definition_controller.c
+ * removes them, then the finalizer that is added here. */
+#include "model/crd/crd.h"
+
+#include "api/admission/hooks.h"
+
+int admission_definition_create(struct tt_admission *admission, struct tt_object *definition,
+                                struct tt_err *err)
+{
+    (void)admission; /* the same for everybody */
+    bool ok = tt_object_add_finalizer(definition, TT_STR(TT_DEFINITION_FINALIZER));
+    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}

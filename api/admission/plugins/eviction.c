@@ -1,0 +1,171 @@
+/* An eviction asks the PodDisruptionBudgets of a pod.
+ *
+ *   nothing to lose (it has ended, never ran, is going already) → it goes
+ *   one budget with something left → that is taken, in the transaction that ends the pod, and the
+ *     pod says why it ends
+ *   nothing left → 429 with the cause DisruptionBudget; the client asks again later
+ * Source: Kubernetes 1.32, the eviction subresource. */
+#include "api/admission/hooks.h"
+#include "base/clock.h"
+#include "lib/json/build.h"
+#include "model/object/selector.h"
+
+struct search {
+    struct tt_admission *admission; /* borrowed */
+    yyjson_val *labels;             /* of the pod */
+    const struct tt_item *budget;   /* found; borrowed from the version; NULL: none */
+    size_t count;                   /* of those found */
+};
+
+static int see_budget(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct search *search = ctx;
+    struct tt_arena *arena = search->admission->arena;
+    const struct tt_label_selector *selector = NULL;
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read(arena, item->value.bytes, &doc, err);
+    if (r == TT_OK) {
+        r = tt_label_selector_ifrom(arena, tt_json_get(yyjson_doc_get_root(doc), "spec.selector"),
+                                    &selector, err);
+    }
+    if (r == TT_OK && tt_label_selector_imatch(selector, search->labels)) {
+        search->budget = item;
+        search->count++;
+    }
+    return r;
+}
+
+static bool is_ready(const struct tt_object *pod)
+{
+    yyjson_mut_val *condition;
+    size_t i;
+    size_t n;
+    yyjson_mut_arr_foreach(tt_json_mut_get(pod->root, "status.conditions"), i, n, condition)
+    {
+        if (tt_str_eq_c(tt_json_mut_get_str(condition, "type"), "Ready")) {
+            return tt_str_eq_c(tt_json_mut_get_str(condition, "status"), "True");
+        }
+    }
+    return false;
+}
+
+static bool has_nothing_to_lose(const struct tt_object *pod)
+{
+    struct tt_str phase = tt_json_mut_get_str(pod->root, "status.phase");
+    return tt_object_is_deleting(pod) || tt_str_eq_c(phase, "Succeeded") ||
+           tt_str_eq_c(phase, "Failed") || tt_str_eq_c(phase, "Pending");
+}
+
+static int refuse(struct tt_admission *admission, const struct tt_object *budget,
+                  struct tt_err *err)
+{
+    if (admission->causes != NULL) {
+        tt_issues_add(admission->causes, TT_ISSUE_DISRUPTION, TT_STR(""),
+                      "The disruption budget %.*s needs %lld healthy pods and has %lld currently",
+                      TT_STR_ARG(tt_object_name(budget)),
+                      (long long)tt_json_mut_get_i64(budget->root, "status.desiredHealthy", 0),
+                      (long long)tt_json_mut_get_i64(budget->root, "status.currentHealthy", 0));
+    }
+    return TT_FAIL(err, TT_EBUSY,
+                   "Cannot evict pod as it would violate the pod's disruption budget.");
+}
+
+static int take_one(struct tt_admission *admission, const struct tt_item *item,
+                    struct tt_object *budget, struct tt_str pod, struct tt_err *err)
+{
+    char now[TT_TIME_TEXT_SIZE];
+    struct tt_str since = tt_str(now, tt_time_format(admission->now_ms, now));
+    int64_t left = tt_json_mut_get_i64(budget->root, "status.disruptionsAllowed", 0);
+    yyjson_mut_val *leaving = tt_json_mut_get(budget->root, "status.disruptedPods");
+    struct tt_txn_op change = {
+        .kind = TT_OP_PUT, .key = item->key, .value = {.codec = TT_CODEC_JSON}};
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TT_OBJECT_GROWN_MAX);
+    if (leaving == NULL) {
+        leaving = yyjson_mut_obj(budget->doc);
+        if (!tt_json_set(budget->doc, budget->root, "status.disruptedPods", leaving)) {
+            return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+        }
+    }
+    if (!tt_json_put_str(budget->doc, leaving, pod, since) ||
+        !tt_json_put_i64(budget->doc, tt_json_mut_get(budget->root, "status"),
+                         TT_STR("disruptionsAllowed"), left - 1)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    int r = tt_object_encode(budget, &buf, &change.value.splice, err);
+    char *copy = r == TT_OK ? tt_arena_strndup(admission->arena, buf.ptr, buf.len) : NULL;
+    if (copy == NULL) {
+        return r != TT_OK ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    change.value.bytes = tt_str(copy, buf.len);
+    return tt_admission_also(admission, &change, err);
+}
+
+static int ask(struct tt_admission *admission, const struct tt_item *item, struct tt_object *pod,
+               struct tt_err *err)
+{
+    const struct tt_kind *kind =
+        tt_kinds_kind(admission->kinds, TT_STR("policy/v1"), TT_STR("PodDisruptionBudget"));
+    struct tt_object budget;
+    int r = tt_object_stored(kind, admission->arena, item->value.bytes, 0, &budget, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    int64_t healthy = tt_json_mut_get_i64(budget.root, "status.currentHealthy", 0);
+    int64_t desired = tt_json_mut_get_i64(budget.root, "status.desiredHealthy", 0);
+    bool is_seen = tt_json_mut_get_i64(budget.root, "status.observedGeneration", 0) >=
+                   tt_json_mut_get_i64(budget.root, "metadata.generation", 0);
+    struct tt_str policy = tt_json_mut_get_str(budget.root, "spec.unhealthyPodEvictionPolicy");
+    bool may_go = tt_str_eq_c(policy, "AlwaysAllow") || (desired > 0 && healthy >= desired);
+    if (!is_ready(pod) && may_go) {
+        return tt_admission_compare(admission, item->key, item->mod_revision, err);
+    }
+    if (!is_seen || tt_json_mut_get_i64(budget.root, "status.disruptionsAllowed", 0) <= 0) {
+        return refuse(admission, &budget, err);
+    }
+    return take_one(admission, item, &budget, tt_object_name(pod), err);
+}
+
+/* A condition that Jobs and people read. */
+static bool say_why(const struct tt_admission *admission, struct tt_object *pod)
+{
+    char now[TT_TIME_TEXT_SIZE];
+    struct tt_str since = tt_str(now, tt_time_format(admission->now_ms, now));
+    yyjson_mut_val *conditions = tt_json_mut_get(pod->root, "status.conditions");
+    if (conditions == NULL) {
+        conditions = yyjson_mut_arr(pod->doc);
+        if (!tt_json_set(pod->doc, pod->root, "status.conditions", conditions)) {
+            return false;
+        }
+    }
+    yyjson_mut_val *condition = TT_JSON_BUILD(
+        pod->doc, "{type: %, status: %, lastTransitionTime: %, reason: %, message: %}",
+        TT_IN("DisruptionTarget"), TT_IN("True"), TT_IN(since), TT_IN("EvictionByEvictionAPI"),
+        TT_IN("Eviction API: evicting"));
+    return condition != NULL && yyjson_mut_arr_append(conditions, condition);
+}
+
+int tt_admit_eviction(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
+{
+    const struct tt_object_ref budgets = {.group = TT_STR("policy"),
+                                          .resource = TT_STR("poddisruptionbudgets"),
+                                          .ns = tt_object_namespace(pod)};
+    yyjson_mut_val *labels = tt_json_mut_get(pod->root, "metadata.labels");
+    struct search search = {.admission = admission,
+                            .labels = labels != NULL ? admission_frozen(admission, labels) : NULL};
+    if (has_nothing_to_lose(pod)) {
+        return TT_OK;
+    }
+    int r = admission_each(admission, &budgets, see_budget, &search, err);
+    if (r == TT_OK && search.count > 1) {
+        return TT_FAIL(err, TT_EINTERNAL,
+                       "This pod has more than one PodDisruptionBudget, which the eviction "
+                       "subresource does not support.");
+    }
+    if (r == TT_OK && search.budget != NULL) {
+        r = ask(admission, search.budget, pod, err);
+    }
+    return r != TT_OK || say_why(admission, pod)
+               ? r
+               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}

@@ -1,0 +1,279 @@
+/* An Execution that needs nothing from outside ends in the write that creates it: its first step is
+ * taken here, so that it costs one entry of the log and no turn of the reconciler.
+ *
+ *   StateMachine, or a version of it (their rows are compared) → first step → succeeded, or waits?
+ *                                                   status, history and state go with the write
+ *
+ * Anything else (it has tasks, fails, or takes more than a request may) leaves the object as it is:
+ * the reconciler takes the same step, and what was tried here never happened. Limits are smaller
+ * here, but what succeeds within them does the same within larger ones. */
+#include "api/admission/hooks.h"
+#include "model/execution/journal.h"
+#include "model/kinds/workflow/workflow.h"
+
+enum {
+    DEFINITION_SIZE_MAX = 64 << 10, /* bytes; checked anew for each execution */
+    TRANSITIONS_MAX = 100,
+    BUDGET = 20000,            /* of one state */
+    STATE_SIZE_MAX = 64 << 10, /* bytes; of one that waits */
+    SCRATCH_CHUNK = 32 << 10,
+    SCRATCH_MAX = 2 << 20,       /* bytes of memory that a step may take here */
+    STANDARD_TTL_S = 90 * 86400, /* as long as Step Functions shows them */
+    EXPRESS_TTL_S = 300,
+};
+
+/* The StateMachine, or the version of it that is run; NULL: there is none. */
+static const struct tt_item *find_machine(const struct tt_admission *admission,
+                                          const struct tt_object *execution)
+{
+    int64_t version = tt_json_mut_get_i64(execution->root, "spec.version", 0);
+    bool is_lost =
+        version == 0 && tt_json_mut_get_str(execution->root, "spec.alias").len > 0; /* no alias */
+    return is_lost ? NULL
+                   : admission_machine(admission, tt_object_namespace(execution),
+                                       tt_json_mut_get_str(execution->root, "spec.stateMachine"),
+                                       version);
+}
+
+/* Randomness comes from the uid, which is drawn for each object: admission stays pure. */
+static bool take_first_step(const struct tt_object *execution, yyjson_val *machine,
+                            const struct tt_asl_machine *definition, struct tt_arena *scratch,
+                            uint64_t now_ms, struct tt_asl_outcome *ret)
+{
+    struct tt_asl_limits limits = tt_journal_limits(machine);
+    limits.transitions_max = TRANSITIONS_MAX;
+    limits.budget = BUDGET;
+    const struct tt_asl_run run = {
+        .machine = definition,
+        .limits = &limits,
+        .arena = scratch,
+        .begin = tt_journal_context(execution, machine),
+        .moment = {.now_ms = now_ms, .seed = tt_str_hash(tt_object_uid(execution))}};
+    return tt_asl_start(&run, ret, NULL) == TT_OK &&
+           (ret->status == TT_ASL_SUCCEEDED ||
+            (ret->status == TT_ASL_RUNNING && ret->task_count == 0 && ret->wake_ms > now_ms &&
+             ret->state.len <= STATE_SIZE_MAX));
+}
+
+static int too_large(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+/* A row that is written with the object. */
+static int add_row(struct tt_admission *admission, const char *table, struct tt_str id,
+                   struct tt_str json, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_row(&key, tt_str_c(table), id, err);
+    char *own_key = r == TT_OK ? tt_arena_strndup(admission->arena, key.ptr, key.len) : NULL;
+    char *own_json =
+        own_key != NULL ? tt_arena_strndup(admission->arena, json.ptr, json.len) : NULL;
+    if (own_json == NULL) {
+        return r != TT_OK ? r : too_large(err);
+    }
+    const struct tt_txn_op change = {
+        .kind = TT_OP_PUT,
+        .key = tt_str(own_key, key.len),
+        .value = {.codec = TT_CODEC_JSON, .bytes = tt_str(own_json, json.len)}};
+    return tt_admission_also(admission, &change, err);
+}
+
+/* The StateMachine as it is now, unless others began with it already. */
+static int keep_machine(struct tt_admission *admission, const struct tt_object *execution,
+                        const struct tt_item *machine, struct tt_err *err)
+{
+    struct tt_str id = tt_journal_machine_id(execution);
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_row(&key, TT_STR(TT_MACHINE_TABLE), id, err);
+    return r != TT_OK || tt_version_get(admission->version, tt_buf_view(&key)) != NULL
+               ? r
+               : add_row(admission, TT_MACHINE_TABLE, id, machine->value.bytes, err);
+}
+
+static int write_step(struct tt_admission *admission, struct tt_object *execution,
+                      const struct tt_item *machine, const struct tt_asl_outcome *now,
+                      struct tt_err *err)
+{
+    struct tt_journal journal;
+    tt_journal_open(&journal, execution, admission->now_ms);
+    bool is_good = tt_journal_start(&journal, machine->mod_revision) &&
+                   tt_journal_step(&journal, now) && tt_journal_phase(&journal, now) &&
+                   tt_journal_rest(execution, now, true) && tt_journal_hold(execution, true) &&
+                   tt_buf_ok(tt_journal_row(&journal));
+    int r = is_good ? add_row(admission, TT_HISTORY_TABLE, tt_journal_row_id(&journal),
+                              tt_buf_view(&journal.history), err)
+                    : too_large(err);
+    tt_journal_close(&journal);
+    if (r == TT_OK && now->status == TT_ASL_RUNNING) { /* it waits: what its next step needs */
+        r = add_row(admission, TT_EXECUTION_TABLE, tt_journal_part_id(execution, "state"),
+                    now->state, err);
+        r = r == TT_OK ? keep_machine(admission, execution, machine, err) : r;
+    }
+    return r;
+}
+
+static const char ttl_field[] = "spec.ttlSecondsAfterFinished";
+
+static const char logging_field[] = "spec.logging";
+
+/* What is logged of it, unless it says so itself. machine: NULL: there is none. */
+static bool fill_logging(const struct tt_object *execution, yyjson_val *machine)
+{
+    yyjson_val *logging = tt_json_get(machine, logging_field);
+    struct tt_str level = tt_json_get_str(logging, "level");
+    return level.len == 0 || tt_str_eq_c(level, "Off") ||
+           tt_json_mut_get(execution->root, logging_field) != NULL ||
+           tt_json_set(execution->doc, execution->root, logging_field,
+                       yyjson_val_mut_copy(execution->doc, logging));
+}
+
+/* How long it stays after its end, unless it says so itself: none stays for ever by oversight.
+ * machine: NULL: there is none. */
+static bool fill_ttl(const struct tt_object *execution, yyjson_val *machine)
+{
+    bool is_express = tt_str_eq_c(tt_json_get_str(machine, "spec.type"), "Express");
+    int64_t ttl_s =
+        tt_json_get_i64(machine, ttl_field, is_express ? EXPRESS_TTL_S : STANDARD_TTL_S);
+    return tt_json_mut_get(execution->root, ttl_field) != NULL ||
+           tt_json_set(execution->doc, execution->root, ttl_field,
+                       yyjson_mut_sint(execution->doc, ttl_s));
+}
+
+/* Whoever replaces it by the manifest that it was made from does not name what it got since.
+ * Whoever wants it once more takes an earlier stop back. */
+int admission_execution_update(struct tt_admission *admission, struct tt_object *execution,
+                               const struct tt_object *old, struct tt_err *err)
+{
+    static const char *const fields[] = {ttl_field, logging_field, "spec.version"};
+    static const char *const stops[] = {"spec.stop", "spec.stopError", "spec.stopCause"};
+    bool is_redriven = tt_json_mut_get_i64(execution->root, "spec.redrive", 0) >
+                       tt_json_mut_get_i64(old->root, "spec.redrive", 0);
+    bool is_good = true;
+    (void)admission;
+    for (size_t i = 0; is_redriven && i < sizeof stops / sizeof stops[0]; i++) {
+        (void)tt_json_remove_path(execution->root, stops[i]); /* a later stop is of the new run */
+    }
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_mut_val *before = tt_json_mut_get(old->root, fields[i]);
+        is_good =
+            is_good && (before == NULL || tt_json_mut_get(execution->root, fields[i]) != NULL ||
+                        tt_json_set(execution->doc, execution->root, fields[i],
+                                    tt_json_copy(execution->doc, before)));
+    }
+    return is_good ? TT_OK : too_large(err);
+}
+
+/* What it runs is a StateMachine: nothing is said that goes with a definition. */
+static int admit_machine(struct tt_admission *admission, const struct tt_object *execution,
+                         struct tt_err *err)
+{
+    return tt_json_mut_get(execution->root, "spec.variables") == NULL &&
+                   tt_json_mut_get(execution->root, "spec.roleArn") == NULL
+               ? admission_rely_on_choice(admission, execution, err)
+               : TT_FAIL(err, TT_EINVALID, "spec.variables and spec.roleArn go with a definition");
+}
+
+/* Bytes of JSON, as they are in each write of it. */
+static bool is_small(const struct tt_object *execution)
+{
+    static const char *const fields[] = {"spec.definition", "spec.variables"};
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_JOURNAL_OWN_SIZE_MAX);
+    for (size_t i = 0; i < 2; i++) {
+        yyjson_mut_val *value = tt_json_mut_get(execution->root, fields[i]);
+        if (value != NULL) {
+            tt_json_mut_write(&text, value);
+        }
+    }
+    return tt_buf_ok(&text);
+}
+
+/* One that says itself what it does is judged as a StateMachine of whoever makes it. Nor may it
+ * pass for an execution of one that is there. */
+static int admit_definition(struct tt_admission *admission, struct tt_object *execution,
+                            struct tt_err *err)
+{
+    const struct tt_rbac_request question = {.verb = TT_STR("create"),
+                                             .group = TT_STR("workflow.tutti.dev"),
+                                             .resource = TT_STR("statemachines"),
+                                             .subresource = TT_STR(""),
+                                             .ns = tt_object_namespace(execution),
+                                             .name = TT_STR(""),
+                                             .every_name = true};
+    yyjson_mut_val *variables = tt_json_mut_get(execution->root, "spec.variables");
+    bool is_chosen = tt_json_mut_get_i64(execution->root, "spec.version", 0) > 0 ||
+                     tt_json_mut_get_str(execution->root, "spec.alias").len > 0;
+    if (variables != NULL && !yyjson_mut_is_obj(variables)) {
+        return TT_FAIL(err, TT_EINVALID, "spec.variables must be an object");
+    }
+    if (is_chosen || !tt_str_eq(tt_json_mut_get_str(execution->root, "spec.stateMachine"),
+                                tt_object_name(execution))) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "with a definition, spec.stateMachine is the name of the execution itself, "
+                       "without version and alias");
+    }
+    if (!is_small(execution)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.definition and spec.variables have at most %d KiB together: write a "
+                       "StateMachine",
+                       TT_JOURNAL_OWN_SIZE_MAX >> 10);
+    }
+    if (find_machine(admission, execution) != NULL) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "with a definition, it cannot have the name of a StateMachine");
+    }
+    if (admission->subject == NULL || !tt_admission_may(admission, &question)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "executions.workflow.tutti.dev: one with a definition is for those who may "
+                       "create statemachines");
+    }
+    int r = admission_machine_create(admission, execution, err);
+    return r == TT_OK ? admission_rely_on_choice(admission, execution, err) : r;
+}
+
+int admission_execution_create(struct tt_admission *admission, struct tt_object *execution,
+                               struct tt_err *err)
+{
+    bool is_chosen = admission_alias_choose(admission, execution);
+    bool is_own = tt_json_mut_get_str(execution->root, "spec.definition").len > 0;
+    const struct tt_item *item = is_own ? NULL : find_machine(admission, execution);
+    struct tt_asl_outcome now;
+    yyjson_doc *doc = NULL;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    TT_AUTO(tt_asl_machine) definition = NULL;
+    struct tt_asl_faults faults = {.arena = scratch};
+    bool is_read = item != NULL && tt_json_read(scratch, item->value.bytes, &doc, NULL) == TT_OK;
+    yyjson_val *machine = is_read ? yyjson_doc_get_root(doc) : NULL;
+    if (!is_chosen || !tt_journal_time(execution, "status.startTime", admission->now_ms) ||
+        !fill_ttl(execution, machine) || !fill_logging(execution, machine)) {
+        return too_large(err);
+    }
+    int r = is_own ? admit_definition(admission, execution, err)
+                   : admit_machine(admission, execution, err);
+    if (r != TT_OK || admission->subject == NULL || !is_read) {
+        return r; /* of an execution that started it: it is taken on with that one */
+    }
+    struct tt_str text = tt_json_get_str(machine, "spec.definition");
+    if (text.len > DEFINITION_SIZE_MAX ||
+        tt_asl_machine_kept(text, &faults, &definition, NULL) != TT_OK ||
+        !take_first_step(execution, machine, definition, scratch, admission->now_ms, &now)) {
+        return TT_OK;
+    }
+    return write_step(admission, execution, item, &now, err);
+}
+
+int admission_execution_status(struct tt_admission *admission, struct tt_object *execution,
+                               const struct tt_object *old, struct tt_err *err)
+{
+    static const char field[] = "status.machineRevision";
+    yyjson_mut_val *revision = tt_json_mut_get(old->root, field);
+    (void)admission;
+    (void)tt_json_remove_path(execution->root, field); /* fine when it is not there */
+    return revision == NULL || tt_json_set(execution->doc, execution->root, field,
+                                           tt_json_copy(execution->doc, revision))
+               ? TT_OK
+               : too_large(err);
+}

@@ -1,0 +1,228 @@
+/* LimitRanges: what a pod's containers take when they do not say, and what they may say.
+ *
+ *   defaults of all ranges of the namespace → the pod's own defaults again (a limit is a request,
+ *   too, and its class follows) → least, most and ratio of all ranges, for each container and for
+ *   the pod as a whole
+ * Failure: 403 in the words of Kubernetes, the first finding. */
+#include "api/admission/hooks.h"
+#include "lib/json/build.h"
+#include "model/kinds/core/quota_usage.h"
+
+struct limits {
+    struct tt_admission *admission; /* borrowed */
+    struct tt_object *pod;          /* borrowed */
+    bool is_changed;                /* a default was put in */
+    yyjson_val *spec; /* of the pod with its defaults, for the checks; NULL: not yet */
+};
+
+/* ---- defaults ---- */
+
+static bool fill(struct limits *limits, yyjson_mut_val *container, const char *list,
+                 yyjson_val *defaults)
+{
+    yyjson_mut_doc *doc = limits->pod->doc;
+    yyjson_val *key;
+    yyjson_val *value;
+    size_t i, n;
+    bool ok = true;
+    yyjson_obj_foreach(defaults, i, n, key, value)
+    {
+        yyjson_mut_val *resources = yyjson_mut_obj_get(container, "resources");
+        struct tt_str name = tt_json_str_of(key);
+        if (tt_json_member(yyjson_mut_obj_get(resources, list), name) != NULL) {
+            continue;
+        }
+        if (resources == NULL) {
+            resources = yyjson_mut_obj(doc);
+            ok = ok && tt_json_put(doc, container, TT_STR("resources"), resources);
+        }
+        yyjson_mut_val *amounts = yyjson_mut_obj_get(resources, list);
+        if (amounts == NULL) {
+            amounts = yyjson_mut_obj(doc);
+            ok = ok && tt_json_put(doc, resources, tt_str_c(list), amounts);
+        }
+        ok = ok && tt_json_put_str(doc, amounts, name, tt_json_str_of(value));
+        limits->is_changed = true;
+    }
+    return ok;
+}
+
+static int fill_defaults(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    struct limits *limits = ctx;
+    yyjson_val *range;
+    yyjson_val *limit;
+    size_t i, n;
+    bool ok = true;
+    int r = admission_read(limits->admission, item, &range, err);
+    yyjson_arr_foreach(r == TT_OK ? tt_json_get(range, "spec.limits") : NULL, i, n, limit)
+    {
+        for (size_t k = 0; k < 2 && tt_str_eq_c(tt_json_get_str(limit, "type"), "Container"); k++) {
+            yyjson_mut_val *container;
+            size_t j, m;
+            yyjson_mut_arr_foreach(tt_json_mut_get(limits->pod->root, lists[k]), j, m, container)
+            {
+                ok = ok && fill(limits, container, "limits", yyjson_obj_get(limit, "default")) &&
+                     fill(limits, container, "requests", yyjson_obj_get(limit, "defaultRequest"));
+            }
+        }
+    }
+    return ok ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+/* ---- bounds ---- */
+
+/* What one container, or the pod, says of one resource, beside one bound of it. */
+struct said {
+    const char *type;                  /* "Container", "Pod" */
+    struct tt_str name;                /* of the resource */
+    struct tt_str text;                /* of the bound */
+    struct tt_quantity bound;          /* its value */
+    struct tt_quantity request, limit; /* 0 when they are not said */
+    bool has_request, has_limit;       /* they are */
+};
+
+/* what: "request" or "limit"; amount: of it; NULL: it is missing. */
+static int refuse(const struct limits *limits, const struct said *said, const char *which,
+                  const char *what, const struct tt_quantity *amount, struct tt_err *err)
+{
+    const char *title = admission_title(limits->pod, limits->admission->arena);
+    char text[TT_QUANTITY_TEXT_SIZE];
+    if (amount == NULL) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "%s is forbidden: %s %.*s usage per %s is %.*s.  No %s is specified", title,
+                       which, TT_STR_ARG(said->name), said->type, TT_STR_ARG(said->text), what);
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: %s %.*s usage per %s is %.*s, but %s is %.*s", title, which,
+                   TT_STR_ARG(said->name), said->type, TT_STR_ARG(said->text), what,
+                   (int)tt_quantity_format(amount, text), text);
+}
+
+static int check_least(const struct limits *limits, const struct said *said, struct tt_err *err)
+{
+    if (!said->has_request || tt_quantity_cmp(&said->request, &said->bound) < 0) {
+        return refuse(limits, said, "minimum", "request", said->has_request ? &said->request : NULL,
+                      err);
+    }
+    return said->has_limit && tt_quantity_cmp(&said->limit, &said->bound) < 0
+               ? refuse(limits, said, "minimum", "limit", &said->limit, err)
+               : TT_OK;
+}
+
+static int check_most(const struct limits *limits, const struct said *said, struct tt_err *err)
+{
+    if (!said->has_limit || tt_quantity_cmp(&said->limit, &said->bound) > 0) {
+        return refuse(limits, said, "maximum", "limit", said->has_limit ? &said->limit : NULL, err);
+    }
+    return said->has_request && tt_quantity_cmp(&said->request, &said->bound) > 0
+               ? refuse(limits, said, "maximum", "request", &said->request, err)
+               : TT_OK;
+}
+
+/* In doubles: these are shares, not sums. */
+static int check_ratio(const struct limits *limits, const struct said *said, struct tt_err *err)
+{
+    double most = (double)said->bound.nano / (double)TT_QUANTITY_ONE;
+    if (said->request.nano > 0 && said->has_limit &&
+        (double)said->limit.nano / (double)said->request.nano <= most) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: %.*s max limit to request ratio per %s is %.*s, but it is "
+                   "higher, or one of them is not specified",
+                   admission_title(limits->pod, limits->admission->arena), TT_STR_ARG(said->name),
+                   said->type, TT_STR_ARG(said->text));
+}
+
+static const struct {
+    const char *member; /* of an entry of spec.limits */
+    /* Is what is said within it? */
+    int (*check)(const struct limits *limits, const struct said *said, struct tt_err *err);
+} bounds[] = {{"min", check_least}, {"max", check_most}, {"maxLimitRequestRatio", check_ratio}};
+
+/* spec: of the pod, or of a pod with one container. */
+static int check_spec(const struct limits *limits, yyjson_val *limit, yyjson_val *spec,
+                      struct tt_err *err)
+{
+    bool is_pod = tt_str_eq_c(tt_json_get_str(limit, "type"), "Pod");
+    struct said said = {.type = is_pod ? "Pod" : "Container"};
+    int r = TT_OK;
+    for (size_t b = 0; b < sizeof bounds / sizeof bounds[0]; b++) {
+        yyjson_val *key;
+        yyjson_val *value;
+        size_t i, n;
+        yyjson_obj_foreach(yyjson_obj_get(limit, bounds[b].member), i, n, key, value)
+        {
+            said.name = tt_json_str_of(key);
+            said.text = tt_json_str_of(value);
+            said.has_request = tt_pod_amount(spec, "requests", said.name, &said.request);
+            said.has_limit = tt_pod_amount(spec, "limits", said.name, &said.limit);
+            if (r == TT_OK && tt_quantity_parse(said.text, &said.bound)) {
+                r = bounds[b].check(limits, &said, err);
+            }
+        }
+    }
+    return r;
+}
+
+/* Each container as a pod of its own. */
+static int check_containers(const struct limits *limits, yyjson_val *limit, const char *list,
+                            struct tt_err *err)
+{
+    yyjson_val *container;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(limits->spec, list), i, n, container)
+    {
+        yyjson_mut_doc *doc = tt_json_new(limits->admission->arena);
+        yyjson_mut_val *spec = TT_JSON_BUILD(doc, "{containers: [%]}", TT_IN(container));
+        yyjson_val *alone = spec != NULL ? admission_frozen(limits->admission, spec) : NULL;
+        if (alone == NULL) {
+            return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+        }
+        int r = check_spec(limits, limit, alone, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+static int check_bounds(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct limits *limits = ctx;
+    yyjson_val *range;
+    yyjson_val *limit;
+    size_t i, n;
+    int r = admission_read(limits->admission, item, &range, err);
+    if (r == TT_OK && limits->spec == NULL) {
+        limits->spec =
+            admission_frozen(limits->admission, tt_json_mut_get(limits->pod->root, "spec"));
+        r = limits->spec != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    yyjson_arr_foreach(r == TT_OK ? tt_json_get(range, "spec.limits") : NULL, i, n, limit)
+    {
+        struct tt_str type = tt_json_get_str(limit, "type");
+        if (r == TT_OK && tt_str_eq_c(type, "Pod")) {
+            r = check_spec(limits, limit, limits->spec, err);
+        } else if (r == TT_OK && tt_str_eq_c(type, "Container")) {
+            r = check_containers(limits, limit, "containers", err);
+            r = r == TT_OK ? check_containers(limits, limit, "initContainers", err) : r;
+        }
+    }
+    return r;
+}
+
+int admission_limits(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
+{
+    const struct tt_object_ref ranges = {.resource = TT_STR("limitranges"),
+                                         .ns = tt_object_namespace(pod)};
+    struct limits limits = {.admission = admission, .pod = pod};
+    int r = admission_each(admission, &ranges, fill_defaults, &limits, err);
+    if (r == TT_OK && limits.is_changed) {
+        (void)tt_json_remove_path(pod->root, "status.qosClass"); /* it follows from the amounts */
+        r = tt_object_default(pod, err);
+    }
+    return r == TT_OK ? admission_each(admission, &ranges, check_bounds, &limits, err) : r;
+}

@@ -1,0 +1,143 @@
+/* A Placement sends work to other clusters, with the Secrets that it names, and whoever runs these
+ * can read them. So its writer needs the verb `place` on sites: on all of them, since labels may
+ * choose any, one day; or on those that spec.siteNames confines it to. A change takes work away
+ * from sites, too, so he needs it for those that it reached before; so does whoever deletes it. And
+ * he needs the right to read the Secrets of the namespace, and its Stacks, which may hold some,
+ * when he places those. */
+#include "api/admission/hooks.h"
+#include "model/kinds/site/placed.h"
+
+enum { TOLD_MAX = 3 }; /* sites that a refusal names */
+
+static bool has_stacks(const struct tt_object *placement)
+{
+    yyjson_mut_val *kind;
+    size_t index, count;
+    bool has = false;
+    yyjson_mut_arr_foreach(tt_json_mut_get(placement->root, "spec.kinds"), index, count, kind)
+    {
+        has |= tt_str_eq_c(tt_json_mut_str_of(kind), "Stack");
+    }
+    return has;
+}
+
+/* site: "" for all there are and will be. */
+static bool may_place(struct tt_admission *admission, struct tt_str site)
+{
+    const struct tt_rbac_request place = {.verb = TT_STR("place"),
+                                          .group = TT_STR("site.tutti.dev"),
+                                          .resource = TT_STR("sites"),
+                                          .subresource = TT_STR(""),
+                                          .ns = TT_STR(""),
+                                          .name = site,
+                                          .every_name = site.len == 0};
+    return tt_admission_may(admission, &place);
+}
+
+static int judge_names(struct tt_admission *admission, const struct tt_object *placement,
+                       yyjson_mut_val *names, struct tt_err *err)
+{
+    const char *told = "";
+    yyjson_mut_val *name;
+    size_t index, count, refused = 0;
+    yyjson_mut_arr_foreach(names, index, count, name)
+    {
+        struct tt_str site = tt_json_mut_str_of(name);
+        if (refused < TOLD_MAX && !may_place(admission, site)) {
+            refused++;
+            told = told != NULL
+                       ? tt_arena_printf(admission->arena, "%s %.*s", told, TT_STR_ARG(site))
+                       : NULL;
+        }
+    }
+    return refused == 0
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: its writer needs the right to place on "
+                         "sites.site.tutti.dev%s",
+                         admission_title(placement, admission->arena), told != NULL ? told : "");
+}
+
+static int judge_sites(struct tt_admission *admission, const struct tt_object *placement,
+                       struct tt_err *err)
+{
+    yyjson_mut_val *names = tt_json_mut_get(placement->root, "spec.siteNames");
+    bool are_named = yyjson_mut_arr_size(names) > 0;
+    if (may_place(admission, TT_STR(""))) {
+        return TT_OK;
+    }
+    return are_named && yyjson_mut_arr_size(names) <= TT_PLACED_SITES_MAX
+               ? judge_names(admission, placement, names, err)
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: its writer needs the right to place on all "
+                         "sites.site.tutti.dev, or names in spec.siteNames those he may place on",
+                         admission_title(placement, admission->arena));
+}
+
+/* Of a change or its end: what the sites have of it is as much theirs as what they are to get. */
+static int judge_reached(struct tt_admission *admission, const struct tt_object *old,
+                         struct tt_err *err)
+{
+    return old == NULL || judge_sites(admission, old, NULL) == TT_OK
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: it reaches other sites until now, and whoever changes "
+                         "or deletes it needs the right to place on those, too",
+                         admission_title(old, admission->arena));
+}
+
+/* It ends with its owners: to give it some is a way to delete it. */
+static bool has_new_owners(const struct tt_object *placement, const struct tt_object *old)
+{
+    static const char field[] = "metadata.ownerReferences";
+    yyjson_mut_val *owners = tt_json_mut_get(placement->root, field);
+    return yyjson_mut_arr_size(owners) > 0 &&
+           !tt_json_equal(owners, tt_json_mut_get(old->root, field));
+}
+
+int admission_placement_delete(struct tt_admission *admission, const struct tt_object *placement,
+                               struct tt_err *err)
+{
+    return admission->subject == NULL || tt_object_is_deleting(placement)
+               ? TT_OK
+               : judge_reached(admission, placement, err);
+}
+
+int admission_placement_create(struct tt_admission *admission, struct tt_object *placement,
+                               struct tt_err *err)
+{
+    return admission_placement_update(admission, placement, NULL, err);
+}
+
+int admission_placement_update(struct tt_admission *admission, struct tt_object *placement,
+                               const struct tt_object *old, struct tt_err *err)
+{
+    const struct tt_rbac_request read = {.verb = TT_STR("get"),
+                                         .group = TT_STR(""),
+                                         .resource = TT_STR("secrets"),
+                                         .subresource = TT_STR(""),
+                                         .ns = tt_object_namespace(placement),
+                                         .name = TT_STR(""),
+                                         .every_name = true};
+    struct tt_rbac_request stacks = read;
+    stacks.group = TT_STR("infra.tutti.dev");
+    stacks.resource = TT_STR("stacks");
+    bool is_same = old != NULL && !has_new_owners(placement, old) &&
+                   tt_json_equal(yyjson_mut_obj_get(placement->root, "spec"),
+                                 yyjson_mut_obj_get(old->root, "spec"));
+    if (is_same || admission->subject == NULL) {
+        return TT_OK;
+    }
+    int r = judge_sites(admission, placement, err);
+    r = r == TT_OK ? judge_reached(admission, old, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    return tt_admission_may(admission, &read) &&
+                   (!has_stacks(placement) || tt_admission_may(admission, &stacks))
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: its writer needs the right to get the secrets of the "
+                         "namespace; its stacks, too, to place those",
+                         admission_title(placement, admission->arena));
+}

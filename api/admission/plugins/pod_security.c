@@ -1,0 +1,88 @@
+/* Labels of a Namespace say what its pods may ask of their nodes:
+ *
+ *   pod-security.kubernetes.io/enforce   others are refused, whoever makes them
+ *   …/warn, …/audit                      whoever writes them, or a workload of such, is warned
+ *
+ * Without them anything goes, as in Kubernetes. Its labels for versions count for nothing: there is
+ * one version of the rules. */
+#include "model/kinds/core/pod_security.h"
+#include "api/admission/hooks.h"
+
+enum { FINDINGS_SIZE_MAX = 8 << 10 };
+#define LABEL "pod-security.kubernetes.io/"
+
+/* The Namespace's labels, if any of them is ours; its row becomes a compare then. */
+static int read_labels(struct tt_admission *admission, struct tt_str ns, yyjson_val **ret_labels,
+                       struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), ns};
+    TT_AUTO_BUF struct tt_buf key;
+    yyjson_val *root = NULL;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_object(&key, &ref, err);
+    const struct tt_item *item =
+        r == TT_OK ? tt_version_get(admission->version, tt_buf_view(&key)) : NULL;
+    if (item != NULL && tt_str_find_str(item->value.bytes, TT_STR(LABEL)) >= 0) {
+        r = admission_read(admission, item, &root, err);
+    }
+    *ret_labels = tt_json_get(root, "metadata.labels");
+    return r;
+}
+
+static enum tt_pod_security level_of(yyjson_val *labels, const char *label)
+{
+    return tt_pod_security_level(tt_json_str_of(yyjson_obj_get(labels, label)));
+}
+
+int admission_pod_security(struct tt_admission *admission, const struct tt_object *pod,
+                           struct tt_err *err)
+{
+    yyjson_val *labels = NULL;
+    TT_AUTO_BUF struct tt_buf found;
+    tt_buf_init(&found, FINDINGS_SIZE_MAX);
+    int r = read_labels(admission, tt_object_namespace(pod), &labels, err);
+    enum tt_pod_security level = level_of(labels, LABEL "enforce");
+    tt_pod_security_check(level, yyjson_mut_obj_get(pod->root, "metadata"),
+                          yyjson_mut_obj_get(pod->root, "spec"), &found);
+    if (r != TT_OK || (found.len == 0 && tt_buf_ok(&found))) {
+        return r;
+    }
+    const char *text = tt_arena_printf(
+        admission->arena, "%s is forbidden: violates PodSecurity \"%s:latest\": %.*s",
+        admission_title(pod, admission->arena), tt_pod_security_name(level),
+        TT_STR_ARG(tt_buf_view(&found)));
+    if (text != NULL && admission->causes != NULL) {
+        admission->causes->refusal = tt_str_c(text);
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN, "%s", text != NULL ? text : "the pod is too large");
+}
+
+int admission_pod_update(struct tt_admission *admission, struct tt_object *pod,
+                         const struct tt_object *old, struct tt_err *err)
+{
+    static const char added[] = "spec.ephemeralContainers"; /* nothing else of it can change */
+    return tt_json_equal(tt_json_mut_get(pod->root, added), tt_json_mut_get(old->root, added))
+               ? TT_OK
+               : admission_pod_security(admission, pod, err);
+}
+
+static bool has_pods(const struct tt_object *object)
+{
+    return tt_str_eq_c(object->kind->kind, "Pod") ||
+           tt_json_mut_get(object->root, "spec.template") != NULL ||
+           tt_json_mut_get(object->root, "spec.jobTemplate") != NULL ||
+           tt_json_mut_get(object->root, "template") != NULL;
+}
+
+enum tt_pod_security tt_admission_wished(struct tt_admission *admission,
+                                         const struct tt_object *object)
+{
+    yyjson_val *labels = NULL;
+    if (!has_pods(object) ||
+        read_labels(admission, tt_object_namespace(object), &labels, NULL) != TT_OK) {
+        return TT_POD_PRIVILEGED;
+    }
+    enum tt_pod_security warns = level_of(labels, LABEL "warn");
+    enum tt_pod_security audits = level_of(labels, LABEL "audit");
+    return warns > audits ? warns : audits;
+}

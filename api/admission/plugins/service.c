@@ -1,0 +1,340 @@
+/* Services get their address, and ports on nodes, while they are written: whoever creates one is
+ * told them in the answer.
+ *
+ *   what the writer asks for → is it in range and free? → else the next free one
+ *   what a changed Service does not say → as it was
+ * What is taken is read from all Services of the version. Two that are written at a time would not
+ * see each other: each also writes the row t/network/services, and one of them has to decide again.
+ * So nothing has to be given back, and a restored cluster forgets nothing. Failure: 422 in the
+ * words of Kubernetes, since clients show them. */
+#include "api/admission/hooks.h"
+#include "model/kinds/core/service_range.h"
+
+enum {
+    ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
+    PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
+    ADDRESSES_KEPT = 16 /* the first ones are the cluster's own */
+};
+
+struct taken {
+    uint8_t *addresses; /* one bit each, in the arena */
+    uint8_t *ports;     /* likewise, from TT_NODE_PORT_FIRST on */
+};
+
+static bool is_set(const uint8_t *bits, uint32_t at)
+{
+    return (bits[at / 8] >> at % 8 & 1) != 0;
+}
+
+static void set(uint8_t *bits, uint32_t at)
+{
+    bits[at / 8] = (uint8_t)(bits[at / 8] | 1u << at % 8);
+}
+
+/* ---- what others have ---- */
+
+/* The text is searched, not parsed: a thousand Services cost a millisecond. What stands in an
+ * annotation has its quotes escaped, so it is not found. */
+static struct tt_str next_value(struct tt_str *text, struct tt_str member)
+{
+    ptrdiff_t at = tt_str_find_str(*text, member);
+    if (at < 0) {
+        return TT_STR_NONE;
+    }
+    *text = tt_str_skip(*text, (size_t)at + member.len);
+    size_t size = 0;
+    while (size < text->len && text->ptr[size] != '"' && text->ptr[size] != ',' &&
+           text->ptr[size] != '}') {
+        size++;
+    }
+    return tt_str_head(*text, size);
+}
+
+static void take_json(const struct taken *taken, struct tt_str json)
+{
+    struct tt_str rest = json;
+    struct tt_str value = next_value(&rest, TT_STR("\"clusterIP\":\""));
+    uint32_t address;
+    uint64_t port;
+    if (tt_ipv4_parse(value, &address) && tt_cidr_has(tt_service_range(), address)) {
+        set(taken->addresses, address - TT_SERVICE_RANGE_FIRST);
+    }
+    rest = json;
+    while ((value = next_value(&rest, TT_STR("\"nodePort\":"))).ptr != NULL) {
+        if (tt_str_to_u64(value, &port) && port >= TT_NODE_PORT_FIRST &&
+            port <= TT_NODE_PORT_LAST) {
+            set(taken->ports, (uint32_t)port - TT_NODE_PORT_FIRST);
+        }
+    }
+}
+
+/* Of one scan. */
+struct look {
+    const struct taken *taken; /* borrowed; filled */
+    struct tt_str own_key;     /* of the Service that is written */
+};
+
+static int take_item(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    const struct look *look = ctx;
+    (void)err; /* nothing fails */
+    if (!tt_str_eq(item->key, look->own_key) && item->value.codec == TT_CODEC_JSON) {
+        take_json(look->taken, item->value.bytes);
+    }
+    return TT_OK;
+}
+
+/* ---- addresses ---- */
+
+static bool needs_address(const struct tt_object *object)
+{
+    return !tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.type"), "ExternalName") &&
+           !tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.clusterIP"), "None");
+}
+
+static int check_address(const struct taken *taken, struct tt_str text, struct tt_err *err)
+{
+    uint32_t address;
+    if (!tt_ipv4_parse(text, &address) || !tt_cidr_has(tt_service_range(), address)) {
+        return TT_FAIL(
+            err, TT_EINVALID,
+            "spec.clusterIPs: Invalid value: [\"%.*s\"]: failed to allocate IP %.*s: the "
+            "provided IP is not in the valid range. The range of valid IPs "
+            "is " TT_SERVICE_RANGE_TEXT,
+            TT_STR_ARG(text), TT_STR_ARG(text));
+    }
+    if (is_set(taken->addresses, address - TT_SERVICE_RANGE_FIRST)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.clusterIPs: Invalid value: [\"%.*s\"]: failed to allocate IP %.*s: "
+                       "provided IP is already allocated",
+                       TT_STR_ARG(text), TT_STR_ARG(text));
+    }
+    return TT_OK;
+}
+
+/* From a place that follows from the Service's uid, so that an address rests after its Service. */
+static int choose(const uint8_t *bits, uint32_t count, uint32_t first, uint64_t start,
+                  uint32_t *ret_place)
+{
+    for (uint32_t i = 0; i < count - first; i++) {
+        uint32_t place = first + (uint32_t)((start + i) % (count - first));
+        if (!is_set(bits, place)) {
+            *ret_place = place;
+            return TT_OK;
+        }
+    }
+    return TT_EBUSY;
+}
+
+static int give_address(const struct taken *taken, struct tt_object *object, uint64_t start,
+                        struct tt_err *err)
+{
+    char text[TT_IPV4_TEXT_SIZE];
+    uint32_t place = 0;
+    struct tt_str wanted = tt_json_mut_get_str(object->root, "spec.clusterIP");
+    if (!needs_address(object)) {
+        return TT_OK;
+    }
+    if (wanted.len > 0) {
+        int r = check_address(taken, wanted, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    } else if (choose(taken->addresses, ADDRESSES - 1, ADDRESSES_KEPT, start, &place) != TT_OK) {
+        return TT_FAIL(err, TT_EBUSY, "all addresses of " TT_SERVICE_RANGE_TEXT " are taken");
+    } else {
+        tt_ipv4_format(TT_SERVICE_RANGE_FIRST + place, text);
+        wanted = tt_str_c(text);
+    }
+    return tt_json_set_str(object->doc, object->root, "spec.clusterIP", wanted)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+/* clusterIPs says the same as clusterIP; a client that changes one leaves the other as it was. */
+static int set_families(struct tt_object *object, struct tt_err *err)
+{
+    yyjson_mut_val *spec = tt_json_mut_get(object->root, "spec");
+    struct tt_str address = tt_json_mut_get_str(spec, "clusterIP");
+    if (address.len == 0) {
+        (void)tt_json_remove(spec, TT_STR("clusterIPs")); /* absent is fine */
+        return TT_OK;
+    }
+    yyjson_mut_val *list = yyjson_mut_arr(object->doc);
+    yyjson_mut_val *families = yyjson_mut_arr(object->doc);
+    bool is_full = list == NULL || families == NULL ||
+                   !yyjson_mut_arr_add_strncpy(object->doc, list, address.ptr, address.len) ||
+                   !yyjson_mut_arr_add_str(object->doc, families, "IPv4") ||
+                   !tt_json_put(object->doc, spec, TT_STR("clusterIPs"), list);
+    if (!is_full && tt_json_member(spec, TT_STR("ipFamilies")) == NULL) {
+        is_full =
+            !tt_json_put(object->doc, spec, TT_STR("ipFamilies"), families) ||
+            !tt_json_put_str(object->doc, spec, TT_STR("ipFamilyPolicy"), TT_STR("SingleStack"));
+    }
+    return is_full ? TT_FAIL(err, TT_ETOOLARGE, "the request is too large") : TT_OK;
+}
+
+/* ---- ports on nodes ---- */
+
+static int give_port(const struct taken *taken, struct tt_object *object, yyjson_mut_val *port,
+                     uint64_t start, struct tt_err *err)
+{
+    int64_t wanted = tt_json_mut_get_i64(port, "nodePort", 0);
+    uint32_t place = 0;
+    if (wanted != 0 && (wanted < TT_NODE_PORT_FIRST || wanted > TT_NODE_PORT_LAST)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.ports[0].nodePort: Invalid value: %lld: provided port is not in the "
+                       "valid range. The range of valid ports is %d-%d",
+                       (long long)wanted, TT_NODE_PORT_FIRST, TT_NODE_PORT_LAST);
+    }
+    if (wanted != 0) {
+        place = (uint32_t)(wanted - TT_NODE_PORT_FIRST);
+        if (is_set(taken->ports, place)) {
+            return TT_FAIL(err, TT_EINVALID,
+                           "spec.ports[0].nodePort: Invalid value: %lld: provided port is already "
+                           "allocated",
+                           (long long)wanted);
+        }
+    } else if (choose(taken->ports, PORTS, 0, start, &place) != TT_OK) {
+        return TT_FAIL(err, TT_EBUSY, "all ports of nodes are taken");
+    }
+    set(taken->ports, place);
+    return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), TT_NODE_PORT_FIRST + place)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+static int give_ports(const struct taken *taken, struct tt_object *object, uint64_t start,
+                      struct tt_err *err)
+{
+    struct tt_str type = tt_json_mut_get_str(object->root, "spec.type");
+    bool wants_ports = tt_str_eq_c(type, "NodePort") || tt_str_eq_c(type, "LoadBalancer");
+    size_t index;
+    size_t count;
+    yyjson_mut_val *port;
+    int r = TT_OK;
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
+    {
+        if (!wants_ports) {
+            (void)tt_json_remove(port, TT_STR("nodePort")); /* absent is usual */
+        } else if (r == TT_OK) {
+            r = give_port(taken, object, port, start + index, err);
+        }
+    }
+    return r;
+}
+
+/* ---- what a change leaves out ---- */
+
+static bool keep_port(struct tt_object *object, yyjson_mut_val *port, yyjson_mut_val *old_ports)
+{
+    size_t index;
+    size_t count;
+    yyjson_mut_val *old;
+    yyjson_mut_arr_foreach(old_ports, index, count, old)
+    {
+        int64_t number = tt_json_mut_get_i64(old, "nodePort", 0);
+        if (number != 0 &&
+            tt_json_mut_get_i64(old, "port", 0) == tt_json_mut_get_i64(port, "port", 0) &&
+            tt_str_eq(tt_json_mut_get_str(old, "protocol"),
+                      tt_json_mut_get_str(port, "protocol"))) {
+            return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), number);
+        }
+    }
+    return true;
+}
+
+static bool keep(struct tt_object *object, const struct tt_object *old)
+{
+    struct tt_str address = tt_json_mut_get_str(old->root, "spec.clusterIP");
+    bool is_outside = tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.type"), "ExternalName");
+    size_t index;
+    size_t count;
+    yyjson_mut_val *port;
+    if (is_outside) {
+        (void)tt_json_remove_path(object->root, "spec.clusterIP"); /* absent is fine */
+    } else if (address.len > 0 && tt_json_mut_get_str(object->root, "spec.clusterIP").len == 0 &&
+               !tt_json_set_str(object->doc, object->root, "spec.clusterIP", address)) {
+        return false;
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
+    {
+        if (tt_json_mut_get_i64(port, "nodePort", 0) == 0 &&
+            !keep_port(object, port, tt_json_mut_get(old->root, "spec.ports"))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the way in ---- */
+
+/* Whoever gets an address or port writes the row that all of them write. */
+static int take_turn(struct tt_admission *admission, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_row(&key, TT_STR("network"), TT_STR("services"), err);
+    char *copy = r ? NULL : tt_arena_strndup(admission->arena, key.ptr, key.len);
+    if (copy == NULL) {
+        return r ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    const struct tt_txn_op turn = {.kind = TT_OP_PUT,
+                                   .key = tt_str(copy, key.len),
+                                   .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+    return tt_admission_also(admission, &turn, err);
+}
+
+/* What decides about addresses and ports is as it was. */
+static bool is_settled(const struct tt_object *object, const struct tt_object *old)
+{
+    static const char *const paths[] = {"spec.type", "spec.clusterIP", "spec.ports"};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        if (!tt_json_equal(tt_json_mut_get(object->root, paths[i]),
+                           tt_json_mut_get(old->root, paths[i]))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int admit(struct tt_admission *admission, struct tt_object *service, struct tt_err *err)
+{
+    struct taken taken = {tt_arena_alloc(admission->arena, ADDRESSES / 8),
+                          tt_arena_alloc(admission->arena, PORTS / 8 + 1)};
+    TT_AUTO_BUF struct tt_buf key = {0};
+    if (taken.addresses == NULL || taken.ports == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    memset(taken.addresses, 0, ADDRESSES / 8);
+    memset(taken.ports, 0, PORTS / 8 + 1);
+    const struct tt_object_ref own = {.resource = service->kind->plural,
+                                      .ns =
+                                          tt_json_mut_get_str(service->root, "metadata.namespace"),
+                                      .name = tt_object_name(service)};
+    uint64_t start = tt_str_hash(tt_object_uid(service));
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_object(&key, &own, err);
+    const struct tt_object_ref all = {.resource = TT_STR("services")};
+    struct look look = {&taken, tt_buf_view(&key)};
+    r = r != TT_OK ? r : admission_each(admission, &all, take_item, &look, err);
+    r = r != TT_OK ? r : give_address(&taken, service, start, err);
+    r = r != TT_OK ? r : give_ports(&taken, service, start, err);
+    r = r != TT_OK ? r : set_families(service, err);
+    return r != TT_OK ? r : take_turn(admission, err);
+}
+
+int admission_service_create(struct tt_admission *admission, struct tt_object *service,
+                             struct tt_err *err)
+{
+    return admit(admission, service, err);
+}
+
+int admission_service_update(struct tt_admission *admission, struct tt_object *service,
+                             const struct tt_object *old, struct tt_err *err)
+{
+    if (!keep(service, old)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    return is_settled(service, old) ? set_families(service, err) : admit(admission, service, err);
+}

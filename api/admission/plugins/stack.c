@@ -1,0 +1,487 @@
+/* A Stack makes objects in the name of whoever writes it: he must be allowed to get, create, update
+ * and delete each of them, to read what it refers to beside them, and to give away the rights that
+ * roles and bindings among them give. So that this can be judged, where an object lies, what kind
+ * it is and what rights it gives cannot be references.
+ *
+ * Happy path: the graph is read and checked, then each object's rights are asked for, those of
+ * inner stacks too. An update that leaves the spec alone asks for nothing, unless it says that the
+ * stack is another's. What leaves the stack, or an inner one, is deleted by it: that needs the
+ * right as well, and what is protected cannot leave. Failure: 422 with the field, 403 with the
+ * resource and the right. */
+#include "api/admission/hooks.h"
+#include "model/object/strategy.h"
+#include "model/patch/three_way.h"
+#include "model/stack/edit.h"
+#include "model/stack/retention.h"
+
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
+
+/* One stack, maybe within another. */
+struct judge {
+    struct tt_admission *admission; /* borrowed */
+    struct tt_arena *scratch;       /* borrowed */
+    struct tt_graph graph;          /* of the stack that is judged */
+    const struct tt_part *part;     /* whose references are looked at; NULL: spec.outputs' */
+    struct tt_err *err;             /* may be NULL */
+};
+
+static int judge_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
+                       yyjson_val *spec, struct tt_err *err);
+
+static int missing(const struct judge *judge, const char *verb, const struct tt_object_ref *ref,
+                   struct tt_err *err)
+{
+    struct tt_str name = ref->name.len > 0 ? ref->name : TT_STR("*");
+    bool is_part = judge->part != NULL;
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "stacks." TT_STACK_GROUP
+                   ": its %s%.*s needs the right to %s %.*s%s%.*s \"%.*s\"%s%.*s",
+                   is_part ? "resource " : "spec.outputs",
+                   TT_STR_ARG(is_part ? judge->part->name : TT_STR("")), verb,
+                   TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "", TT_STR_ARG(ref->group),
+                   TT_STR_ARG(name), ref->ns.len > 0 ? " in " : "", TT_STR_ARG(ref->ns));
+}
+
+static int ask(const struct judge *judge, const char *verb, const struct tt_object_ref *ref,
+               struct tt_err *err)
+{
+    bool is_create = strcmp(verb, "create") == 0;
+    const struct tt_rbac_request question = {.verb = tt_str_c(verb),
+                                             .group = ref->group,
+                                             .resource = ref->resource,
+                                             .subresource = TT_STR(""),
+                                             .ns = ref->ns,
+                                             .name = is_create ? TT_STR("") : ref->name};
+    return tt_admission_may(judge->admission, &question) ? TT_OK : missing(judge, verb, ref, err);
+}
+
+/* What lies beside the stack is read for it. */
+static int judge_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    const struct judge *judge = ctx;
+    struct tt_reference reference;
+    (void)path;
+    if (!tt_reference_parse(text, &reference) || reference.kind != TT_REFERENCE_OBJECT) {
+        return TT_OK;
+    }
+    const struct tt_kind *kind = tt_graph_kind(&judge->graph, reference.type);
+    const struct tt_object_ref ref = {
+        kind->group, kind->plural, kind->namespaced ? judge->graph.ns : TT_STR(""), reference.name};
+    return ask(judge, "get", &ref, judge->err);
+}
+
+static int found_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    (void)ctx;
+    (void)text;
+    (void)path;
+    return 1;
+}
+
+/* What a reference stands for would be there, and nobody would have looked at it. */
+static int check_written_out(const struct judge *judge, const char *field, struct tt_err *err)
+{
+    const struct tt_reference_visit visit = {found_reference, NULL};
+    yyjson_val *spec = yyjson_obj_get(judge->part->object, "spec");
+    return !yyjson_is_str(spec) &&
+                   tt_references_each(NULL, yyjson_obj_get(spec, field), NULL, &visit) == 0
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "stacks." TT_STACK_GROUP
+                         ": spec.%s of its resource %.*s is written out, without references, so "
+                         "that it can be checked",
+                         field, TT_STR_ARG(judge->part->name));
+}
+
+/* The object becomes what it will be: one that is there keeps what the stack does not name, as
+ * model/stack/change.c merges it. A Placement that is there is changed by it like by its writer. */
+static int merge_stored(const struct judge *judge, struct tt_object *object, struct tt_err *err)
+{
+    const struct tt_kind *kind = object->kind;
+    struct tt_object merged;
+    yyjson_mut_val *last = NULL;
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_object(&key, &judge->part->ref, err);
+    const struct tt_item *item =
+        r == TT_OK ? tt_version_get(judge->admission->version, tt_buf_view(&key)) : NULL;
+    if (item == NULL) {
+        return r;
+    }
+    r = tt_object_stored(kind, judge->scratch, item->value.bytes, 0, &merged, err);
+    if (r == TT_OK && tt_kind_behaviour(kind)->admission == TT_ADMIT_PLACEMENT) {
+        r = admission_placement_update(judge->admission, object, &merged, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_applied_get(judge->scratch, merged.root, &last);
+    r = tt_applied_merge(kind->has_strategic ? kind->type : NULL, merged.doc, merged.root, last,
+                         object->root, err);
+    *object = merged;
+    return r;
+}
+
+/* The field by which such an object gives something away; NULL: it does not. */
+static const char *gift_of(const struct tt_kind *kind)
+{
+    enum tt_admission_hook hook = tt_kind_behaviour(kind)->admission;
+    bool is_binding = tt_str_ends(kind->plural, TT_STR("bindings"));
+    return hook == TT_ADMIT_STACK      ? "spec.resources"
+           : hook == TT_ADMIT_PROVIDER ? "spec.secrets"
+           : hook != TT_ADMIT_RIGHTS   ? NULL
+           : is_binding                ? "roleRef.name"
+                                       : "rules";
+}
+
+/* Fields that the stack does not name stay as others make them, today or one day, and the stack
+ * goes on writing the rest. So what the object gives away is named, or its writer may do
+ * everything. What was in a stack that is taken over goes, and nobody here has asked who may delete
+ * it. */
+static int check_named(const struct judge *judge, struct tt_err *err)
+{
+    const struct tt_part *part = judge->part;
+    const char *field = gift_of(part->kind);
+    yyjson_val *gift = field != NULL ? tt_json_get(part->object, field) : NULL;
+    bool is_named = gift != NULL && !yyjson_is_null(gift);
+    bool is_taken = part->may_adopt && tt_kind_is_stack(part->kind);
+    if (field == NULL || (is_named && !is_taken) || admission_may_do_everything(judge->admission)) {
+        return TT_OK;
+    }
+    return is_taken ? TT_FAIL(err, TT_EFORBIDDEN,
+                              "stacks." TT_STACK_GROUP ": its resource %.*s takes over a stack, "
+                              "which is for those who may do everything",
+                              TT_STR_ARG(part->name))
+                    : TT_FAIL(err, TT_EFORBIDDEN,
+                              "stacks." TT_STACK_GROUP ": its resource %.*s must say %s, if only "
+                              "that it is empty, so that it can be checked",
+                              TT_STR_ARG(part->name), field);
+}
+
+/* What an object of such a kind gives away is there to be read. */
+static int check_gifts(const struct judge *judge, enum tt_admission_hook hook, struct tt_err *err)
+{
+    static const char *const of_policies[] = {"paramKind", "paramRef", "policyName"};
+    int r = hook == TT_ADMIT_PLACEMENT  ? check_written_out(judge, "kinds", err)
+            : hook == TT_ADMIT_PROVIDER ? check_written_out(judge, "secrets", err)
+                                        : TT_OK;
+    if (r == TT_OK && hook == TT_ADMIT_PLACEMENT) {
+        r = check_written_out(judge, "siteNames", err);
+    }
+    for (size_t i = 0; r == TT_OK && hook == TT_ADMIT_WEBHOOKS && i < 3; i++) {
+        r = check_written_out(judge, of_policies[i], err);
+    }
+    return r;
+}
+
+static int judge_content(const struct judge *judge, enum tt_admission_hook hook,
+                         struct tt_object *object, struct tt_err *err)
+{
+    return hook == TT_ADMIT_PLACEMENT  ? admission_placement_create(judge->admission, object, err)
+           : hook == TT_ADMIT_PROVIDER ? admission_provider_create(judge->admission, object, err)
+           : hook == TT_ADMIT_WEBHOOKS ? admission_policy_rights(judge->admission, object, err)
+                                       : admission_rights_create(judge->admission, object, err);
+}
+
+/* Roles and bindings give rights away, Placements give objects to other clusters, Providers give
+ * Secrets to programs, policies give parameters to whoever reads their messages. */
+static int judge_rights(const struct judge *judge, struct tt_err *err)
+{
+    struct tt_object object = {.kind = judge->part->kind, .arena = judge->scratch};
+    enum tt_admission_hook hook = tt_kind_behaviour(object.kind)->admission;
+    if (hook != TT_ADMIT_PLACEMENT && hook != TT_ADMIT_PROVIDER && hook != TT_ADMIT_WEBHOOKS &&
+        !tt_str_eq_c(object.kind->group, TT_RBAC_GROUP)) {
+        return TT_OK;
+    }
+    int r = check_gifts(judge, hook, err);
+    r = r == TT_OK ? tt_json_mutable(judge->scratch, judge->part->object, &object.doc, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    object.root = yyjson_mut_doc_get_root(object.doc);
+    if (!tt_json_set_str(object.doc, object.root, "metadata.name", judge->part->ref.name) ||
+        (judge->part->ref.ns.len > 0 &&
+         !tt_json_set_str(object.doc, object.root, "metadata.namespace", judge->part->ref.ns))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+    }
+    if (hook == TT_ADMIT_PLACEMENT) { /* sites that others named there, they may take away again */
+        r = judge_content(judge, hook, &object, err);
+    }
+    r = r == TT_OK ? merge_stored(judge, &object, err) : r;
+    return r == TT_OK ? judge_content(judge, hook, &object, err) : r;
+}
+
+/* One with successors has many names: without one, only rights to all of the kind count. */
+static struct tt_object_ref reach_of(const struct tt_part *part)
+{
+    struct tt_object_ref ref = part->ref;
+    ref.name = part->is_made_first ? TT_STR("") : ref.name;
+    return ref;
+}
+
+static int judge_part(struct judge *judge, const struct tt_part *part, struct tt_err *err)
+{
+    static const char *const verbs[] = {"get", "create", "update", "delete"};
+    const struct tt_reference_visit visit = {judge_reference, judge};
+    const struct tt_object_ref ref = reach_of(part);
+    int r = TT_OK;
+    judge->part = part;
+    for (size_t i = 0; r == TT_OK && i < sizeof verbs / sizeof verbs[0]; i++) {
+        r = ask(judge, verbs[i], &ref, err);
+    }
+    r = r == TT_OK ? tt_references_each(part->kind, part->object, NULL, &visit) : r;
+    r = r == TT_OK ? check_named(judge, err) : r;
+    r = r == TT_OK ? judge_rights(judge, err) : r;
+    return r == TT_OK && tt_kind_is_stack(part->kind)
+               ? judge_stack(judge->admission, judge->scratch, part->ref.ns,
+                             yyjson_obj_get(part->object, "spec"), err)
+               : r;
+}
+
+static int read_from(struct judge *judge, struct tt_graph_source source, struct tt_err *err)
+{
+    struct tt_issues issues;
+    source.arena = judge->scratch;
+    source.kinds = judge->admission->kinds;
+    tt_issues_init(&issues, judge->scratch);
+    return tt_graph_read(&source, &issues, &judge->graph, err);
+}
+
+static int read_graph(struct judge *judge, struct tt_str ns, yyjson_val *spec, struct tt_err *err)
+{
+    return read_from(judge, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
+}
+
+/* outputs: of the spec whose graph judge has. */
+static int judge_graph(struct judge *judge, yyjson_val *outputs, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (uint32_t i = 0; r == TT_OK && i < judge->graph.part_count; i++) {
+        r = judge_part(judge, &judge->graph.parts[i], err);
+    }
+    const struct tt_reference_visit visit = {judge_reference, judge};
+    judge->part = NULL;
+    return r == TT_OK ? tt_references_each(NULL, outputs, NULL, &visit) : r;
+}
+
+/* Inner stacks lie in their outer one's text, so their depth is bounded by that of documents. */
+static int judge_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
+                       yyjson_val *spec, struct tt_err *err)
+{
+    struct judge judge = {.admission = admission, .scratch = scratch, .err = err};
+    int r = read_graph(&judge, ns, spec, err);
+    return r == TT_OK ? judge_graph(&judge, yyjson_obj_get(spec, "outputs"), err) : r;
+}
+
+static int judge_gone(struct judge *before, const struct tt_part *part, struct tt_err *err)
+{
+    const struct tt_object_ref ref = reach_of(part);
+    before->part = part;
+    int r = ask(before, "delete", &ref, err);
+    return r != TT_OK || !part->is_protected
+               ? r
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "stacks." TT_STACK_GROUP ": its resource %.*s is protected, and this "
+                         "would delete it: set protect: false first",
+                         TT_STR_ARG(part->name));
+}
+
+static int judge_leaving(struct judge *before, const struct tt_graph *after, struct tt_err *err);
+
+/* An inner stack takes along, or lets go of, what is in it. kept: the same one as it will be; NULL:
+ * it goes. */
+static int judge_inner(const struct judge *outer, const struct tt_part *part,
+                       const struct tt_part *kept, struct tt_err *err)
+{
+    struct judge before = {.admission = outer->admission, .scratch = outer->scratch};
+    struct judge now = before;
+    yyjson_val *spec = yyjson_obj_get(part->object, "spec");
+    bool stays = kept == NULL && (part->is_retained ||
+                                  tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"));
+    if (stays || read_graph(&before, part->ref.ns, spec, NULL) != TT_OK) {
+        return TT_OK; /* one that could not be read has made nothing */
+    }
+    int r = kept != NULL ? read_graph(&now, kept->ref.ns, yyjson_obj_get(kept->object, "spec"), err)
+                         : TT_OK;
+    return r == TT_OK ? judge_leaving(&before, kept != NULL ? &now.graph : NULL, err) : r;
+}
+
+/* What was listed before and is not any more (with after NULL: all of it) is deleted. Bounded like
+ * judge_stack. */
+static int judge_leaving(struct judge *before, const struct tt_graph *after, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (uint32_t i = 0; r == TT_OK && i < before->graph.part_count; i++) {
+        const struct tt_part *part = &before->graph.parts[i];
+        const struct tt_part *kept = after != NULL ? tt_graph_part_of(after, &part->ref) : NULL;
+        r = kept == NULL ? judge_gone(before, part, err) : TT_OK;
+        if (r == TT_OK && tt_kind_is_stack(part->kind)) {
+            r = judge_inner(before, part, kept, err);
+        }
+    }
+    return r;
+}
+
+static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyjson_val **ret_spec,
+                   struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    if (spec != NULL) {
+        tt_json_mut_write(&text, spec);
+    }
+    int r = tt_buf_ok(&text)
+                ? tt_json_read(scratch, spec != NULL ? tt_buf_view(&text) : TT_STR("{}"), &doc, err)
+                : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+    *ret_spec = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    return r;
+}
+
+/* An edit is not held up by what it leaves alone, nor does that cost it time. before: NULL for a
+ * new stack. */
+static int check(const struct judge *judge, const struct tt_object *object,
+                 const struct judge *before, yyjson_val *outputs, struct tt_err *err)
+{
+    const bool *is_edited = /* in doubt all are */
+        before ? tt_edit_find(object, &before->graph, &judge->graph, judge->scratch) : NULL;
+    struct tt_issues issues;
+    tt_issues_init(&issues, judge->scratch);
+    return tt_graph_check(&judge->graph, outputs, is_edited, &issues, err);
+}
+
+static int refuse_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    const struct judge *judge = ctx;
+    struct tt_reference reference;
+    return !tt_reference_parse(text, &reference)
+               ? TT_OK
+               : TT_FAIL(judge->err, TT_EINVALID,
+                         "%.*s: ${%.*s}: parameters of a stack that is in no other hold no "
+                         "references: write it where the value is used",
+                         TT_STR_ARG(tt_field_path_format(path, judge->scratch)), TT_STR_ARG(text));
+}
+
+/* Only an outer stack fills in what it gives: others would hand on the very words. */
+static int check_parameters(const struct judge *judge)
+{
+    struct tt_field_path spec = {.name = TT_STR("spec")};
+    struct tt_field_path path = {.parent = &spec, .name = TT_STR("parameters")};
+    const struct tt_reference_visit visit = {refuse_reference, (void *)(uintptr_t)judge};
+    return tt_references_each(NULL, judge->graph.parameters, &path, &visit);
+}
+
+/* Whose the stack says it is: that one may change it without being asked again. */
+static struct tt_str mark_of(const struct tt_object *stack)
+{
+    return tt_json_mut_str_of(tt_json_member(tt_json_mut_get(stack->root, "metadata.annotations"),
+                                             TT_STR(TT_STACK_MARK)));
+}
+
+/* Not of an inner stack that the controller writes: its outer one's writer was asked. */
+static int judge_writer(struct judge *now, const struct tt_object *object, yyjson_val *outputs,
+                        struct tt_err *err)
+{
+    int r = mark_of(object).len == 0 ? check_parameters(now) : TT_OK;
+    return r ? r : judge_graph(now, outputs, err);
+}
+
+/* What leaves the stack may, and is remembered if it is to stay. A resource that is listed as
+ * before does not leave, nor does anything within it. */
+static int take_leave(const struct judge *now, struct judge *before, struct tt_object *object,
+                      const struct tt_object *old, struct tt_err *err)
+{
+    struct tt_admission *admission = now->admission;
+    const struct tt_stay_edit edit = {.version = admission->version,
+                                      .arena = now->scratch,
+                                      .stack = {now->graph.ns, tt_object_name(object)},
+                                      .is_users = admission->subject != NULL,
+                                      .before = &before->graph,
+                                      .after = &now->graph};
+    int r = admission->subject ? judge_leaving(before, &now->graph, err) : TT_OK;
+    return r ? r : tt_stay_note(&edit, old, object, err);
+}
+
+int admission_stack_create(struct tt_admission *admission, struct tt_object *stack,
+                           struct tt_err *err)
+{
+    return admission_stack_update(admission, stack, NULL, err);
+}
+
+static bool is_as_before(const struct tt_admission *admission, const struct tt_object *object,
+                         const struct tt_object *old)
+{
+    return tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
+                         yyjson_mut_obj_get(old->root, "spec")) &&
+           (!admission->subject || tt_str_eq(mark_of(object), mark_of(old)));
+}
+
+int admission_stack_update(struct tt_admission *admission, struct tt_object *object,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    if (old && is_as_before(admission, object, old)) {
+        return tt_stay_keep(old, object, err);
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct judge reader = {.admission = admission, .scratch = scratch};
+    struct tt_stack_edit edit = {.graph = &reader.graph};
+    yyjson_val *wanted = NULL;
+    tt_arena_hold_secret(scratch);
+    int r = spec_of(object, scratch, &wanted, err);
+    r = r ? r : read_graph(&reader, tt_object_namespace(object), wanted, err);
+    edit.outputs = yyjson_obj_get(wanted, "outputs");
+    return r ? r : admission_stack_edit(admission, object, old, &edit, err);
+}
+
+int admission_stack_edit(struct tt_admission *admission, struct tt_object *object,
+                         const struct tt_object *old, const struct tt_stack_edit *edit,
+                         struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct judge now = {
+        .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
+    struct judge before = {.admission = admission, .scratch = scratch};
+    struct tt_graph_source stored = {.ns = now.graph.ns, .is_places_only = true}; /* may be pared */
+    tt_arena_hold_secret(scratch);
+    int r = old ? spec_of(old, scratch, &stored.spec, err) : TT_OK;
+    bool is_known = !r && old && !read_from(&before, stored, NULL); /* its kinds may have gone */
+    r = r ? r : check(&now, object, is_known ? &before : NULL, edit->outputs, err);
+    r = r || !admission->subject ? r : judge_writer(&now, object, edit->outputs, err);
+    if (r || !old) {
+        return r;
+    }
+    return !is_known || is_as_before(admission, object, old)
+               ? tt_stay_keep(old, object, err)
+               : take_leave(&now, &before, object, old, err);
+}
+
+/* Whoever deletes it and leaves what depends on it means its objects, too. */
+static int retain(struct tt_object *object, struct tt_err *err)
+{
+    return tt_json_set_str(object->doc, object->root, "spec.deletionPolicy", TT_STR("Retain"))
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+}
+
+int admission_stack_delete(struct tt_admission *admission, struct tt_object *object, bool is_orphan,
+                           struct tt_err *err)
+{
+    if (is_orphan && !tt_object_is_deleting(object)) {
+        return retain(object, err);
+    }
+    if (!admission->subject ||
+        tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Retain")) {
+        return TT_OK; /* nothing in it is deleted */
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct judge judge = {.admission = admission, .scratch = scratch};
+    yyjson_val *stored = NULL;
+    tt_arena_hold_secret(scratch);
+    int r = spec_of(object, scratch, &stored, err);
+    if (r || read_graph(&judge, tt_object_namespace(object), stored, NULL)) {
+        return r;
+    }
+    r = judge_leaving(&judge, NULL, err);
+    return r ? r : tt_stay_note_deletion(admission->version, admission->kinds, object, err);
+}

@@ -1,0 +1,124 @@
+/* A StateMachine makes and deletes objects (`object:apply`, `object:delete`) in the name of whoever
+ * writes it: he must be allowed to. So that this can be judged, what kind it is cannot be data, and
+ * the namespace is always the machine's own.
+ *
+ * Kinds that are themselves judged by who writes them (roles, bindings, access keys, placements,
+ * other state machines) are not for workflows to make. Of those, a Stack may be made, changed and
+ * deleted if the writer may do everything: what will be in it is not known yet. Nor do workflows
+ * touch what clients cannot create: it is written by the system, or has an API of its own. */
+#include "api/admission/hooks.h"
+#include "model/object/strategy.h"
+#include "model/schema/registry.h"
+
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
+
+struct machine_judge {
+    struct tt_admission *admission; /* borrowed */
+    struct tt_str ns;               /* of the machine */
+    struct tt_err *err;             /* may be NULL */
+};
+
+static int forbid(const struct machine_judge *judge, struct tt_str kind, const char *why)
+{
+    return TT_FAIL(judge->err, TT_EFORBIDDEN,
+                   "statemachines.workflow.tutti.dev: its task on a %.*s %s", TT_STR_ARG(kind),
+                   why);
+}
+
+static int ask(const struct machine_judge *judge, const struct tt_kind *kind, const char *verb)
+{
+    const struct tt_rbac_request question = {.verb = tt_str_c(verb),
+                                             .group = kind->group,
+                                             .resource = kind->plural,
+                                             .subresource = TT_STR(""),
+                                             .ns = judge->ns,
+                                             .name = TT_STR(""),
+                                             .every_name = true};
+    return judge->admission->subject && tt_admission_may(judge->admission, &question)
+               ? TT_OK
+               : forbid(judge, kind->kind, "needs rights that its writer does not have");
+}
+
+/* Executions are started by startExecution, which counts how deep they stand in each other: one
+ * that applies two of its own kind would never come to an end. */
+static bool is_refused(const struct tt_kind *kind, bool is_delete)
+{
+    enum tt_admission_hook hook = tt_kind_behaviour(kind)->admission;
+    bool is_execution =
+        tt_str_eq_c(kind->group, "workflow.tutti.dev") && tt_str_eq_c(kind->plural, "executions");
+    bool is_made = tt_kind_has_verb(kind, TT_STR("create"));
+    return !is_made || hook == TT_ADMIT_RIGHTS || hook == TT_ADMIT_SECRET ||
+           hook == TT_ADMIT_MACHINE || hook == TT_ADMIT_APPROVAL || hook == TT_ADMIT_PLACEMENT ||
+           (is_execution && !is_delete);
+}
+
+static int judge_task(const struct machine_judge *judge, yyjson_val *task, struct tt_str resource)
+{
+    static const char *const verbs[] = {"get", "create", "patch", "delete"};
+    yyjson_val *wish = yyjson_obj_get(task, "Parameters");
+    struct tt_str version = tt_json_get_str(wish, "apiVersion"),
+                  name = tt_json_get_str(wish, "kind");
+    const struct tt_kind *kind = tt_kinds_kind(judge->admission->kinds, version, name);
+    bool is_delete = tt_str_starts(resource, TT_STR("object:delete"));
+    if (kind == NULL || !kind->namespaced || yyjson_obj_get(wish, "kind.$") != NULL ||
+        yyjson_obj_get(wish, "apiVersion.$") != NULL) {
+        return forbid(judge, name,
+                      "must name a kind with a namespace in its Parameters, as a text");
+    }
+    if (is_refused(kind, is_delete)) {
+        return forbid(judge, name, "is refused: workflows do not make those");
+    }
+    if (tt_kind_behaviour(kind)->admission == TT_ADMIT_STACK &&
+        !admission_may_do_everything(judge->admission)) {
+        return forbid(judge, name, "is for those who may do everything");
+    }
+    int r = TT_OK;
+    for (size_t i = is_delete ? 3 : 0; r == TT_OK && i < (is_delete ? 4 : 3); i++) {
+        r = ask(judge, kind, verbs[i]);
+    }
+    return r;
+}
+
+/* As deep as documents may be. */
+static int judge_all(const struct machine_judge *judge, yyjson_val *value)
+{
+    size_t i, count;
+    yyjson_val *key, *item;
+    struct tt_str resource = tt_json_str_of(yyjson_obj_get(value, "Resource"));
+    int r = tt_str_starts(resource, TT_STR("object:")) ? judge_task(judge, value, resource) : TT_OK;
+    if (yyjson_is_arr(value)) {
+        yyjson_arr_foreach(value, i, count, item)
+        {
+            r = r == TT_OK ? judge_all(judge, item) : r;
+        }
+    }
+    yyjson_obj_foreach(value, i, count, key, item)
+    {
+        r = r == TT_OK ? judge_all(judge, item) : r;
+    }
+    return r;
+}
+
+int admission_machine_create(struct tt_admission *admission, struct tt_object *machine,
+                             struct tt_err *err)
+{
+    const struct machine_judge judge = {admission, tt_object_namespace(machine), err};
+    struct tt_str text = tt_json_mut_get_str(machine->root, "spec.definition");
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_doc *doc = NULL;
+    if (tt_str_find_str(text, TT_STR("object:")) < 0 && tt_str_find(text, '\\') < 0) {
+        return TT_OK; /* nearly all */
+    }
+    return tt_json_read(scratch, text, &doc, NULL) == TT_OK
+               ? judge_all(&judge, yyjson_doc_get_root(doc))
+               : TT_OK; /* the schema's check tells what is wrong */
+}
+
+int admission_machine_update(struct tt_admission *admission, struct tt_object *machine,
+                             const struct tt_object *old, struct tt_err *err)
+{
+    return tt_str_eq(tt_json_mut_get_str(machine->root, "spec.definition"),
+                     tt_json_mut_get_str(old->root, "spec.definition"))
+               ? TT_OK
+               : admission_machine_create(admission, machine, err);
+}

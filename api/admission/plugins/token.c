@@ -1,0 +1,116 @@
+/* Happy path: the row is there, and what lies in it bears the uid. An object that is being deleted
+ * counts until its time is over: a pod needs its token to end well. */
+#include "api/admission/plugins/token.h"
+
+#include "base/clock.h"
+#include "base/intmath.h"
+#include "model/object/keys.h"
+
+static bool is_over(yyjson_val *object, uint64_t wall_ms)
+{
+    uint64_t end_ms = 0;
+    struct tt_str text = tt_json_get_str(object, "metadata.deletionTimestamp");
+    return text.len > 0 &&
+           (!tt_time_parse(text, &end_ms) || wall_ms > end_ms + (uint64_t)TT_TOKEN_SKEW_S * 1000);
+}
+
+static const struct tt_item *find_item(const struct tt_version *version, const char *resource,
+                                       struct tt_str ns, struct tt_str name)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    const struct tt_object_ref ref = {TT_STR(""), tt_str_c(resource), ns, name};
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    return name.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
+               ? tt_version_get(version, tt_buf_view(&key))
+               : NULL;
+}
+
+int tt_token_find(const struct tt_token_source *source, const char *resource, struct tt_str ns,
+                  struct tt_str name, yyjson_val **ret_object, struct tt_err *err)
+{
+    const struct tt_item *item = find_item(source->version, resource, ns, name);
+    struct tt_str text;
+    yyjson_doc *doc = NULL;
+    *ret_object = NULL;
+    if (!item) {
+        return TT_OK;
+    }
+    int r = tt_item_text(item, source->sealer, source->arena, &text, err);
+    if (r == TT_OK) {
+        r = tt_json_read(source->arena, text, &doc, err);
+    }
+    if (r) {
+        return r;
+    }
+    yyjson_val *object = yyjson_doc_get_root(doc);
+    *ret_object = is_over(object, source->wall_ms) ? NULL : object;
+    return TT_OK;
+}
+
+/* One kind of object that a token may be bound to. */
+struct bound {
+    const char *resource;          /* plural, of the core group */
+    const char *kind;              /* for the message */
+    struct tt_str ns;              /* "" for a Node */
+    struct tt_token_object object; /* without a name: not bound */
+};
+enum { BOUND_COUNT = 4 };
+
+/* The node of a pod's token is only told. */
+static void list_bounds(const struct tt_account_token *token, struct bound out[BOUND_COUNT])
+{
+    static const struct tt_token_object none;
+    out[0] = (struct bound){"serviceaccounts", "ServiceAccount", token->ns, token->account};
+    out[1] = (struct bound){"pods", "Pod", token->ns, token->pod};
+    out[2] = (struct bound){"secrets", "Secret", token->ns, token->secret};
+    out[3] =
+        (struct bound){"nodes", "Node", TT_STR(""), token->pod.name.len > 0 ? none : token->node};
+}
+
+static int check_one(const struct tt_token_source *source, const struct bound *bound,
+                     struct tt_err *err)
+{
+    yyjson_val *object = NULL;
+    int r = tt_token_find(source, bound->resource, bound->ns, bound->object.name, &object, err);
+    if (r) {
+        return r;
+    }
+    if (!object || !tt_str_eq(tt_json_get_str(object, "metadata.uid"), bound->object.uid)) {
+        return TT_FAIL(err, TT_ENOTFOUND, "the bearer token does not count: its %s is gone",
+                       bound->kind);
+    }
+    return TT_OK;
+}
+
+int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
+                   struct tt_err *err)
+{
+    struct bound bounds[BOUND_COUNT];
+    list_bounds(token, bounds);
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < BOUND_COUNT; i++) {
+        if (bounds[i].object.name.len > 0) {
+            r = check_one(source, &bounds[i], err);
+        }
+    }
+    return r;
+}
+
+uint64_t tt_token_stamp(const struct tt_version *version, const struct tt_account_token *token)
+{
+    struct bound bounds[BOUND_COUNT];
+    list_bounds(token, bounds);
+    uint64_t newest = 0;
+    for (size_t i = 0; i < BOUND_COUNT; i++) {
+        if (bounds[i].object.name.len == 0) {
+            continue;
+        }
+        const struct tt_item *item =
+            find_item(version, bounds[i].resource, bounds[i].ns, bounds[i].object.name);
+        if (!item) {
+            return 0;
+        }
+        newest = tt_u64_max(newest, item->mod_revision);
+    }
+    return newest;
+}

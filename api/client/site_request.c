@@ -1,0 +1,76 @@
+#include "api/client/site_request.h"
+
+/* Printable ASCII; least: ' ', or '!' where a space would end it. */
+static bool is_plain(struct tt_str text, char least)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] < least || text.ptr[i] > '~') {
+            return false;
+        }
+    }
+    return true;
+}
+
+int tt_site_question_check(struct tt_str user, struct tt_str path, struct tt_str accept,
+                           struct tt_err *err)
+{
+    if (user.len == 0 || user.len > TT_SITE_USER_SIZE_MAX || !is_plain(user, ' ')) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "sites know users by up to %d printable ASCII characters",
+                       TT_SITE_USER_SIZE_MAX);
+    }
+    if (!tt_str_starts(path, TT_STR("/")) || !is_plain(path, '!') || !is_plain(accept, ' ')) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "sites take a path that begins with / and, like Accept, is printable ASCII");
+    }
+    return TT_OK;
+}
+
+int tt_site_change_check(struct tt_str method, struct tt_str type, struct tt_str key,
+                         struct tt_err *err)
+{
+    static const char *const methods[] = {"GET", "POST", "PUT", "PATCH", "DELETE"};
+    bool is_known = false;
+    for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
+        is_known = is_known || tt_str_eq_c(method, methods[i]);
+    }
+    return is_known && is_plain(type, ' ') && is_plain(key, ' ')
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST,
+                         "sites are asked with GET, POST, PUT, PATCH or DELETE, and take a content "
+                         "type and a request id of printable ASCII");
+}
+
+int tt_site_upgrade_check(struct tt_str upgrade, struct tt_err *err)
+{
+    bool is_known = upgrade.len == 0 || tt_str_eq_nocase(upgrade, TT_STR("websocket")) ||
+                    tt_str_eq_nocase(upgrade, TT_STR("SPDY/3.1"));
+    return is_known ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "sessions speak WebSocket or SPDY/3.1");
+}
+
+void tt_site_handshake_write(struct tt_buf *buf, const struct tt_http_header *header)
+{
+    tt_buf_printf(buf, "%.*s: %.*s\n", TT_STR_ARG(header->name), TT_STR_ARG(header->value));
+}
+
+int tt_site_handshake_read(struct tt_str lines,
+                           struct tt_http_header headers[TT_SITE_HANDSHAKE_MAX], size_t *ret_count,
+                           struct tt_err *err)
+{
+    size_t count = 0;
+    struct tt_str line;
+    while (lines.len > 0 && tt_str_cut(&lines, '\n', &line)) {
+        struct tt_str name;
+        struct tt_str value = line;
+        bool is_header = tt_str_cut(&value, ':', &name) && tt_http_is_handshake(name) &&
+                         is_plain(name, '!') && is_plain(value, ' ');
+        if (!is_header || count == TT_SITE_HANDSHAKE_MAX) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "a session may have %d headers, all of its own protocol",
+                           TT_SITE_HANDSHAKE_MAX);
+        }
+        headers[count++] = (struct tt_http_header){name, tt_str_trim(value)};
+    }
+    *ret_count = count;
+    return TT_OK;
+}

@@ -1,0 +1,193 @@
+#include "api/resolver/pod.h"
+
+#include "base/rng.h"
+#include "model/object/keys.h"
+
+enum { HTTP_PORT = 80, ENDPOINTS_MAX = 1000 };
+#define SERVICE_LABEL "kubernetes.io/service-name"
+
+struct search {
+    struct tt_version *version; /* borrowed */
+    struct tt_arena *arena;     /* borrowed */
+    struct tt_str ns;           /* of all of it */
+    struct tt_str name;         /* of the Pod or Service */
+    struct tt_str port;         /* a number or a name; "": the only one */
+    struct tt_str pod;          /* found; "": none yet */
+    uint16_t number;            /* of the port in the pod; 0: none yet */
+    uint64_t seen;              /* endpoints that would do */
+};
+
+static int read_object(struct search *search, const char *resource, struct tt_str name,
+                       yyjson_val **ret_root, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(""), tt_str_c(resource), search->ns, name};
+    yyjson_doc *doc = NULL;
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_object(&key, &ref, err);
+    const struct tt_item *item = r ? NULL : tt_version_get(search->version, tt_buf_view(&key));
+    if (r || !item) {
+        return r ? r
+                 : TT_FAIL(err, TT_ENOTFOUND, "%s \"%.*s\" not found", resource, TT_STR_ARG(name));
+    }
+    r = tt_json_read(search->arena, item->value.bytes, &doc, err);
+    *ret_root = r ? NULL : yyjson_doc_get_root(doc);
+    return r;
+}
+
+/* ---- pods ---- */
+
+/* By name, or (name "") the first one that there is. */
+static int64_t port_of_pod(yyjson_val *pod, struct tt_str name)
+{
+    size_t i, j, containers, ports;
+    yyjson_val *container, *port;
+    yyjson_arr_foreach(tt_json_get(pod, "spec.containers"), i, containers, container)
+    {
+        yyjson_arr_foreach(yyjson_obj_get(container, "ports"), j, ports, port)
+        {
+            if (name.len == 0 || tt_str_eq(tt_json_get_str(port, "name"), name)) {
+                return tt_json_get_i64(port, "containerPort", 0);
+            }
+        }
+    }
+    return name.len == 0 ? HTTP_PORT : 0;
+}
+
+static int find_in_pod(struct search *search, struct tt_err *err)
+{
+    yyjson_val *pod = NULL;
+    uint64_t number = 0;
+    int r = read_object(search, "pods", search->name, &pod, err);
+    if (r) {
+        return r;
+    }
+    if (!tt_str_to_u64(search->port, &number)) {
+        number = (uint64_t)port_of_pod(pod, search->port);
+    }
+    if (number == 0 || number > UINT16_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST, "pod %.*s has no port %.*s", TT_STR_ARG(search->name),
+                       TT_STR_ARG(search->port));
+    }
+    search->pod = search->name;
+    search->number = (uint16_t)number;
+    return TT_OK;
+}
+
+/* ---- services ---- */
+
+/* What EndpointSlices call the port. */
+static int name_port(struct search *search, yyjson_val *service, struct tt_err *err)
+{
+    yyjson_val *ports = tt_json_get(service, "spec.ports"), *port;
+    size_t i, count;
+    uint64_t number = 0;
+    bool is_number = tt_str_to_u64(search->port, &number);
+    yyjson_arr_foreach(ports, i, count, port)
+    {
+        struct tt_str name = tt_json_get_str(port, "name");
+        bool is_meant = search->port.len == 0 ? count == 1
+                        : is_number           ? (uint64_t)tt_json_get_i64(port, "port", 0) == number
+                                              : tt_str_eq(name, search->port);
+        if (is_meant) {
+            search->port = name;
+            return TT_OK;
+        }
+    }
+    return TT_FAIL(err, TT_EBADREQUEST,
+                   "service %.*s has no port \"%.*s\", or several to choose from",
+                   TT_STR_ARG(search->name), TT_STR_ARG(search->port));
+}
+
+/* Each that would do is taken with the same chance. */
+static void see_endpoint(struct search *search, yyjson_val *endpoint, int64_t port)
+{
+    struct tt_str kind = tt_json_get_str(endpoint, "targetRef.kind");
+    if (!tt_str_eq_c(kind, "Pod") || yyjson_is_false(tt_json_get(endpoint, "conditions.ready"))) {
+        return;
+    }
+    search->seen++;
+    if (tt_random_u64() % search->seen == 0) {
+        search->pod = tt_json_get_str(endpoint, "targetRef.name");
+        search->number = (uint16_t)port;
+    }
+}
+
+static void see_slice(struct search *search, yyjson_val *slice)
+{
+    size_t i, j, ports, endpoints;
+    yyjson_val *port, *endpoint;
+    yyjson_val *labels = tt_json_get(slice, "metadata.labels");
+    if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(labels, SERVICE_LABEL)), search->name)) {
+        return;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(slice, "ports"), i, ports, port)
+    {
+        int64_t number = tt_json_get_i64(port, "port", 0);
+        if (!tt_str_eq(tt_json_get_str(port, "name"), search->port) || number <= 0 ||
+            number > UINT16_MAX) {
+            continue;
+        }
+        yyjson_arr_foreach(yyjson_obj_get(slice, "endpoints"), j, endpoints, endpoint)
+        {
+            see_endpoint(search, endpoint, number);
+        }
+    }
+}
+
+static int see_slices(struct search *search, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.group = TT_STR("discovery.k8s.io"),
+                                      .resource = TT_STR("endpointslices"),
+                                      .ns = search->ns};
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    TT_AUTO(tt_scan) scan = NULL;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_list_prefix(&from, &ref, err);
+    if (r) {
+        return r;
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    r = tt_scan_new(search->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    const struct tt_item *item;
+    while (r == TT_OK && search->seen < ENDPOINTS_MAX && (item = tt_scan_next(scan))) {
+        yyjson_doc *doc = NULL;
+        if (tt_str_find_str(item->value.bytes, search->name) >= 0) { /* most are of others */
+            r = tt_json_read(search->arena, item->value.bytes, &doc, err);
+            see_slice(search, r ? NULL : yyjson_doc_get_root(doc));
+        }
+    }
+    return r;
+}
+
+static int find_in_service(struct search *search, struct tt_err *err)
+{
+    yyjson_val *service = NULL;
+    int r = read_object(search, "services", search->name, &service, err);
+    r = r ? r : name_port(search, service, err);
+    r = r ? r : see_slices(search, err);
+    if (r == TT_OK && search->pod.len == 0) {
+        r = TT_FAIL(err, TT_EUNAVAILABLE, "no endpoints available for service \"%.*s\"",
+                    TT_STR_ARG(search->name));
+    }
+    return r;
+}
+
+int tt_pod_port_find(const struct tt_pod_port_query *query, struct tt_pod_port *ret_port,
+                     struct tt_err *err)
+{
+    struct search search = {.version = query->version,
+                            .arena = query->arena,
+                            .ns = query->ns,
+                            .name = query->name,
+                            .port = query->port};
+    yyjson_val *pod = NULL;
+    int r = query->is_service ? find_in_service(&search, err) : find_in_pod(&search, err);
+    r = r ? r : read_object(&search, "pods", search.pod, &pod, err);
+    r = r ? r : tt_agent_place_find(query->version, query->arena, pod, &ret_port->place, err);
+    ret_port->pod = search.pod;
+    ret_port->port = search.number;
+    return r;
+}

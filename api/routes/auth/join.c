@@ -1,0 +1,591 @@
+/* Joining, tokens, renewal: how identities come to be.
+ *
+ * Tokens are rows t/tokens/<id> (only the hash of the secret is stored). Joining is one
+ * transaction: delete the token's row, comparing its revision, and put the name on record
+ * (names.h), so that a token works once even when two servers see it at a time. The certificate is
+ * signed before the commit (a bad request does not cost the token) and handed out after it. A token
+ * for any name does not give one that somebody has or had: who found a token could pass for a node
+ * and read its Secrets. That nobody has it is compared in the same transaction, so of two who ask
+ * for one name at a time one gets it. Renewal signs for exactly who the present certificate says,
+ * unless that is revoked; who was revoked joins with a token that was made since. Failure: every
+ * reason a token does not count is told the same way; that a name is taken is told to who has a
+ * token that counts. Host names are granted to servers only: an agent's certificate must not pass
+ * for the API.
+ *
+ * Who joins with a token that was made for it gets the cluster's own keys with the certificate: the
+ * authority's and the one that Secrets are sealed with. They cannot be taken back, so being a
+ * server is not enough: an administrator says so for one server by its name, and it counts for that
+ * one answer. No request with a certificate gets them (docs/adr/0150). */
+#include "api/routes/features.h"
+#include "api/serve/names.h"
+#include "api/serve/worker.h"
+#include "base/file.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "lib/tls/join_token.h"
+#include "lib/tls/pki.h"
+#include "model/kinds/core/server_hosts.h"
+
+enum {
+    TOKEN_TTL_S_DEFAULT = 3600,
+    TOKEN_TTL_S_MAX = 7 * 86400,
+    NAME_SIZE = 128,
+    HOSTS_SIZE = 1024,
+    GROUPS_SIZE = TT_GROUPS_MAX * (TT_GROUP_SIZE + 1),
+};
+
+struct join_op {
+    struct tt_join_token token; /* wiped at the end */
+    struct tt_str csr;          /* PEM; of the parsed body, in the arena */
+    struct tt_str token_key;    /* of the row t/tokens/<id> */
+    bool is_open;               /* the token is for any name that nobody has */
+    bool with_keys;             /* the token says that the cluster's keys go with it */
+    bool is_repeated;           /* a compare failed once: this attempt says what is wrong */
+    char name[NAME_SIZE];       /* asked for; not empty */
+    char hosts[HOSTS_SIZE];     /* asked for; granted to servers only */
+    struct tt_str certificate;  /* PEM, in the arena */
+};
+
+/* Each worker has its own, since a CA is used by one thread at a time. NULL: this server does not
+ * sign. */
+static struct tt_pki_ca *ca_of(const struct api_request *rq)
+{
+    return api_state(rq->worker, &api_join_feature);
+}
+
+static int no_signer(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_EUNAVAILABLE, "this server does not sign certificates");
+}
+
+static int parse_body(struct api_request *rq, yyjson_mut_val **ret_root, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    struct tt_str json;
+    int r = api_body_json(rq, &json, err);
+    if (r == TT_OK) {
+        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    }
+    if (r == TT_OK) {
+        *ret_root = yyjson_mut_doc_get_root(doc);
+    }
+    return r;
+}
+
+static bool copy_text(struct tt_str text, char *out, size_t out_size)
+{
+    if (text.len >= out_size || (text.len > 0 && memchr(text.ptr, '\0', text.len))) {
+        return false;
+    }
+    if (text.len > 0) {
+        memcpy(out, text.ptr, text.len);
+    }
+    out[text.len] = '\0';
+    return true;
+}
+
+/* ---- tokens ---- */
+
+struct token_op {
+    char name[NAME_SIZE];         /* "" for any */
+    enum tt_role role;            /* of who may use it */
+    char text[TT_JOIN_TEXT_SIZE]; /* the token itself, a secret; wiped at the end */
+    char id[TT_JOIN_ID_SIZE];     /* names the row; not secret */
+    uint64_t expires_ms;          /* Unix time */
+};
+
+static void token_cleanup(struct api_request *rq)
+{
+    struct token_op *op = rq->op;
+    explicit_bzero(op, sizeof *op);
+}
+
+static int token_stored(struct api_request *rq, const struct api_outcome *outcome,
+                        struct tt_err *err)
+{
+    struct token_op *op = rq->op;
+    if (outcome->code) {
+        return TT_FAIL(err, outcome->code, "the token could not be stored");
+    }
+    char stamp[TT_TIME_TEXT_SIZE];
+    size_t stamp_size = tt_time_format(op->expires_ms, stamp);
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, 1024);
+    struct tt_json_writer w;
+    tt_json_begin(&w, &buf);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "token", op->text);
+    tt_json_c(&w, "id", op->id);
+    tt_json_str(&w, "expires", tt_str(stamp, stamp_size));
+    tt_json_object_end(&w);
+    api_respond_json(rq, 201, tt_buf_view(&buf));
+    explicit_bzero(buf.ptr, buf.len);
+    return TT_OK;
+}
+
+static enum tt_role role_of(struct tt_str text)
+{
+    return tt_str_eq_c(text, "server")  ? TT_IDENTITY_SERVER
+           : tt_str_eq_c(text, "agent") ? TT_IDENTITY_AGENT
+           : tt_str_eq_c(text, "site")  ? TT_IDENTITY_SITE
+                                        : TT_IDENTITY_NONE;
+}
+
+static int make_token(struct api_request *rq, yyjson_mut_val *root, struct token_op *op,
+                      char stored_text[TT_JOIN_STORED_SIZE], struct tt_err *err)
+{
+    op->role = role_of(tt_json_mut_get_str(root, "role"));
+    int64_t ttl_s = tt_json_mut_get_i64(root, "ttlSeconds", TOKEN_TTL_S_DEFAULT);
+    if (op->role == TT_IDENTITY_NONE || ttl_s <= 0 || ttl_s > TOKEN_TTL_S_MAX ||
+        !copy_text(tt_json_mut_get_str(root, "name"), op->name, sizeof op->name) ||
+        (op->role == TT_IDENTITY_SITE && op->name[0] == '\0')) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "a token needs a role (server, agent or site), may have a name, which a "
+                       "site's must, and ttlSeconds between 1 and %d",
+                       TOKEN_TTL_S_MAX);
+    }
+    yyjson_mut_val *keys = yyjson_mut_obj_get(root, "withKeys");
+    bool with_keys = yyjson_mut_is_true(keys);
+    if ((keys != NULL && !yyjson_mut_is_bool(keys)) ||
+        (with_keys && (op->role != TT_IDENTITY_SERVER || op->name[0] == '\0'))) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "withKeys is true or false; only a server with a name may get the keys");
+    }
+    char fingerprint[TT_PKI_FINGERPRINT_SIZE];
+    struct tt_join_token token;
+    struct tt_join_token_stored stored;
+    int r = tt_pki_ca_fingerprint(ca_of(rq), fingerprint, err);
+    if (r == TT_OK) {
+        r = tt_join_token_new(op->role, fingerprint, &token, err);
+    }
+    if (r) {
+        return r;
+    }
+    op->expires_ms = tt_clock_wall_ms(rq->worker->api->config.clock) + (uint64_t)ttl_s * 1000;
+    r = tt_join_token_store(&token, op->expires_ms, op->name, &stored, err);
+    if (r == TT_OK) {
+        stored.with_keys = with_keys;
+        tt_join_stored_format(&stored, stored_text);
+        tt_join_token_format(&token, op->text);
+        memcpy(op->id, token.id, sizeof op->id);
+    }
+    tt_join_token_wipe(&token);
+    return r;
+}
+
+/* A name that is given to a token is on record from then on: no token for any name gives it. */
+static int propose_token(struct api_request *rq, const struct token_op *op,
+                         struct tt_str stored_text, struct tt_err *err)
+{
+    struct tt_str key;
+    struct tt_str name_key = TT_STR_NONE;
+    int r = api_row_key(rq, TT_STR("tokens"), tt_str_c(op->id), &key, err);
+    if (r == TT_OK && op->name[0] != '\0') {
+        r = api_name_row(rq, op->role, op->name, &name_key, err);
+    }
+    if (r) {
+        return r;
+    }
+    const struct tt_compare absent = {key, 0};
+    const struct tt_txn_op ops[2] = {
+        {.kind = TT_OP_PUT, .key = key, .value = {.codec = TT_CODEC_RECORD, .bytes = stored_text}},
+        {.kind = TT_OP_PUT,
+         .key = name_key,
+         .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("named in a token")}},
+    };
+    const struct tt_txn txn = {.compares = &absent,
+                               .compare_count = 1,
+                               .ops = ops,
+                               .op_count = name_key.len > 0 ? 2 : 1,
+                               .actor = rq->subject.actor,
+                               .impersonator = rq->subject.impersonator,
+                               .verb = TT_STR("token")};
+    struct tt_bytes *command = NULL;
+    r = tt_txn_encode(&txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, token_stored);
+    }
+    return r;
+}
+
+static int handle_tokens(struct api_request *rq, struct tt_err *err)
+{
+    if (!ca_of(rq)) {
+        return no_signer(err);
+    }
+    yyjson_mut_val *root = NULL;
+    struct token_op *op = tt_arena_alloc(rq->arena, sizeof *op);
+    if (!op) {
+        return api_no_memory(err);
+    }
+    int r = parse_body(rq, &root, err);
+    if (r) {
+        return r;
+    }
+    rq->op = op;
+    rq->cleanup = token_cleanup;
+    char stored_text[TT_JOIN_STORED_SIZE];
+    r = make_token(rq, root, op, stored_text, err);
+    return r ? r : propose_token(rq, op, tt_str_c(stored_text), err);
+}
+
+/* ---- signing ---- */
+
+/* As of a version: a revocation behind it cuts off what is signed here. */
+static int sign(struct api_request *rq, struct tt_version *version, struct tt_str csr,
+                const struct tt_pki_subject *subject, struct tt_str *ret_pem, struct tt_err *err)
+{
+    struct tt_buf pem;
+    char store_id[TT_STORE_ID_SIZE];
+    char hosts[TT_SERVER_HOSTS_SIZE];
+    struct tt_pki_subject own = *subject;
+    api_store_id(rq->worker->api, version, store_id);
+    own.store_id = store_id;
+    own.revision = tt_version_revision(version);
+    int r = TT_OK;
+    if (own.role == TT_IDENTITY_SERVER) {
+        r = tt_server_hosts(subject->hosts, hosts, err);
+        own.hosts = hosts;
+    }
+    if (r == TT_OK) {
+        r = tt_pki_csr_sign(ca_of(rq), csr, &own, tt_clock_wall_ms(rq->worker->api->config.clock),
+                            &pem, err);
+    }
+    if (r) {
+        return r;
+    }
+    char *copy = tt_arena_strndup(rq->arena, pem.ptr, pem.len);
+    *ret_pem = tt_str(copy, pem.len);
+    tt_buf_fini(&pem);
+    return copy ? TT_OK : api_no_memory(err);
+}
+
+static void write_members(struct tt_json_writer *w, const struct tt_cluster_status *status)
+{
+    tt_json_array(w, "members");
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        const struct tt_member *member = &status->members[i];
+        tt_json_object(w, NULL);
+        tt_json_u64(w, "id", member->id);
+        tt_json_c(w, "name", member->name);
+        tt_json_c(w, "peerAddress", member->peer_address);
+        tt_json_c(w, "apiAddress", member->api_address);
+        tt_json_object_end(w);
+    }
+    tt_json_array_end(w);
+}
+
+/* What a new server needs to sign, and to read Secrets, as others do. The second one is missing in
+ * a cluster that has a passphrase. */
+static int write_keys(const struct api_request *rq, struct tt_json_writer *w, struct tt_err *err)
+{
+    const struct tt_secret *seal_key = rq->worker->api->config.seal_key;
+    struct tt_buf ca_key;
+    int r = tt_pki_ca_key_pem(ca_of(rq), &ca_key, err);
+    if (r == TT_OK) {
+        tt_json_str(w, "caKey", tt_buf_view(&ca_key));
+        tt_pki_buf_wipe(&ca_key);
+    }
+    if (r == TT_OK && seal_key != NULL) {
+        tt_json_str(w, "sealKey", tt_secret_reveal(seal_key));
+    }
+    return r;
+}
+
+/* Who signs here first, then who else counts, as the file says now: while one authority replaces
+ * the other, whoever renews learns of both. */
+static int read_authorities(const struct api_request *rq, struct tt_buf *ret_pem,
+                            struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf own = {0};
+    TT_AUTO_BUF struct tt_buf all = {0};
+    int r = tt_pki_ca_cert_pem(ca_of(rq), &own, err);
+    r = r == TT_OK
+            ? tt_file_read(rq->worker->api->config.ca_cert_path, TT_PKI_PEM_SIZE_MAX, &all, err)
+            : r;
+    return r == TT_OK ? tt_pki_bundle(tt_buf_view(&own), tt_buf_view(&all), ret_pem, err) : r;
+}
+
+/* Certificate, trusted CAs, and whom to talk to; with the cluster's keys when told. */
+static int respond_certificate(struct api_request *rq, struct tt_str certificate, bool with_keys,
+                               struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf ca_pem = {0};
+    int r = read_authorities(rq, &ca_pem, err);
+    struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
+    if (r == TT_OK && !status) {
+        return api_no_memory(err);
+    }
+    if (r) {
+        return r;
+    }
+    struct tt_cluster *cluster = rq->worker->api->config.cluster;
+    cluster->status(cluster, status);
+    struct tt_buf *buf = &rq->worker->text;
+    struct tt_json_writer w;
+    tt_buf_reset(buf);
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "certificate", certificate);
+    tt_json_str(&w, "ca", tt_buf_view(&ca_pem));
+    tt_json_c(&w, "cluster", rq->worker->api->config.cluster_name);
+    tt_json_c(&w, "clusterId", status->cluster_id);
+    write_members(&w, status);
+    r = with_keys ? write_keys(rq, &w, err) : TT_OK;
+    tt_json_object_end(&w);
+    if (r == TT_OK) {
+        api_respond_json(rq, 201, tt_buf_view(buf));
+    }
+    if (with_keys) {
+        explicit_bzero(buf->ptr, buf->len);
+    }
+    return r;
+}
+
+/* ---- joining ---- */
+
+static int refuse_token(struct tt_err *err)
+{
+    tt_err_init(err);
+    return TT_FAIL(err, TT_EUNAUTHORIZED,
+                   "the token does not count: unknown, expired, used, or for another name. An "
+                   "administrator makes a new one: tuttictl pki token agent|server --name NAME, or "
+                   "tuttictl site invite NAME");
+}
+
+static void join_cleanup(struct api_request *rq)
+{
+    struct join_op *op = rq->op;
+    tt_join_token_wipe(&op->token);
+}
+
+static int join_with(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+
+static int joined(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
+{
+    struct join_op *op = rq->op;
+    if (outcome->code == TT_ECONFLICT && !op->is_repeated) {
+        op->is_repeated = true;
+        api_barrier(rq, join_with); /* the token was used, or the name was taken: look which */
+        return TT_OK;
+    }
+    if (outcome->code == TT_ECONFLICT) {
+        return refuse_token(err);
+    }
+    if (outcome->code) {
+        return TT_FAIL(err, outcome->code, "joining could not be committed");
+    }
+    if (op->with_keys) {
+        TT_LOG(TT_LOG_WARN, "api", "a new server gets the cluster's keys",
+               TT_F_C("name", op->name));
+    }
+    return respond_certificate(rq, op->certificate, op->with_keys, err);
+}
+
+static int propose_join(struct api_request *rq, struct join_op *op, uint64_t token_revision,
+                        struct tt_err *err)
+{
+    char uri[256];
+    struct tt_str identity_key;
+    struct tt_str free_keys[API_NAME_ROWS];
+    int r = tt_identity_format(rq->worker->api->config.cluster_name, op->token.role,
+                               tt_str_c(op->name), uri, sizeof uri, err);
+    if (r == TT_OK) {
+        r = api_name_row(rq, op->token.role, op->name, &identity_key, err);
+    }
+    if (r == TT_OK) {
+        r = api_name_rows(rq, op->name, free_keys, err);
+    }
+    if (r) {
+        return r;
+    }
+    struct tt_compare compares[1 + API_NAME_ROWS] = {{op->token_key, token_revision}};
+    for (size_t i = 0; i < API_NAME_ROWS; i++) {
+        compares[1 + i] = (struct tt_compare){free_keys[i], 0};
+    }
+    struct tt_txn_op ops[2] = {
+        {.kind = TT_OP_DELETE, .key = op->token_key},
+        {.kind = TT_OP_PUT,
+         .key = identity_key,
+         .value = {.codec = TT_CODEC_RECORD, .bytes = op->certificate}},
+    };
+    struct tt_txn txn = {.compares = compares,
+                         .compare_count = op->is_open ? 1 + API_NAME_ROWS : 1,
+                         .ops = ops,
+                         .op_count = 2,
+                         .actor = tt_str_c(uri),
+                         .verb = TT_STR("join")};
+    struct tt_bytes *command = NULL;
+    r = tt_txn_encode(&txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, joined);
+    }
+    return r;
+}
+
+static int join_with(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct join_op *op = rq->op;
+    const struct tt_item *item = tt_version_get(version, op->token_key);
+    struct tt_join_token_stored stored;
+    if (!item || tt_join_stored_parse(item->value.bytes, &stored, err) ||
+        tt_join_token_verify(&op->token, &stored, tt_str_c(op->name),
+                             tt_clock_wall_ms(rq->worker->api->config.clock), err)) {
+        return refuse_token(err);
+    }
+    if (item->mod_revision <= api_revoked_at(version, op->token.role, op->name)) {
+        return refuse_token(err); /* only a token that was made after the revocation lets it in */
+    }
+    op->is_open = stored.name[0] == '\0';
+    op->with_keys = stored.with_keys;
+    int r = op->is_open ? api_name_check_free(rq, version, op->token.role, op->name, err) : TT_OK;
+    if (r) {
+        return r;
+    }
+    struct tt_pki_subject subject = {.role = op->token.role,
+                                     .name = op->name,
+                                     .hosts =
+                                         op->token.role == TT_IDENTITY_SERVER ? op->hosts : NULL};
+    r = sign(rq, version, op->csr, &subject, &op->certificate, err);
+    return r ? r : propose_join(rq, op, item->mod_revision, err);
+}
+
+static int handle_join(struct api_request *rq, struct tt_err *err)
+{
+    if (!ca_of(rq)) {
+        return no_signer(err);
+    }
+    yyjson_mut_val *root = NULL;
+    struct join_op *op = tt_arena_alloc(rq->arena, sizeof *op);
+    if (!op) {
+        return api_no_memory(err);
+    }
+    int r = parse_body(rq, &root, err);
+    if (r) {
+        return r;
+    }
+    memset(op, 0, sizeof *op);
+    if (tt_join_token_parse(tt_json_mut_get_str(root, "token"), &op->token, err)) {
+        return refuse_token(err);
+    }
+    rq->op = op;
+    rq->cleanup = join_cleanup;
+    op->csr = tt_json_mut_get_str(root, "csr");
+    struct tt_str name = tt_json_mut_get_str(root, "name");
+    if (op->csr.len == 0 || name.len == 0 || !copy_text(name, op->name, sizeof op->name) ||
+        !copy_text(tt_json_mut_get_str(root, "hosts"), op->hosts, sizeof op->hosts)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "joining needs token, name and csr");
+    }
+    r = api_row_key(rq, TT_STR("tokens"), tt_str_c(op->token.id), &op->token_key, err);
+    if (r) {
+        return r;
+    }
+    api_barrier(rq, join_with);
+    return TT_OK;
+}
+
+/* ---- renewal ---- */
+
+static void join_groups(const struct tt_peer_identity *peer, char out[GROUPS_SIZE])
+{
+    size_t size = 0;
+    out[0] = '\0';
+    for (uint32_t i = 0; i < peer->group_count && i < TT_GROUPS_MAX; i++) {
+        size_t length = strlen(peer->groups[i]);
+        TT_ASSERT(size + length + 2 <= GROUPS_SIZE);
+        if (i > 0) {
+            out[size++] = ',';
+        }
+        memcpy(out + size, peer->groups[i], length + 1);
+        size += length;
+    }
+}
+
+/* What a renewal asks for. */
+struct renew_op {
+    struct tt_str csr;      /* PEM; of the parsed body, in the arena */
+    char hosts[HOSTS_SIZE]; /* granted to servers only; may be "" */
+};
+
+static int renew_with(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct renew_op *op = rq->op;
+    const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
+    char store_id[TT_STORE_ID_SIZE];
+    char groups[GROUPS_SIZE];
+    api_store_id(rq->worker->api, version, store_id);
+    if (api_is_revoked(version, store_id, peer)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "%s is revoked and is not renewed: an administrator has to let it in again "
+                       "(tuttictl pki %s %s)",
+                       peer->uri, peer->role == TT_IDENTITY_USER ? "issue user" : "token",
+                       peer->role == TT_IDENTITY_USER ? peer->name : tt_role_name(peer->role));
+    }
+    join_groups(peer, groups);
+    struct tt_pki_subject subject = {
+        .role = peer->role,
+        .name = peer->name,
+        .hosts = peer->role == TT_IDENTITY_SERVER ? op->hosts : NULL,
+        .groups = peer->role == TT_IDENTITY_USER ? groups : NULL,
+        .validity_s = tt_pki_successor_s(peer),
+    };
+    struct tt_str certificate;
+    int r = sign(rq, version, op->csr, &subject, &certificate, err);
+    return r ? r : respond_certificate(rq, certificate, false, err);
+}
+
+static int handle_renew(struct api_request *rq, struct tt_err *err)
+{
+    if (!ca_of(rq)) {
+        return no_signer(err);
+    }
+    if (!tt_http_peer(rq->ex) || rq->claims) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "only the caller's own certificate can be renewed: show it, and impersonate "
+                       "nobody");
+    }
+    yyjson_mut_val *root = NULL;
+    struct renew_op *op = tt_arena_alloc(rq->arena, sizeof *op);
+    if (!op) {
+        return api_no_memory(err);
+    }
+    int r = parse_body(rq, &root, err);
+    if (r) {
+        return r;
+    }
+    rq->op = op;
+    op->csr = tt_json_mut_get_str(root, "csr");
+    if (op->csr.len == 0 ||
+        !copy_text(tt_json_mut_get_str(root, "hosts"), op->hosts, sizeof op->hosts)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "renewal needs a csr");
+    }
+    api_barrier(rq, renew_with);
+    return TT_OK;
+}
+
+/* ---- the feature ---- */
+
+static int load_ca(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
+{
+    const struct tt_api_config *config = &worker->api->config;
+    struct tt_pki_ca *ca = NULL;
+    int r = TT_OK;
+    if (config->ca_cert_path && config->ca_key_path) {
+        r = tt_pki_ca_load(config->ca_cert_path, config->ca_key_path, &ca, err);
+    }
+    *ret_state = ca;
+    return r;
+}
+
+static void free_ca(void *state)
+{
+    tt_pki_ca_free(state);
+}
+
+static const struct api_route routes[] = {
+    {"/tutti/v1/join", TT_HTTP_POST, TT_ACCESS_PUBLIC, handle_join},
+    {"/tutti/v1/tokens", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_tokens},
+    {"/tutti/v1/certificates/renew", TT_HTTP_POST, TT_ACCESS_AUTHENTICATED, handle_renew},
+};
+const struct api_feature api_join_feature = {
+    .name = "joining", API_ROUTES(routes), .open = load_ca, .free = free_ca};

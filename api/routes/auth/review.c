@@ -1,0 +1,356 @@
+/* Reviews: `kubectl auth can-i`, `auth whoami`, and the same questions about others.
+ *
+ * Happy path: the body's attributes become the very question the authoriser is asked on a request;
+ * its answer is the status, with the binding and the role that say so. Nothing is stored. The rules
+ * are those of a version that is up to date. Failure: a body without attributes is invalid. */
+#include "api/routes/auth/review.h"
+#include "api/routes/features.h"
+#include "api/serve/worker.h"
+
+enum { GROUPS_MAX = 256 };
+
+static int respond_review(struct api_request *rq, const struct tt_object *object,
+                          struct tt_err *err)
+{
+    struct tt_buf *buf = &rq->worker->text;
+    tt_buf_reset(buf);
+    tt_json_mut_write(buf, object->root);
+    if (!tt_buf_ok(buf)) {
+        return api_no_memory(err);
+    }
+    api_respond_json(rq, 201, tt_buf_view(buf));
+    return TT_OK;
+}
+
+static struct tt_str text_of(yyjson_mut_val *root, const char *dotted)
+{
+    struct tt_str text = tt_json_mut_get_str(root, dotted);
+    return text.ptr ? text : TT_STR("");
+}
+
+/* ---- access ---- */
+
+/* "ClusterRole/view", "RoleBinding/ns/name": how an answer names a row. */
+static char *title_of(struct tt_arena *arena, const struct tt_item *item)
+{
+    static const char *const kinds[][2] = {{"roles", "Role"},
+                                           {"clusterroles", "ClusterRole"},
+                                           {"rolebindings", "RoleBinding"},
+                                           {"clusterrolebindings", "ClusterRoleBinding"}};
+    struct tt_object_ref ref;
+    const char *kind = "object";
+    if (!tt_key_parse(item->key, &ref)) {
+        return NULL;
+    }
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        kind = tt_str_eq_c(ref.resource, kinds[i][0]) ? kinds[i][1] : kind;
+    }
+    return tt_arena_printf(arena, "%s \"%.*s%s%.*s\"", kind, TT_STR_ARG(ref.ns),
+                           ref.ns.len > 0 ? "/" : "", TT_STR_ARG(ref.name));
+}
+
+static const char *reason_of(struct api_request *rq, const struct tt_subject *subject, bool allowed,
+                             const struct tt_rbac_grant *rows)
+{
+    if (!allowed) {
+        return tt_auth_by_rules(subject)
+                   ? "no role that is bound to the user or its groups allows it"
+                   : "the rules for this kind of identity do not allow it";
+    }
+    if (!rows->binding) {
+        return tt_subject_in_group(subject, TT_STR(TT_GROUP_ADMINS))
+                   ? "the group " TT_GROUP_ADMINS " may do everything"
+                   : "allowed to every such identity";
+    }
+    char *binding = title_of(rq->arena, rows->binding);
+    char *role = title_of(rq->arena, rows->part ? rows->part : rows->role);
+    char *text = binding && role
+                     ? tt_arena_printf(rq->arena, "RBAC: allowed by %s of %s", binding, role)
+                     : NULL;
+    return text ? text : "";
+}
+
+/* A fixed route is open to more than rules say. */
+static bool may_path(struct api_request *rq, const struct tt_subject *subject,
+                     const struct tt_rbac_request *question, const struct tt_auth_basis *basis,
+                     struct tt_rbac_grant *rows)
+{
+    bool get = tt_str_eq_c(question->verb, "get");
+    struct api_path parsed;
+    if ((!get && !tt_str_eq_c(question->verb, "post")) ||
+        api_path_parse(&rq->worker->api->routing, rq->arena, get ? TT_HTTP_GET : TT_HTTP_POST,
+                       question->path, &parsed, NULL) ||
+        parsed.access == TT_ACCESS_RESOURCE) {
+        return tt_auth_may(subject, question, basis, rows);
+    }
+    struct tt_auth_request request = {.access = parsed.access,
+                                      .verb = get ? TT_VERB_GET : TT_VERB_CREATE,
+                                      .path = question->path};
+    struct tt_auth_grant grant = {0};
+    bool may = tt_authorise(subject, &request, basis, &grant, NULL) == TT_OK;
+    *rows = grant.rows;
+    return may;
+}
+
+static int read_question(yyjson_mut_val *root, struct tt_rbac_request *ret_question,
+                         struct tt_err *err)
+{
+    yyjson_mut_val *resource = tt_json_mut_get(root, "spec.resourceAttributes");
+    yyjson_mut_val *path = tt_json_mut_get(root, "spec.nonResourceAttributes");
+    if ((resource != NULL) == (path != NULL)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "exactly one of resourceAttributes and nonResourceAttributes must be given");
+    }
+    *ret_question = (struct tt_rbac_request){.verb = text_of(resource ? resource : path, "verb"),
+                                             .group = text_of(resource, "group"),
+                                             .resource = text_of(resource, "resource"),
+                                             .subresource = text_of(resource, "subresource"),
+                                             .ns = text_of(resource, "namespace"),
+                                             .name = text_of(resource, "name"),
+                                             .path = text_of(path, "path")};
+    if (path && ret_question->path.len == 0) {
+        return TT_FAIL(err, TT_EINVALID, "spec.nonResourceAttributes.path: Required value");
+    }
+    return TT_OK;
+}
+
+static int answer(struct api_request *rq, struct tt_object *object,
+                  const struct tt_subject *subject, struct tt_version *version, struct tt_err *err)
+{
+    struct tt_rbac_request question = {0};
+    int r = read_question(object->root, &question, err);
+    if (r) {
+        return r;
+    }
+    const struct tt_auth_basis basis = {version, api_rules_of(rq->worker)};
+    struct tt_rbac_grant rows = {0};
+    bool allowed = question.path.len > 0 ? may_path(rq, subject, &question, &basis, &rows)
+                                         : tt_auth_may(subject, &question, &basis, &rows);
+    yyjson_mut_val *value = yyjson_mut_bool(object->doc, allowed);
+    if (!value || !tt_json_set(object->doc, object->root, "status.allowed", value) ||
+        !tt_json_set_str(object->doc, object->root, "status.reason",
+                         tt_str_c(reason_of(rq, subject, allowed, &rows)))) {
+        return api_no_memory(err);
+    }
+    return respond_review(rq, object, err);
+}
+
+/* ---- of somebody else ---- */
+
+static int subject_of(struct api_request *rq, yyjson_mut_val *root, struct tt_subject *ret_subject,
+                      struct tt_err *err)
+{
+    yyjson_mut_val *groups = tt_json_mut_get(root, "spec.groups");
+    struct tt_str user = text_of(root, "spec.user");
+    size_t count = yyjson_mut_arr_size(groups);
+    if (user.len == 0 && count == 0) {
+        return TT_FAIL(err, TT_EINVALID, "spec.user: at least one of user or group must be given");
+    }
+    if (count > GROUPS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "spec.groups: Too many: must have at most %d items",
+                       GROUPS_MAX);
+    }
+    struct tt_str *texts = tt_arena_alloc(rq->arena, (count + 1) * sizeof *texts);
+    if (!texts) {
+        return api_no_memory(err);
+    }
+    size_t i, n;
+    yyjson_mut_val *group;
+    yyjson_mut_arr_foreach(groups, i, n, group)
+    {
+        texts[i] = tt_json_mut_str_of(group);
+    }
+    tt_subject_from_names(user, texts, (uint32_t)count, ret_subject);
+    return TT_OK;
+}
+
+static int answer_about(struct api_request *rq, struct tt_object *object,
+                        struct tt_version *version, struct tt_err *err)
+{
+    struct tt_subject subject;
+    if (tt_str_eq_c(rq->path.resource, "localsubjectaccessreviews") &&
+        !tt_str_eq(text_of(object->root, "spec.resourceAttributes.namespace"), rq->path.ns)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.resourceAttributes.namespace: must match metadata.namespace");
+    }
+    int r = subject_of(rq, object->root, &subject, err);
+    return r ? r : answer(rq, object, &subject, version, err);
+}
+
+/* ---- rules ---- */
+
+/* What roles do not say: everybody who is known may ask for it. */
+#define SELF_RULES                                                                                 \
+    "{\"verbs\":[\"create\"],\"apiGroups\":[\"authorization.k8s.io\"],"                            \
+    "\"resources\":[\"selfsubjectaccessreviews\",\"selfsubjectrulesreviews\"]},"                   \
+    "{\"verbs\":[\"create\"],\"apiGroups\":[\"authentication.k8s.io\"],"                           \
+    "\"resources\":[\"selfsubjectreviews\"]}"
+#define OPEN_PATHS                                                                                 \
+    "{\"verbs\":[\"get\"],\"nonResourceURLs\":[\"/api\",\"/api/*\",\"/apis\",\"/apis/*\","         \
+    "\"/healthz\",\"/livez\",\"/readyz\",\"/openapi/v2\",\"/openapi/v3\",\"/openapi/v3/*\","       \
+    "\"/version\"]}"
+#define EVERYTHING "{\"verbs\":[\"*\"],\"apiGroups\":[\"*\"],\"resources\":[\"*\"]}"
+#define EVERY_PATH "{\"verbs\":[\"*\"],\"nonResourceURLs\":[\"*\"]}"
+#define STATUS(resources, paths)                                                                   \
+    "{\"incomplete\":false,\"resourceRules\":[" resources "],\"nonResourceRules\":[" paths "]}"
+
+struct telling {
+    yyjson_mut_doc *doc;       /* of the arrays */
+    yyjson_mut_val *resources; /* rules on objects */
+    yyjson_mut_val *paths;     /* rules on paths */
+    struct tt_arena *arena;    /* of the request */
+    bool full;                 /* the arena is: the answer would not be complete */
+};
+
+static bool tell_role(void *ctx, const struct tt_rbac_grant *grant)
+{
+    struct telling *telling = ctx;
+    const struct tt_item *role = grant->part ? grant->part : grant->role;
+    yyjson_doc *doc = NULL;
+    size_t i, n;
+    yyjson_val *rule;
+    telling->full = tt_json_read(telling->arena, role->value.bytes, &doc, NULL) != TT_OK;
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "rules"), i, n, rule)
+    {
+        bool is_path = yyjson_arr_size(yyjson_obj_get(rule, "nonResourceURLs")) > 0;
+        yyjson_mut_val *copy = yyjson_val_mut_copy(telling->doc, rule);
+        if (!copy || !yyjson_mut_arr_append(is_path ? telling->paths : telling->resources, copy)) {
+            telling->full = true;
+        }
+    }
+    return !telling->full;
+}
+
+static int answer_rules(struct api_request *rq, struct tt_object *object, struct tt_err *err)
+{
+    const struct tt_subject *subject = &rq->subject;
+    bool is_admin = tt_subject_in_group(subject, TT_STR(TT_GROUP_ADMINS));
+    struct tt_str ns = text_of(object->root, "spec.namespace");
+    yyjson_mut_doc *rules = NULL;
+    int r = tt_json_parse(rq->arena,
+                          is_admin
+                              ? TT_STR(STATUS(SELF_RULES "," EVERYTHING, OPEN_PATHS "," EVERY_PATH))
+                              : TT_STR(STATUS(SELF_RULES, OPEN_PATHS)),
+                          TT_JSON_DUPLICATES_REFUSE, NULL, &rules, err);
+    if (r) {
+        return r;
+    }
+    yyjson_mut_val *status = tt_json_copy(object->doc, yyjson_mut_doc_get_root(rules));
+    struct telling telling = {.doc = object->doc,
+                              .resources = tt_json_mut_get(status, "resourceRules"),
+                              .paths = tt_json_mut_get(status, "nonResourceRules"),
+                              .arena = rq->arena};
+    if (subject->kind == TT_SUBJECT_USER) {
+        tt_rbac_each(api_rules_of(rq->worker), subject, ns, tell_role, &telling);
+    } else if (!tt_json_set(object->doc, status, "incomplete", yyjson_mut_true(object->doc)) ||
+               !tt_json_set_str(object->doc, status, "evaluationError",
+                                TT_STR("servers and agents have rules that depend on what is "
+                                       "stored: docs/guides/access/access.md"))) {
+        return api_no_memory(err);
+    }
+    if (!status || telling.full || !tt_json_set(object->doc, object->root, "status", status)) {
+        return api_no_memory(err);
+    }
+    return respond_review(rq, object, err);
+}
+
+/* ---- self ---- */
+
+/* NULL: no memory. */
+static yyjson_mut_val *strings(yyjson_mut_doc *doc, const struct tt_str *texts, uint32_t count)
+{
+    yyjson_mut_val *array = yyjson_mut_arr(doc);
+    for (uint32_t i = 0; array && i < count; i++) {
+        if (!yyjson_mut_arr_add_strncpy(doc, array, texts[i].ptr, texts[i].len)) {
+            return NULL;
+        }
+    }
+    return array;
+}
+
+/* Values of one key may come apart. */
+static bool set_extra(const struct tt_subject *subject, struct tt_object *object)
+{
+    yyjson_mut_val *all = yyjson_mut_obj(object->doc);
+    for (uint32_t i = 0; all && i < subject->extra_count; i++) {
+        const struct tt_subject_extra *extra = &subject->extra[i];
+        yyjson_mut_val *values = tt_json_member(all, extra->key);
+        if (!values) {
+            values = yyjson_mut_arr(object->doc);
+            if (!values || !tt_json_put(object->doc, all, extra->key, values)) {
+                return false;
+            }
+        }
+        for (uint32_t v = 0; v < extra->value_count; v++) {
+            if (!yyjson_mut_arr_add_strncpy(object->doc, values, extra->values[v].ptr,
+                                            extra->values[v].len)) {
+                return false;
+            }
+        }
+    }
+    return all && (subject->extra_count == 0 ||
+                   tt_json_set(object->doc, object->root, "status.userInfo.extra", all));
+}
+
+static int answer_self(struct api_request *rq, struct tt_object *object, struct tt_err *err)
+{
+    const struct tt_subject *subject = &rq->subject;
+    yyjson_mut_val *groups = strings(object->doc, subject->groups, subject->group_count);
+    if (!groups ||
+        !tt_json_set_str(object->doc, object->root, "status.userInfo.username", subject->user) ||
+        (subject->uid.len > 0 &&
+         !tt_json_set_str(object->doc, object->root, "status.userInfo.uid", subject->uid)) ||
+        !tt_json_set(object->doc, object->root, "status.userInfo.groups", groups) ||
+        !set_extra(subject, object)) {
+        return api_no_memory(err);
+    }
+    return respond_review(rq, object, err);
+}
+
+/* ---- all ---- */
+
+static int review(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct tt_str json;
+    struct tt_object object;
+    int r = api_body_json(rq, &json, err);
+    if (r == TT_OK) {
+        r = tt_object_decode(rq->kind, json, TT_FIELDS_WARN, &rq->warnings, &object, err);
+    }
+    if (r) {
+        return r;
+    }
+    if (tt_str_eq_c(rq->path.resource, "selfsubjectaccessreviews")) {
+        return answer(rq, &object, &rq->subject, version, err);
+    }
+    if (tt_str_eq_c(rq->path.resource, "tokenreviews")) {
+        return api_review_token(rq, &object, err);
+    }
+    if (tt_str_eq_c(rq->path.resource, "selfsubjectrulesreviews")) {
+        return answer_rules(rq, &object, err);
+    }
+    if (tt_str_eq_c(rq->path.resource, "selfsubjectreviews")) {
+        return answer_self(rq, &object, err);
+    }
+    return answer_about(rq, &object, version, err);
+}
+
+static int handle_review(struct api_request *rq, struct tt_err *err)
+{
+    if (rq->format == API_FORMAT_TABLE) { /* an answer has no metadata to make a row of */
+        return TT_FAIL(err, TT_ENOTACCEPTABLE,
+                       "only the following media types are accepted: application/json");
+    }
+    if (tt_str_eq_c(rq->path.resource, "selfsubjectreviews")) {
+        return review(rq, NULL, err); /* asks for no rule */
+    }
+    rq->by_rules = true; /* whoever asks: the answer needs the rules of the version */
+    api_barrier(rq, review);
+    return TT_OK;
+}
+
+static const struct api_operation operations[] = {
+    {TT_VERB_CREATE, NULL, "authentication.k8s.io", handle_review},
+    {TT_VERB_CREATE, NULL, "authorization.k8s.io", handle_review},
+};
+const struct api_feature api_review_feature = {.name = "reviews", API_OPERATIONS(operations)};

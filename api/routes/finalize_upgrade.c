@@ -1,0 +1,89 @@
+/* /tutti/v1/cluster/raise: from now on the cluster may write what only its present release reads.
+ *
+ * Happy path: the leader has heard from every member which level its program understands; the
+ * lowest of them is committed. Failure: a member that is away or silent could not read what is
+ * written then, so nothing is raised without it. */
+#include "api/routes/finalize_upgrade.h"
+
+#include <inttypes.h>
+
+#include "api/routes/features.h"
+#include "api/serve/worker.h"
+#include "base/json.h"
+
+int api_raise_level(const struct tt_cluster_status *status, uint32_t *ret_level, struct tt_err *err)
+{
+    uint32_t level = UINT32_MAX;
+    if (status->state != TT_STATE_LEADER) {
+        return TT_FAIL(err, TT_ENOTLEADER, "only the leader knows every member: ask it");
+    }
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        const struct tt_member *member = &status->members[i];
+        if (!member->reachable || member->feature_level == 0) {
+            return TT_FAIL(err, TT_EUNAVAILABLE,
+                           "%s does not answer: nobody knows what it would understand; start it, "
+                           "or remove it from the cluster",
+                           member->name);
+        }
+        level = member->feature_level < level ? member->feature_level : level;
+    }
+    if (status->member_count == 0 || level < status->feature_level) {
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "a member's program is older than the cluster's level");
+    }
+    *ret_level = level;
+    return TT_OK;
+}
+
+struct raise {
+    uint32_t before; /* level that the cluster had */
+    uint32_t after;  /* level that it is to have */
+};
+
+static void answer(struct api_request *rq, const struct raise *raise)
+{
+    struct tt_json_writer w;
+    struct tt_buf *buf = &rq->worker->text;
+    tt_buf_reset(buf);
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_u64(&w, "before", raise->before);
+    tt_json_u64(&w, "featureLevel", raise->after);
+    tt_json_object_end(&w);
+    api_respond_json(rq, 200, tt_buf_view(buf));
+}
+
+static int raised(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
+{
+    if (outcome->code) {
+        return TT_FAIL(err, outcome->code, "the level could not be committed");
+    }
+    answer(rq, rq->op);
+    return TT_OK;
+}
+
+static int handle_raise(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
+    struct raise *raise = tt_arena_alloc(rq->arena, sizeof *raise);
+    if (!status || !raise) {
+        return api_no_memory(err);
+    }
+    struct tt_cluster *cluster = rq->worker->api->config.cluster;
+    cluster->status(cluster, status);
+    raise->before = status->feature_level;
+    int r = api_raise_level(status, &raise->after, err);
+    if (r == TT_OK && raise->after == raise->before) {
+        answer(rq, raise);
+    } else if (r == TT_OK) {
+        rq->op = raise;
+        api_propose(rq, tt_command_feature_level(raise->after), raised);
+    }
+    return r;
+}
+
+static const struct api_route routes[] = {
+    {"/tutti/v1/cluster/raise", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_raise},
+};
+const struct api_feature api_raise_feature = {.name = "raising the feature level",
+                                              API_ROUTES(routes)};

@@ -1,0 +1,96 @@
+/* POST of a collection (write_new.c), and pods' binding subresource. Failure: see write.h. */
+#include "api/routes/features.h"
+#include "api/routes/objects/write.h"
+
+static int admit_create(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = api_write_decode(rq, op, &object, err);
+    return r ? r : api_write_new_object(rq, op, &object, NULL, err);
+}
+
+static int handle_create(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    int r = api_write_new_json(rq, admit_create, &op, err);
+    if (r) {
+        return r;
+    }
+    op->http_status = 201; /* of a retry, too, which finds its object */
+    return api_write_start(rq, op, err);
+}
+
+/* ---- binding: a scheduler puts a pod on a node ---- */
+
+static int read_binding(struct api_request *rq, struct api_write *op, struct tt_str *ret_node,
+                        struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    int r =
+        tt_json_parse(rq->worker->scratch, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    if (r) {
+        return r;
+    }
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    struct tt_str name = tt_json_mut_get_str(root, "metadata.name");
+    struct tt_str kind = tt_json_mut_get_str(root, "target.kind");
+    *ret_node = tt_json_mut_get_str(root, "target.name");
+    if ((name.len > 0 && !tt_str_eq(name, rq->path.name)) ||
+        (kind.len > 0 && !tt_str_eq_c(kind, "Node")) || ret_node->len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "a Binding names its pod and a target of kind Node");
+    }
+    return TT_OK;
+}
+
+static int admit_binding(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_str node;
+    struct tt_object pod;
+    int r = read_binding(rq, op, &node, err);
+    if (r == TT_OK) {
+        r = api_write_load(rq, op, &pod, err);
+    }
+    if (r) {
+        return r;
+    }
+    if (tt_json_mut_get(pod.root, "metadata.deletionTimestamp")) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "Operation cannot be fulfilled on %s: pod is being deleted, cannot be "
+                       "assigned to a host",
+                       api_object_title(rq, rq->path.name));
+    }
+    struct tt_str present = tt_json_mut_get_str(pod.root, "spec.nodeName");
+    if (present.len > 0) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "Operation cannot be fulfilled on %s: pod is already assigned to node "
+                       "\"%.*s\"",
+                       api_object_title(rq, rq->path.name), TT_STR_ARG(present));
+    }
+    if (!tt_json_set_str(pod.doc, pod.root, "spec.nodeName", node)) {
+        return api_no_memory(err);
+    }
+    op->action = API_WRITE_PUT;
+    op->is_system = true;
+    op->name = rq->path.name;
+    op->uid = api_write_keep(rq, tt_object_uid(&pod));
+    r = api_write_review(rq, op, op->body, TT_STR(""), err);
+    return r ? r : api_write_encode(rq, op, &pod, err);
+}
+
+static int handle_binding(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    int r = api_write_new_json(rq, admit_binding, &op, err);
+    if (r) {
+        return r;
+    }
+    op->answers_status = true;
+    op->http_status = 201;
+    return api_write_start(rq, op, err);
+}
+
+static const struct api_operation operations[] = {
+    {TT_VERB_CREATE, NULL, NULL, handle_create},
+    {TT_VERB_CREATE, "binding", NULL, handle_binding},
+};
+const struct api_feature api_create_feature = {.name = "create", API_OPERATIONS(operations)};

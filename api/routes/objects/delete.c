@@ -1,0 +1,429 @@
+/* DELETE of an object and of a collection.
+ *
+ * Happy path of one: options from the body (or the query), preconditions, then the row goes, or is
+ * marked for those who hold it. A collection is walked in pieces of transactions of up to
+ * PIECE_OPS rows, each row compared; a piece whose compare fails is decided again.
+ * Failure: a precondition that does not hold is a conflict and nothing changes. */
+#include "api/routes/features.h"
+#include "api/routes/objects/write.h"
+#include "api/serve/selection.h"
+#include "model/crd/conversion.h"
+#include "model/object/status.h"
+
+enum { PIECE_OPS = 32, COLLECTION_ATTEMPTS = 64, PIECE_SIZE_MAX = 512 << 10 };
+
+/* Query parameters count when the body does not say. */
+static int merge_query(const struct api_request *rq, struct tt_delete_options *options,
+                       struct tt_err *err)
+{
+    const struct api_query *query = &rq->query;
+    if (query->has_grace_period && !options->has_grace) {
+        options->has_grace = true;
+        options->grace_s = query->grace_period_s;
+    }
+    if (query->propagation_policy.len > 0 && !options->orphan && !options->foreground) {
+        options->orphan = tt_str_eq_c(query->propagation_policy, "Orphan");
+        options->foreground = tt_str_eq_c(query->propagation_policy, "Foreground");
+        if (!options->orphan && !options->foreground &&
+            !tt_str_eq_c(query->propagation_policy, "Background")) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "Invalid value: \"%.*s\": unknown propagationPolicy",
+                           TT_STR_ARG(query->propagation_policy));
+        }
+    }
+    options->orphan = options->orphan || query->orphan_dependents;
+    options->dry_run = options->dry_run || query->dry_run.len > 0;
+    return TT_OK;
+}
+
+/* A field of the wrong type must not read as one that is absent: a precondition or a dry run would
+ * be lost. Unknown fields are passed over, as in Kubernetes. */
+static int check_options(struct api_request *rq, yyjson_mut_doc *doc, struct tt_err *err)
+{
+    return api_check_body(rq, "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions", doc,
+                          TT_FIELDS_IGNORE, err);
+}
+
+static int read_options(struct api_request *rq, struct tt_delete_options *ret_options,
+                        struct tt_err *err)
+{
+    struct tt_str json;
+    yyjson_mut_doc *doc = NULL;
+    int r = api_body_json(rq, &json, err);
+    bool present = r == TT_OK && tt_str_trim(json).len > 0;
+    if (present) {
+        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        r = r ? r : check_options(rq, doc, err);
+    }
+    if (r == TT_OK) {
+        yyjson_mut_val *root = present ? yyjson_mut_doc_get_root(doc) : NULL;
+        r = tt_delete_options_read(root, ret_options, err);
+    }
+    return r ? r : merge_query(rq, ret_options, err);
+}
+
+static struct tt_review review_of(const struct api_request *rq, const struct tt_object *object)
+{
+    return (struct tt_review){.operation = TT_REVIEW_DELETE,
+                              .kind = rq->kind,
+                              .ns = tt_object_namespace(object),
+                              .name = tt_object_name(object),
+                              .doc = object->doc,
+                              .old = object->root};
+}
+
+/* object: as it is stored, or with what is said about its end. */
+static int delete_object(struct api_request *rq, struct api_write *op, struct tt_object *object,
+                         struct tt_err *err)
+{
+    enum tt_deletion outcome = TT_DELETION_REMOVE;
+    struct tt_review review = review_of(rq, object);
+    int r = tt_review_act(&op->admission, &review, err);
+    if (r == TT_OK) {
+        r = tt_admit_delete(&op->admission, object, op->old_revision, &op->delete_options, &outcome,
+                            err);
+    }
+    if (r) {
+        return r;
+    }
+    if (outcome != TT_DELETION_UNCHANGED) {
+        api_write_warn_of_home(rq, object);
+    }
+    op->name = rq->path.name;
+    op->uid = api_write_keep(rq, tt_object_uid(object));
+    op->answers_status = outcome == TT_DELETION_REMOVE;
+    op->is_system = true;
+    op->action = outcome == TT_DELETION_REMOVE ? API_WRITE_DELETE
+                 : outcome == TT_DELETION_MARK ? API_WRITE_PUT
+                                               : API_WRITE_NOTHING;
+    return outcome == TT_DELETION_REMOVE ? TT_OK : api_write_encode(rq, op, object, err);
+}
+
+static int admit_delete(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = api_write_load(rq, op, &object, err);
+    return r ? r : delete_object(rq, op, &object, err);
+}
+
+static int admit_eviction(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object pod;
+    op->admission.causes = api_request_causes(rq);
+    int r = api_write_load(rq, op, &pod, err);
+    if (r == TT_OK) {
+        r = api_write_review(rq, op, op->body, TT_STR(""), err);
+    }
+    if (r == TT_OK) {
+        r = tt_admit_eviction(&op->admission, &pod, err);
+    }
+    if (r == TT_OK) {
+        r = delete_object(rq, op, &pod, err);
+    }
+    op->answers_status = true; /* also when the pod only goes later */
+    return r;
+}
+
+static int handle_delete(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    int r = api_write_new(rq, &op, err);
+    if (r == TT_OK) {
+        r = read_options(rq, &op->delete_options, err);
+    }
+    if (r) {
+        return r;
+    }
+    op->admit = admit_delete;
+    return api_write_start(rq, op, err);
+}
+
+static int read_eviction(struct api_request *rq, yyjson_mut_doc *doc,
+                         struct tt_delete_options *ret_options, struct tt_err *err)
+{
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    struct tt_str name = tt_json_mut_get_str(root, "metadata.name");
+    struct tt_str kind = tt_json_mut_get_str(root, "kind");
+    if (!yyjson_mut_is_obj(root) || (kind.len > 0 && !tt_str_eq_c(kind, "Eviction")) ||
+        (name.len > 0 && !tt_str_eq(name, rq->path.name))) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the body must be an Eviction of the pod in the URL");
+    }
+    yyjson_mut_val *options = tt_json_mut_get(root, "deleteOptions");
+    int r = TT_OK;
+    if (options) {
+        yyjson_mut_doc_set_root(doc, options);
+        r = check_options(rq, doc, err);
+    }
+    return r ? r : tt_delete_options_read(options, ret_options, err);
+}
+
+/* POST of pods/NAME/eviction: a deletion that a PodDisruptionBudget may refuse. */
+static int handle_eviction(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    yyjson_mut_doc *doc = NULL;
+    int r = api_write_new_json(rq, admit_eviction, &op, err);
+    if (r == TT_OK) {
+        r = tt_json_parse(rq->arena, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    }
+    if (r) {
+        return r;
+    }
+    r = read_eviction(rq, doc, &op->delete_options, err);
+    if (r) {
+        return r;
+    }
+    op->http_status = 201;
+    return api_write_start(rq, op, err);
+}
+
+/* ---- collections ---- */
+
+struct collection_op {
+    struct tt_delete_options options; /* the same for each object */
+    struct api_range left;            /* from moves on */
+    struct tt_str next;               /* where the piece at hand ends */
+    bool last;                        /* nothing is left behind the piece */
+    unsigned conflicts;               /* pieces decided again; bounded by COLLECTION_ATTEMPTS */
+};
+enum { RELIED_MAX = 64 /* other rows that a piece relies on */ };
+struct piece {
+    /* What allows it; one per op; what admission relied on. */
+    struct tt_compare compares[API_RULES_ROWS_MAX + PIECE_OPS + RELIED_MAX];
+    size_t relied_count;             /* of those last ones */
+    size_t compare_count;            /* of compares */
+    struct tt_txn_op ops[PIECE_OPS]; /* deletions, and puts of what is only marked */
+    size_t op_count;                 /* of ops */
+    size_t size;                     /* bytes of the puts */
+    struct tt_version *version;      /* borrowed; that it is decided on */
+    struct tt_reviews *reviews;      /* borrowed; of webhooks; NULL: none is asked */
+    size_t pending_count;            /* objects that webhooks are to be asked about first */
+};
+
+static int collection_piece(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+
+/* The piece at hand is done, or only looked at: goes on behind it. */
+static void next_piece(struct api_request *rq)
+{
+    struct collection_op *op = rq->op;
+    op->left.from = op->next;
+    api_reviews_forget(rq);
+    if (op->last) {
+        api_respond_success(rq, 200, TT_STR(""), TT_STR(""));
+    } else {
+        api_barrier(rq, collection_piece);
+    }
+}
+
+static int put_marked(struct api_request *rq, const struct tt_object *object, struct tt_txn_op *op,
+                      struct tt_err *err)
+{
+    struct api_write scratch = {0};
+    int r = api_write_encode(rq, &scratch, object, err);
+    if (r) {
+        return r;
+    }
+    op->kind = TT_OP_PUT;
+    op->value = (struct tt_value){TT_CODEC_JSON, scratch.splice, TT_STR(""), scratch.text};
+    return tt_value_seal(rq->worker->api->config.sealer, rq->arena, op->key, &op->value, err);
+}
+
+/* Most objects of a collection rely on the same rows, or on none. */
+static int rely(struct piece *piece, const struct tt_admission *admission, struct tt_err *err)
+{
+    for (size_t i = 0; i < admission->compare_count; i++) {
+        size_t at = 0;
+        while (at < piece->compare_count &&
+               !tt_str_eq(piece->compares[at].key, admission->compares[i].key)) {
+            at++;
+        }
+        if (at < piece->compare_count) {
+            continue; /* of the same version */
+        }
+        if (piece->relied_count == RELIED_MAX) {
+            return TT_FAIL(err, TT_ETOOLARGE,
+                           "these objects depend on too many others: delete them one by one");
+        }
+        piece->relied_count++;
+        piece->compares[piece->compare_count++] = admission->compares[i];
+    }
+    return TT_OK;
+}
+
+static int add_item(struct api_request *rq, struct collection_op *op, const struct tt_item *item,
+                    struct piece *piece, struct tt_err *err)
+{
+    struct tt_str text;
+    struct tt_arena *scratch = rq->worker->scratch;
+    tt_arena_reset(scratch);
+    int r = tt_item_text(item, rq->worker->api->config.sealer, scratch, &text, err);
+    yyjson_val *root = r ? NULL : tt_versions_read(rq->kind, scratch, text);
+    if (r == TT_OK && root == NULL) {
+        r = TT_FAIL(err, TT_ECORRUPT, "a stored %.*s cannot be read", TT_STR_ARG(rq->kind->kind));
+    }
+    if (r || !api_selectors_match(rq, root)) {
+        return r;
+    }
+    struct tt_admission admission = {.version = piece->version,
+                                     .arena = rq->arena,
+                                     .subject = &rq->subject,
+                                     .rbac = api_rules_of(rq->worker),
+                                     .kinds = rq->kinds,
+                                     .reviews = piece->reviews,
+                                     .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
+    struct tt_object object;
+    enum tt_deletion outcome = TT_DELETION_REMOVE;
+    r = tt_object_stored(rq->kind, scratch, text, item->mod_revision, &object, err);
+    if (r == TT_OK) {
+        struct tt_review review = review_of(rq, &object);
+        r = tt_review_act(&admission, &review, err);
+    }
+    if (r == TT_OK) {
+        r = tt_admit_delete(&admission, &object, item->mod_revision, &op->options, &outcome, err);
+    }
+    r = r ? r : rely(piece, &admission, err);
+    if (r || outcome == TT_DELETION_UNCHANGED) {
+        return r;
+    }
+    api_write_warn_of_home(rq, &object);
+    char *key = tt_arena_strndup(rq->arena, item->key.ptr, item->key.len);
+    if (!key) {
+        return api_no_memory(err);
+    }
+    struct tt_txn_op *change = &piece->ops[piece->op_count];
+    *change = (struct tt_txn_op){.kind = TT_OP_DELETE, .key = tt_str(key, item->key.len)};
+    piece->compares[piece->compare_count++] = (struct tt_compare){change->key, item->mod_revision};
+    if (outcome == TT_DELETION_MARK) {
+        r = put_marked(rq, &object, change, err);
+        piece->size += change->value.bytes.len;
+    }
+    piece->op_count++;
+    return r;
+}
+
+static int collection_proposed(struct api_request *rq, const struct api_outcome *outcome,
+                               struct tt_err *err)
+{
+    struct collection_op *op = rq->op;
+    if (outcome->code == TT_ECONFLICT) {
+        if (++op->conflicts > COLLECTION_ATTEMPTS) {
+            return api_write_conflict(rq, err);
+        }
+        api_barrier(rq, collection_piece);
+        return TT_OK;
+    }
+    if (outcome->code) {
+        return TT_FAIL(err, outcome->code, "the collection was deleted in part");
+    }
+    next_piece(rq);
+    return TT_OK;
+}
+
+/* The smallest key behind this one. */
+static int key_behind(struct api_request *rq, struct tt_str key, struct tt_str *ret_next,
+                      struct tt_err *err)
+{
+    char *next = tt_arena_alloc(rq->arena, key.len + 1);
+    if (!next) {
+        return api_no_memory(err);
+    }
+    memcpy(next, key.ptr, key.len);
+    next[key.len] = '\0';
+    *ret_next = tt_str(next, key.len + 1);
+    return TT_OK;
+}
+
+static int collect(struct api_request *rq, struct collection_op *op, struct tt_version *version,
+                   struct piece *piece, struct tt_err *err)
+{
+    struct tt_scan *scan = NULL;
+    int r = tt_scan_new(version, op->left.from, op->left.to, 0, &scan, err);
+    if (r) {
+        return r;
+    }
+    const struct tt_item *item = NULL;
+    const struct tt_item *newest = NULL;
+    while (r == TT_OK && piece->op_count + piece->pending_count < PIECE_OPS &&
+           piece->size < PIECE_SIZE_MAX && (item = tt_scan_next(scan))) {
+        r = add_item(rq, op, item, piece, err);
+        newest = item;
+        if (r == TT_EPENDING) { /* all questions of the piece are asked at once */
+            piece->pending_count++;
+            r = TT_OK;
+        }
+    }
+    op->last = item == NULL;
+    if (r == TT_OK && newest) {
+        r = key_behind(rq, newest->key, &op->next, err);
+    }
+    tt_scan_free(scan);
+    return r;
+}
+
+static int collection_piece(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct collection_op *op = rq->op;
+    struct piece *piece = tt_arena_alloc(rq->arena, sizeof *piece);
+    if (!piece) {
+        return api_no_memory(err);
+    }
+    memset(piece, 0, sizeof *piece);
+    int r = api_authorise(rq, version, err); /* each piece relies on the rows that allow it */
+    piece->compare_count = r ? 0 : api_rules_rows(rq, piece->compares);
+    piece->version = version;
+    r = r ? r : api_reviews_begin(rq, version, &piece->reviews, err);
+    if (piece->reviews != NULL) {
+        piece->reviews->is_dry_run = op->options.dry_run;
+    }
+    r = r ? r : collect(rq, op, version, piece, err);
+    if (r) {
+        api_reviews_tell(rq);
+        return r;
+    }
+    if (piece->pending_count > 0) {
+        return api_reviews_ask(rq, collection_piece, err);
+    }
+    if (piece->op_count == 0 || op->options.dry_run) {
+        next_piece(rq); /* one without rows is the last */
+        return TT_OK;
+    }
+    struct tt_txn txn = {.compares = piece->compares,
+                         .compare_count = piece->compare_count,
+                         .ops = piece->ops,
+                         .op_count = piece->op_count,
+                         .actor = rq->subject.actor,
+                         .impersonator = rq->subject.impersonator,
+                         .verb = TT_STR("deletecollection")};
+    struct tt_bytes *command = NULL;
+    r = tt_txn_encode(&txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, collection_proposed);
+    }
+    return r;
+}
+
+static int handle_delete_collection(struct api_request *rq, struct tt_err *err)
+{
+    struct collection_op *op = tt_arena_alloc(rq->arena, sizeof *op);
+    if (!op) {
+        return api_no_memory(err);
+    }
+    memset(op, 0, sizeof *op);
+    rq->op = op;
+    int r = read_options(rq, &op->options, err);
+    if (r == TT_OK) {
+        r = api_collection_range(rq, &op->left, err);
+    }
+    if (r) {
+        return r;
+    }
+    api_barrier(rq, collection_piece);
+    return TT_OK;
+}
+
+static const struct api_operation operations[] = {
+    {TT_VERB_DELETE, NULL, NULL, handle_delete},
+    {TT_VERB_DELETECOLLECTION, NULL, NULL, handle_delete_collection},
+    {TT_VERB_CREATE, "eviction", NULL, handle_eviction},
+};
+const struct api_feature api_delete_feature = {.name = "delete", API_OPERATIONS(operations)};

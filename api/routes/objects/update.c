@@ -1,0 +1,326 @@
+/* PUT and PATCH of an object, of its status (whose name is approval, too, where somebody decides),
+ * of a Pod's ephemeral containers, and of a Namespace's finalizers; server-side apply, which is a
+ * PATCH that may also find nothing and create it.
+ *
+ * Happy path: the stored object is loaded, the new one decoded (PUT) or made by patching a copy;
+ * what clients may not change is taken from the old one; an object that comes out the same is not
+ * written. The last finalizer of an object that is being deleted takes the object with it.
+ * Failure: a resourceVersion that is not the stored one is a conflict; without one the write is
+ * admitted again on the newer object. */
+#include "api/routes/features.h"
+#include "api/routes/objects/write.h"
+#include "model/object/warnings.h"
+
+static enum tt_object_part part_of(const struct api_request *rq)
+{
+    return tt_str_eq_c(rq->path.subresource, "status")                ? TT_PART_STATUS
+           : tt_str_eq_c(rq->path.subresource, "approval")            ? TT_PART_STATUS
+           : tt_str_eq_c(rq->path.subresource, "ephemeralcontainers") ? TT_PART_EPHEMERAL
+                                                                      : TT_PART_MAIN;
+}
+
+static int check_revision(struct api_request *rq, const struct api_write *op,
+                          const struct tt_object *object, struct tt_err *err)
+{
+    uint64_t revision = 0;
+    int r = tt_object_resource_version(object, &revision, err);
+    if (r) {
+        return r;
+    }
+    return revision > 0 && revision != op->old_revision ? api_write_conflict(rq, err) : TT_OK;
+}
+
+static int check_name(struct api_request *rq, const struct tt_object *object, struct tt_err *err)
+{
+    struct tt_str name = tt_object_name(object);
+    if (!tt_str_eq(name, rq->path.name)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the name of the object (%.*s) does not match the name on the URL (%.*s)",
+                       TT_STR_ARG(name), TT_STR_ARG(rq->path.name));
+    }
+    return TT_OK;
+}
+
+static int validate(struct api_request *rq, const struct tt_object *object,
+                    const struct tt_object *old, struct tt_err *err)
+{
+    struct tt_issues *causes = api_request_causes(rq);
+    if (!causes) {
+        return api_no_memory(err);
+    }
+    return tt_object_validate_update(object, old, part_of(rq), causes, err);
+}
+
+/* sent: metadata.managedFields as the client wants them. */
+static int settle_owners(struct api_request *rq, struct api_write *op, struct tt_object *object,
+                         const struct tt_object *old, yyjson_mut_val *sent, struct tt_err *err)
+{
+    struct tt_manager manager;
+    if (part_of(rq) == TT_PART_STATUS) {
+        return TT_OK; /* nobody owns it */
+    }
+    if (op->patch_type == TT_PATCH_APPLY) {
+        return tt_managed_set(object, sent, err);
+    }
+    int r = api_write_manager(rq, op, &manager, err);
+    return r ? r : tt_managed_update(object, old, sent, &manager, err);
+}
+
+/* What there is to do for an object that may be written. */
+static void conclude(struct api_request *rq, struct api_write *op, const struct tt_object *object,
+                     const struct tt_object *old)
+{
+    bool is_same = tt_object_equal(object, old) && tt_managed_equal(object, old);
+    if (part_of(rq) != TT_PART_STATUS) {
+        tt_object_advise(object, tt_admission_wished(&op->admission, object), &rq->warnings);
+    }
+    if (part_of(rq) != TT_PART_STATUS && !is_same) {
+        api_write_warn_of_home(rq, object);
+    }
+    op->action = tt_object_deletion_complete(object) ? API_WRITE_DELETE
+                 : is_same                           ? API_WRITE_NOTHING
+                                                     : API_WRITE_PUT;
+}
+
+/* From here PUT and PATCH are the same: object is what the client wants. */
+static int admit_changed(struct api_request *rq, struct api_write *op, struct tt_object *object,
+                         const struct tt_object *old, struct tt_err *err)
+{
+    yyjson_mut_val *managed = tt_managed_get(object);
+    int r = check_name(rq, object, err);
+    if (r == TT_OK) {
+        r = check_revision(rq, op, object, err);
+    }
+    if (r == TT_OK) {
+        r = tt_admit_prepare(&op->admission, object, old, part_of(rq), err);
+    }
+    if (r == TT_OK) {
+        r = settle_owners(rq, op, object, old, managed, err);
+    }
+    if (r == TT_OK) {
+        r = tt_admit_grant(&op->admission, object, err);
+    }
+    if (r == TT_OK) {
+        r = part_of(rq) != TT_PART_STATUS ? tt_admit_update(&op->admission, object, old, err)
+                                          : tt_admit_status(&op->admission, object, old, err);
+    }
+    if (r == TT_OK) {
+        r = validate(rq, object, old, err);
+    }
+    if (r == TT_OK) {
+        r = tt_admit_reviewed(&op->admission, object, old, part_of(rq), err);
+    }
+    if (r == TT_OK) {
+        r = api_write_encode(rq, op, object, err);
+    }
+    if (r == TT_OK) {
+        conclude(rq, op, object, old);
+    }
+    return r;
+}
+
+static int admit_update(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object old;
+    struct tt_object object;
+    int r = api_write_decode(rq, op, &object, err);
+    if (r == TT_OK) {
+        r = api_write_load(rq, op, &old, err);
+    }
+    return r ? r : admit_changed(rq, op, &object, &old, err);
+}
+
+/* Only spec.finalizers of the body counts: what the Namespace's deletion still waits for. */
+static int admit_finalize(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object old;
+    struct tt_object body;
+    struct tt_object object;
+    int r = api_write_decode(rq, op, &body, err);
+    if (r == TT_OK) {
+        r = api_write_load(rq, op, &old, err);
+    }
+    if (r == TT_OK) {
+        r = check_name(rq, &body, err);
+    }
+    if (r == TT_OK) {
+        r = check_revision(rq, op, &body, err);
+    }
+    if (r) {
+        return r;
+    }
+    object = old;
+    yyjson_mut_val *finalizers = tt_json_mut_get(body.root, "spec.finalizers");
+    yyjson_mut_val *copy =
+        finalizers ? tt_json_copy(object.doc, finalizers) : yyjson_mut_arr(object.doc);
+    if (!copy || !tt_json_set(object.doc, object.root, "spec.finalizers", copy)) {
+        return api_no_memory(err);
+    }
+    op->action = tt_object_deletion_complete(&object) ? API_WRITE_DELETE : API_WRITE_PUT;
+    return api_write_encode(rq, op, &object, err);
+}
+
+static int handle_update(struct api_request *rq, struct tt_err *err)
+{
+    bool finalizes = tt_str_eq_c(rq->path.subresource, "finalize");
+    struct api_write *op = NULL;
+    int r = api_write_new_json(rq, finalizes ? admit_finalize : admit_update, &op, err);
+    return r ? r : api_write_start(rq, op, err);
+}
+
+/* ---- patch ---- */
+
+static int admit_patch(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object old;
+    struct tt_object object;
+    int r = api_write_load(rq, op, &old, err);
+    if (r) {
+        return r;
+    }
+    /* A JSON patch may test whatever the object has. */
+    bool is_report = part_of(rq) == TT_PART_STATUS && op->patch_type != TT_PATCH_JSON;
+    r = is_report
+            ? tt_object_without_spec(&old, op->old_revision, &object, err)
+            : api_write_stored(rq, tt_version_get(op->admission.version, rq->key), &object, err);
+    if (r == TT_OK) {
+        r = tt_object_patch(&object, op->patch_type, op->body, op->validation, &rq->warnings, err);
+    }
+    return r ? r : admit_changed(rq, op, &object, &old, err);
+}
+
+/* ---- server-side apply ---- */
+
+static int apply_new(struct api_request *rq, struct api_write *op, struct tt_object *config,
+                     const struct tt_manager *manager, struct tt_err *err)
+{
+    if (tt_object_uid(config).len > 0) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "uid mismatch: the provided object specified uid %.*s, and no existing "
+                       "object was found",
+                       TT_STR_ARG(tt_str_head(tt_object_uid(config), 40)));
+    }
+    int r = api_write_authorise(rq, op, TT_VERB_CREATE, err);
+    if (r == TT_OK) {
+        r = tt_managed_create(config, manager, err);
+    }
+    return r ? r : api_write_new_object(rq, op, config, tt_managed_get(config), err);
+}
+
+static int apply_again(struct api_request *rq, struct api_write *op, struct tt_object *config,
+                       const struct tt_manager *manager, struct tt_err *err)
+{
+    struct tt_object old;
+    struct tt_object object;
+    int r = api_write_load(rq, op, &old, err);
+    if (r == TT_OK) {
+        r = api_write_stored(rq, tt_version_get(op->admission.version, rq->key), &object, err);
+    }
+    if (r) {
+        return r;
+    }
+    struct tt_issues *conflicts = api_request_causes(rq);
+    if (!conflicts) {
+        return api_no_memory(err);
+    }
+    op->http_status = 200;
+    r = tt_managed_apply(&object, config, manager, conflicts, err);
+    return r ? r : admit_changed(rq, op, &object, &old, err);
+}
+
+/* The place of the first field that is not known, in the words that Kubernetes has for applied
+ * configurations only; clients look for them. */
+static void tell_place(struct api_request *rq)
+{
+    const struct tt_issues *found = &rq->warnings;
+    if (found->refusal.len == 0 || found->count == 0 ||
+        found->items[0].kind != TT_ISSUE_UNKNOWN_FIELD) {
+        return;
+    }
+    const char *whole =
+        tt_arena_printf(rq->arena, "%.*s: .%.*s: field not declared in schema",
+                        TT_STR_ARG(found->refusal), TT_STR_ARG(found->items[0].field));
+    rq->warnings.refusal = whole != NULL ? tt_str_c(whole) : found->refusal;
+}
+
+static int admit_apply(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object config;
+    struct tt_manager manager;
+    int r = api_write_decode(rq, op, &config, err);
+    if (r != TT_OK) {
+        tell_place(rq);
+    }
+    if (r == TT_OK) {
+        r = check_name(rq, &config, err);
+    }
+    if (r == TT_OK) {
+        r = api_write_manager(rq, op, &manager, err);
+    }
+    if (r) {
+        return r;
+    }
+    bool is_there = tt_version_get(op->admission.version, rq->key) != NULL;
+    return (is_there ? apply_again : apply_new)(rq, op, &config, &manager, err);
+}
+
+static int check_apply(const struct api_request *rq, struct tt_err *err)
+{
+    if (rq->query.field_manager.len == 0) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is "
+                       "required for apply patch");
+    }
+    return TT_OK;
+}
+
+static int check_patch(const struct api_request *rq, enum tt_patch_type type, struct tt_err *err)
+{
+    if (type == TT_PATCH_APPLY) {
+        return check_apply(rq, err);
+    }
+    return !rq->query.force
+               ? TT_OK
+               : TT_FAIL(err, TT_EINVALID,
+                         "PatchOptions.meta.k8s.io \"\" is invalid: force: Forbidden: may not be "
+                         "specified for non-apply patch");
+}
+
+static int handle_patch(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    int r = api_write_new(rq, &op, err);
+    if (r) {
+        return r;
+    }
+    r = api_patch_type(rq, &op->patch_type, err);
+    if (r == TT_OK) {
+        r = check_patch(rq, op->patch_type, err);
+    }
+    if (r) {
+        return r;
+    }
+    op->body = rq->http->body;
+    op->admit = op->patch_type == TT_PATCH_APPLY ? admit_apply : admit_patch;
+    /* kubectl and client libraries send JSON, which is YAML, too. */
+    if (op->patch_type == TT_PATCH_APPLY && !tt_str_starts(tt_str_trim(op->body), TT_STR("{"))) {
+        r = api_yaml_json(rq, &op->body, err);
+    }
+    if (r) {
+        return r;
+    }
+    return api_write_start(rq, op, err);
+}
+
+static const struct api_operation operations[] = {
+    {TT_VERB_UPDATE, NULL, NULL, handle_update},
+    {TT_VERB_UPDATE, "status", NULL, handle_update},
+    {TT_VERB_UPDATE, "finalize", NULL, handle_update},
+    {TT_VERB_UPDATE, "ephemeralcontainers", NULL, handle_update},
+    {TT_VERB_UPDATE, "approval", NULL, handle_update},
+    {TT_VERB_PATCH, NULL, NULL, handle_patch},
+    {TT_VERB_PATCH, "status", NULL, handle_patch},
+    {TT_VERB_PATCH, "ephemeralcontainers", NULL, handle_patch},
+    {TT_VERB_PATCH, "approval", NULL, handle_patch},
+};
+const struct api_feature api_update_feature = {.name = "update", API_OPERATIONS(operations)};

@@ -1,0 +1,278 @@
+/* GET …?watch=true: where a watch starts, and its stream.
+ *
+ * Happy path: resourceVersion says where (absent: everything that is there now, linearizable, then
+ * changes; "0": the same from the local version; N: changes behind N, waiting until N is here); the
+ * hub does the rest and writes whole lines into the stream.
+ * Failure: before the stream begins a Status; afterwards an ERROR event or the end of the stream,
+ * both of which clients answer by resuming or listing again. */
+#include "api/watch/broadcaster.h"
+
+#include "api/routes/features.h"
+#include "api/serve/worker.h"
+#include "base/intmath.h"
+#include "base/rng.h"
+
+enum {
+    WATCH_HOLD_MIN_MS = 30 * 60 * 1000, /* default length: 30 to 60 minutes, spread */
+    WATCH_HOLD_MS = 30 * 60 * 1000,
+    WATCH_TIMEOUT_MAX_S = 24 * 3600,
+};
+
+/* What a worker keeps. */
+struct watches {
+    struct tt_api_worker *worker; /* whose they are */
+    struct tt_watch_hub *hub;     /* owned; all of them */
+    uv_prepare_t turn;            /* before the loop blocks: is there work? */
+    uv_idle_t work;               /* runs while watches list or catch up */
+    bool working;                 /* `work` is started */
+};
+
+static int sink_write(void *ctx, const struct tt_http_part *part, bool last)
+{
+    (void)last;
+    struct api_request *rq = ctx;
+    int r = tt_http_stream_write(rq->ex, part, 1);
+    rq->worker->metrics.events += r == TT_OK;
+    return r;
+}
+
+static void sink_ended(void *ctx)
+{
+    struct api_request *rq = ctx;
+    rq->op = NULL; /* the hub frees the watch */
+    api_stream_end(rq);
+}
+
+static void watch_cleanup(struct api_request *rq)
+{
+    rq->worker->metrics.watches--;
+    api_worker_unlisten(rq->worker);
+    struct tt_watch *watch = rq->op;
+    rq->op = NULL;
+    if (watch) {
+        tt_watch_cancel(watch);
+    }
+}
+
+static void watch_revoked(struct api_request *rq)
+{
+    struct tt_watch *watch = rq->op;
+    TT_ASSERT(tt_sm_state(&rq->sm) == API_STREAMING);
+    rq->op = NULL;
+    if (watch) {
+        tt_watch_cancel(watch);
+    }
+    api_stream_end(rq);
+}
+
+static void on_drain(void *ctx, struct tt_http_exchange *ex)
+{
+    (void)ctx;
+    struct api_request *rq = tt_http_user(ex);
+    if (tt_sm_state(&rq->sm) == API_STREAMING && rq->op) {
+        tt_watch_drained(rq->op);
+    }
+}
+
+/* A watch ends cleanly with the identity it was opened with, at the latest. */
+static uint64_t until_expiry_ms(const struct api_request *rq)
+{
+    uint64_t wall_ms = tt_clock_wall_ms(rq->worker->api->config.clock);
+    uint64_t end_ms = rq->subject.expires_ms;
+    return end_ms > wall_ms ? end_ms - wall_ms : 0;
+}
+
+static uint64_t watch_deadline(const struct api_request *rq)
+{
+    uint64_t hold_ms = WATCH_HOLD_MIN_MS + tt_random_u64() % WATCH_HOLD_MS;
+    if (rq->query.timeout_s > 0) {
+        hold_ms = tt_u64_min(rq->query.timeout_s, WATCH_TIMEOUT_MAX_S) * 1000;
+    }
+    return api_now_ms(rq->worker) + tt_u64_min(hold_ms, until_expiry_ms(rq));
+}
+
+static enum tt_watch_form watch_form(const struct api_request *rq)
+{
+    switch (rq->format) {
+    case API_FORMAT_TABLE:
+        return TT_WATCH_TABLE;
+    case API_FORMAT_METADATA:
+        return TT_WATCH_METADATA;
+    case API_FORMAT_JSON:
+    default:
+        return TT_WATCH_JSON;
+    }
+}
+
+static bool lists_first(const struct api_request *rq)
+{
+    if (rq->query.has_send_initial_events) {
+        return rq->query.send_initial_events;
+    }
+    return rq->query.revision == 0;
+}
+
+static int watch_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    const struct api_query *query = &rq->query;
+    struct tt_watch_config config = {
+        .kinds = rq->kinds,
+        .kind = rq->kind,
+        .ns = rq->path.ns,
+        .labels = rq->labels,
+        .fields = rq->fields,
+        .form = watch_form(rq),
+        .start = lists_first(rq) ? TT_WATCH_LIST_FIRST : TT_WATCH_RESUME,
+        .revision = query->revision > 0 ? query->revision : tt_version_revision(version),
+        .version = version,
+        .bookmarks = query->bookmarks,
+        .omits_status = query->omit_status_changes,
+        .is_of_many = rq->subject.kind == TT_SUBJECT_AGENT || rq->subject.kind == TT_SUBJECT_SITE,
+        .initial_end_bookmark = query->send_initial_events && query->bookmarks,
+        .deadline_ms = watch_deadline(rq),
+        .client = rq->subject.impersonator.len > 0 ? rq->subject.impersonator : rq->subject.actor,
+        .sink = {.write = sink_write, .ended = sink_ended, .ctx = rq},
+    };
+    if (!tt_table_include_parse(query->include_object, &config.include)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "Invalid value: \"%.*s\": unknown includeObject",
+                       TT_STR_ARG(query->include_object));
+    }
+    struct watches *watches = api_state(rq->worker, &api_watch_feature);
+    struct tt_watch *watch = NULL;
+    int r = tt_watch_start(watches->hub, &config, &watch, err);
+    if (r == TT_EEXPIRED) {
+        tt_err_init(err);
+        return TT_FAIL(err, TT_EEXPIRED, "too old resource version: %llu (%llu)",
+                       (unsigned long long)query->revision,
+                       (unsigned long long)tt_version_compacted(version));
+    }
+    if (r) {
+        return r;
+    }
+    rq->op = watch;
+    rq->cleanup = watch_cleanup;
+    rq->revoked = watch_revoked;
+    rq->worker->metrics.watches++;
+    api_worker_listen(rq->worker);
+    api_stream_begin(rq, "application/json", on_drain);
+    tt_watch_run(watch);
+    return TT_OK;
+}
+
+/* As Kubernetes validates ListOptions of a watch. */
+static int check_options(const struct api_request *rq, struct tt_err *err)
+{
+    const struct api_query *query = &rq->query;
+    bool not_older = tt_str_eq_c(query->resource_version_match, "NotOlderThan");
+    if (query->has_send_initial_events && !not_older) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "ListOptions.meta.k8s.io \"\" is invalid: resourceVersionMatch: Forbidden: "
+                       "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan");
+    }
+    if (!query->has_send_initial_events && query->resource_version_match.len > 0) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "ListOptions.meta.k8s.io \"\" is invalid: resourceVersionMatch: Forbidden: "
+                       "resourceVersionMatch is forbidden for watch unless sendInitialEvents is "
+                       "provided");
+    }
+    return TT_OK;
+}
+
+static int handle_watch(struct api_request *rq, struct tt_err *err)
+{
+    int r = check_options(rq, err);
+    if (r) {
+        return r;
+    }
+    api_read_version(rq, watch_from);
+    return TT_OK;
+}
+
+/* ---- the feature ---- */
+
+static void on_work(uv_idle_t *handle)
+{
+    struct watches *watches = handle->data;
+    tt_loop_mark(watches->worker->loop, "api watches");
+    if (!tt_watch_hub_work(watches->hub)) {
+        watches->working = false;
+        (void)uv_idle_stop(handle); /* always succeeds */
+    }
+}
+
+static void on_turn(uv_prepare_t *handle)
+{
+    struct watches *watches = handle->data;
+    if (!watches->working && tt_watch_hub_has_work(watches->hub)) {
+        watches->working = true;
+        (void)uv_idle_start(&watches->work, on_work); /* fails only without a callback */
+    }
+}
+
+static int open_watches(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
+{
+    (void)err;
+    const struct tt_api_config *config = &worker->api->config;
+    uv_loop_t *uv = tt_loop_uv(worker->loop);
+    struct watches *watches = TT_NEW(struct watches);
+    watches->worker = worker;
+    watches->hub = tt_watch_hub_new(config->store, config->sealer, config->clock, 0);
+    (void)uv_prepare_init(uv, &watches->turn); /* cannot fail */
+    (void)uv_idle_init(uv, &watches->work);    /* cannot fail */
+    watches->turn.data = watches;
+    watches->work.data = watches;
+    api_worker_hold(worker);
+    api_worker_hold(worker);
+    (void)uv_prepare_start(&watches->turn, on_turn); /* fails only without a callback */
+    *ret_state = watches;
+    return TT_OK;
+}
+
+static void publish_watches(void *state, struct tt_version *version)
+{
+    struct watches *watches = state;
+    tt_watch_hub_publish(watches->hub, version);
+}
+
+static void tick_watches(void *state, struct tt_version *version)
+{
+    struct watches *watches = state;
+    tt_watch_hub_tick(watches->hub, api_now_ms(watches->worker));
+    tt_watch_hub_publish(watches->hub, version); /* also when nobody watches: stays near the end */
+}
+
+static void drain_watches(void *state)
+{
+    struct watches *watches = state;
+    tt_watch_hub_close(watches->hub);
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    struct watches *watches = handle->data;
+    api_worker_release(watches->worker);
+}
+
+static void close_watches(void *state)
+{
+    struct watches *watches = state;
+    uv_close((uv_handle_t *)&watches->turn, on_handle_closed);
+    uv_close((uv_handle_t *)&watches->work, on_handle_closed);
+}
+
+static void free_watches(void *state)
+{
+    struct watches *watches = state;
+    tt_watch_hub_free(watches->hub);
+    tt_free(watches);
+}
+
+static const struct api_operation operations[] = {{TT_VERB_WATCH, NULL, NULL, handle_watch}};
+const struct api_feature api_watch_feature = {.name = "watches",
+                                              API_OPERATIONS(operations),
+                                              .open = open_watches,
+                                              .publish = publish_watches,
+                                              .tick = tick_watches,
+                                              .drain = drain_watches,
+                                              .close = close_watches,
+                                              .free = free_watches};

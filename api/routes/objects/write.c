@@ -1,0 +1,556 @@
+/* Happy path and failures: see write.h. Two details:
+ * A refusal that depends on stored state is only told after a read index and a second look; errors
+ * of the body itself are told at once.
+ * Exactly once: a keyed request that is refused may have been applied before (a retry of a create
+ * finds its own object): a transaction that cannot apply, under the same key, asks the store, which
+ * repeats the first answer if there was one. A keyed success is answered from history at the
+ * revision the store names, so that a retry gets the object of the first try. */
+#include "api/routes/objects/write.h"
+
+#include "api/admission/convert.h"
+#include "model/kinds/site/placed.h"
+
+static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+
+int api_write_conflict(struct api_request *rq, struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ECONFLICT,
+                   "Operation cannot be fulfilled on %s: the object has been modified; please "
+                   "apply your changes to the latest version and try again",
+                   api_object_title(rq, rq->path.name));
+}
+
+void api_write_warn_of_home(struct api_request *rq, const struct tt_object *object)
+{
+    yyjson_mut_val *marks = tt_json_mut_get(object->root, "metadata.annotations");
+    if (tt_json_member(marks, TT_STR(TT_PLACED_BY)) != NULL) {
+        tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                      "another cluster placed %.*s here and puts back what it says of it; without "
+                      "the annotation " TT_PLACED_BY " the object is this cluster's own",
+                      TT_STR_ARG(tt_object_name(object)));
+    }
+}
+
+int api_write_decode(struct api_request *rq, struct api_write *op, struct tt_object *ret_object,
+                     struct tt_err *err)
+{
+    struct tt_issues found;
+    tt_issues_init(&found, rq->worker->scratch);
+    int r = tt_object_decode(rq->kind, op->body, op->validation, &found, ret_object, err);
+    tt_issues_append(&rq->warnings, &found);
+    return r;
+}
+
+struct tt_str api_write_keep(struct api_request *rq, struct tt_str text)
+{
+    const char *copy = tt_arena_strndup(rq->arena, text.len > 0 ? text.ptr : "", text.len);
+    return copy ? tt_str(copy, text.len) : TT_STR("");
+}
+
+/* revision 0: the object comes without resourceVersion. */
+static int load(struct api_request *rq, const struct tt_item *item, uint64_t revision,
+                struct tt_object *ret_object, struct tt_err *err)
+{
+    struct tt_arena *scratch = rq->worker->scratch;
+    struct tt_str text;
+    int r = tt_item_text(item, rq->worker->api->config.sealer, scratch, &text, err);
+    return r ? r : tt_object_stored(rq->kind, scratch, text, revision, ret_object, err);
+}
+
+int api_write_load(struct api_request *rq, struct api_write *op, struct tt_object *ret_old,
+                   struct tt_err *err)
+{
+    const struct tt_item *item = tt_version_get(op->admission.version, rq->key);
+    if (!item) {
+        return api_not_found(rq, rq->path.name, err);
+    }
+    int r = load(rq, item, 0, ret_old, err); /* nobody asks it for its resourceVersion */
+    if (r) {
+        return r;
+    }
+    op->key = rq->key;
+    op->old_revision = item->mod_revision;
+    return tt_admission_compare(&op->admission, rq->key, item->mod_revision, err);
+}
+
+int api_write_stored(struct api_request *rq, const struct tt_item *item,
+                     struct tt_object *ret_object, struct tt_err *err)
+{
+    return load(rq, item, item->mod_revision, ret_object, err);
+}
+
+int api_write_encode(struct api_request *rq, struct api_write *op, const struct tt_object *object,
+                     struct tt_err *err)
+{
+    struct tt_buf *buf = &rq->worker->text;
+    struct tt_version *version = op->admission.version;
+    struct tt_object whole = *object;
+    const struct tt_item *stored =
+        version != NULL && op->old_revision > 0 ? tt_version_get(version, op->key) : NULL;
+    /* Without a version it is only marked as ending: it says the same. */
+    int r = version != NULL ? tt_admit_convert(&op->admission, &whole, stored, err) : TT_OK;
+    tt_buf_reset(buf);
+    r = r ? r : tt_object_encode(&whole, buf, &op->splice, err);
+    if (r) {
+        return r;
+    }
+    char *copy = tt_buf_ok(buf) ? tt_arena_strndup(rq->arena, buf->ptr, buf->len) : NULL;
+    if (!copy) {
+        return api_no_memory(err);
+    }
+    op->text = tt_str(copy, buf->len);
+    return TT_OK;
+}
+
+/* ---- answers ---- */
+
+/* The text is as it is stored: a dialect has other words. */
+static int respond(struct api_request *rq, const struct api_write *op, struct api_view *view,
+                   struct tt_err *err)
+{
+    struct tt_str text =
+        tt_object_text(rq->kind, rq->arena, view->text, view->revision, &view->splice);
+    if (text.len == 0) {
+        return api_no_memory(err);
+    }
+    view->owner = text.ptr == view->text.ptr ? view->owner : NULL;
+    view->text = text;
+    return api_respond_object(rq, op->http_status, view, err);
+}
+
+static int answer(struct api_request *rq, struct api_write *op, uint64_t revision,
+                  struct tt_err *err)
+{
+    if (op->answers_status) {
+        api_respond_success(rq, op->http_status, op->name, op->uid);
+        return TT_OK;
+    }
+    struct api_view view = {op->text, op->splice, revision, NULL};
+    if (op->shown.len > 0) {
+        view = (struct api_view){op->shown, op->shown_splice, revision, NULL};
+        return api_respond_object(rq, op->http_status, &view, err); /* no object of the kind */
+    }
+    return respond(rq, op, &view, err);
+}
+
+/* The change a keyed request made, from history; what is there now when history is gone. */
+static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
+                        struct tt_err *err)
+{
+    struct tt_version *version = tt_store_version(rq->worker->api->config.store);
+    struct tt_history_cursor cursor;
+    struct tt_change change = {0};
+    int r = TT_OK;
+    bool found = revision > 0 && tt_history_seek(version, revision - 1, &cursor, NULL) == TT_OK &&
+                 tt_history_next(version, &cursor, &change) && change.revision == revision;
+    if (op->shown.len > 0) {
+        r = answer(rq, op, revision, err);
+    } else if (found && !change.item) {
+        api_respond_success(rq, op->http_status, op->name.len > 0 ? op->name : rq->path.name,
+                            op->uid);
+    } else if (found) {
+        struct tt_str text;
+        r = tt_item_text(change.item, rq->worker->api->config.sealer, rq->arena, &text, err);
+        if (r == TT_OK) {
+            bool is_own = change.item->value.codec == TT_CODEC_JSON; /* text is the item's own */
+            struct api_view view = {text, change.item->value.splice, revision,
+                                    is_own ? change.item : NULL};
+            r = respond(rq, op, &view, err);
+        }
+    } else if (op->text.len > 0) {
+        r = answer(rq, op, revision, err);
+    } else {
+        api_respond_success(rq, op->http_status, rq->path.name, op->uid);
+    }
+    tt_version_unref(version);
+    return r;
+}
+
+/* ---- proposing ---- */
+
+/* The newest version will do without a read index. An outcome is told once this server has
+ * published what it came of (store/proposer.h; a forwarded write too: raft/node/proposals.c), so
+ * that version holds the change that the compare met. And it holds all that was committed before
+ * the request came, for our proposal took its place in the log behind that: what is refused now is
+ * refused on a state that is up to date. Only a store that is being replaced by a snapshot lags. */
+static int conflict_again(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    rq->worker->metrics.conflicts++;
+    if (op->attempts >= API_WRITE_ATTEMPTS) {
+        return api_write_conflict(rq, err);
+    }
+    op->confirmed = true;
+    struct tt_version *version = tt_store_version(rq->worker->api->config.store);
+    uint64_t present = tt_version_revision(version);
+    int r = TT_OK;
+    if (op->old_revision == 0 && tt_version_get(version, op->key)) {
+        op->has_random = false; /* a generated name is taken: another one */
+    }
+    if (present == 0 || present < op->seen_revision) { /* a snapshot is being installed */
+        api_barrier(rq, attempt);
+    } else {
+        r = attempt(rq, version, err);
+    }
+    tt_version_unref(version);
+    return r;
+}
+
+static int outcome_error(const struct api_outcome *outcome, struct tt_err *err)
+{
+    switch (outcome->code) {
+    case TT_ETIMEOUT:
+        return TT_FAIL(err, TT_ETIMEOUT,
+                       "Timeout: request did not complete within requested timeout - the write may "
+                       "or may not have been applied");
+    case TT_ENOSPACE:
+        return TT_FAIL(err, TT_ENOSPACE,
+                       "the servers' disk reserve is reached: only deletions are accepted");
+    case TT_EBUSY:
+        return TT_FAIL(err, TT_EBUSY, "Too many requests, please try again later.");
+    default:
+        return TT_FAIL(err, outcome->code,
+                       outcome->code == TT_EUNAVAILABLE
+                           ? "no leader could be reached in time: nothing was written"
+                           : "the write failed");
+    }
+}
+
+static int proposed(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
+{
+    struct api_write *op = rq->op;
+    if (outcome->code == TT_ECONFLICT) {
+        return conflict_again(rq, op, err);
+    }
+    if (outcome->code) {
+        return outcome_error(outcome, err);
+    }
+    if (rq->http->request_key.len > 0) {
+        return answer_keyed(rq, op, outcome->revision_first, err);
+    }
+    return answer(rq, op, outcome->revision_first, err);
+}
+
+static int submit(struct api_request *rq, const struct tt_txn *txn,
+                  int (*result)(struct api_request *rq, const struct api_outcome *outcome,
+                                struct tt_err *err),
+                  struct tt_err *err)
+{
+    struct tt_bytes *command = NULL;
+    int r = tt_txn_encode(txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, result);
+    }
+    return r;
+}
+
+static void shorten(struct tt_txn_op *put, const struct tt_admission *admission,
+                    const struct tt_version *version)
+{
+    for (size_t i = 0; i < admission->compare_count; i++) {
+        if (tt_str_eq(admission->compares[i].key, put->key)) {
+            tt_txn_op_shorten(put, &admission->compares[i], version);
+            return;
+        }
+    }
+}
+
+static int propose(struct api_request *rq, struct api_write *op, const struct tt_version *version,
+                   struct tt_err *err)
+{
+    struct tt_txn_op changes[1 + TT_ADMISSION_ALSO_MAX] = {
+        {.kind = op->action == API_WRITE_DELETE ? TT_OP_DELETE : TT_OP_PUT, .key = op->key}};
+    memcpy(changes + 1, op->admission.also, sizeof op->admission.also);
+    struct tt_value *value = &changes[0].value;
+    if (changes[0].kind == TT_OP_PUT) {
+        *value = (struct tt_value){TT_CODEC_JSON, op->splice, TT_STR(""), op->text};
+        int r = tt_value_seal(rq->worker->api->config.sealer, rq->arena, op->key, value, err);
+        if (r) {
+            return r;
+        }
+        shorten(&changes[0], &op->admission, version);
+    }
+    struct tt_txn txn = {
+        .compares = op->admission.compares,
+        .compare_count = op->admission.compare_count,
+        .ops = changes,
+        .op_count = 1 + op->admission.also_count,
+        .actor = rq->subject.actor,
+        .impersonator = rq->subject.impersonator,
+        .verb = tt_str_c(tt_verb_name(rq->verb)),
+        .request_id = rq->http->request_key,
+    };
+    op->attempts++;
+    return submit(rq, &txn, proposed, err);
+}
+
+/* ---- exactly once ---- */
+
+static int probed(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
+{
+    struct api_write *op = rq->op;
+    if (outcome->code == TT_OK && outcome->revision_first > 0) {
+        return answer_keyed(rq, op, outcome->revision_first, err);
+    }
+    if (outcome->code && outcome->code != TT_ECONFLICT) {
+        return outcome_error(outcome, err);
+    }
+    *err = op->refusal;
+    return op->refusal.code;
+}
+
+static int probe(struct api_request *rq, struct api_write *op, const struct tt_err *refusal,
+                 struct tt_err *err)
+{
+    op->refusal = *refusal;
+    struct tt_str key = rq->key.len > 0 ? rq->key : TT_STR("o/");
+    struct tt_compare never = {key, UINT64_MAX};
+    struct tt_txn txn = {
+        .compares = &never,
+        .compare_count = 1,
+        .actor = rq->subject.actor,
+        .impersonator = rq->subject.impersonator,
+        .verb = tt_str_c(tt_verb_name(rq->verb)),
+        .request_id = rq->http->request_key,
+    };
+    tt_err_init(err);
+    return submit(rq, &txn, probed, err);
+}
+
+/* ---- attempts ---- */
+
+/* Errors of the request's own bytes do not change with the version. */
+static bool depends_on_state(int code)
+{
+    return code != TT_EBADREQUEST && code != TT_EMEDIATYPE && code != TT_ETOOLARGE &&
+           code != TT_EUNAVAILABLE && code != TT_ECORRUPT;
+}
+
+static int refused(struct api_request *rq, struct api_write *op, int code, struct tt_err *err)
+{
+    if (!depends_on_state(code)) {
+        return code;
+    }
+    if (!op->confirmed) {
+        op->confirmed = true;
+        api_barrier(rq, attempt);
+        return TT_OK;
+    }
+    if (rq->http->request_key.len > 0 && !api_is_dry_run(rq)) {
+        struct tt_err refusal = *err;
+        return probe(rq, op, &refusal, err);
+    }
+    return code;
+}
+
+/* What of the object's text the request writes: the status alone, if it is about that. */
+static size_t written_size(struct api_request *rq, struct tt_str text)
+{
+    TT_AUTO_BUF struct tt_buf status;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&status, TT_OBJECT_GROWN_MAX);
+    if (!tt_str_eq_c(rq->path.subresource, "status") ||
+        tt_json_read(rq->arena, text, &doc, NULL) != TT_OK) {
+        return text.len;
+    }
+    tt_json_write(&status, yyjson_obj_get(yyjson_doc_get_root(doc), "status"));
+    return tt_buf_ok(&status) ? status.len : text.len;
+}
+
+/* Status and Node are an agent's to write, and there are many of them: what it adds must not fill
+ * every server. A pod that others made large can still be reported about. Others leave room for
+ * what the control plane writes. */
+static int check_growth(struct api_request *rq, const struct api_write *op,
+                        struct tt_version *version, struct tt_err *err)
+{
+    enum { AGENT_PART_SIZE_MAX = 128 << 10 };
+    bool is_agent = rq->subject.kind == TT_SUBJECT_AGENT;
+    size_t size_max = is_agent ? AGENT_PART_SIZE_MAX : TT_OBJECT_SIZE_MAX;
+    if (op->action != API_WRITE_PUT || op->is_system || op->text.len <= size_max) {
+        return TT_OK;
+    }
+    const struct tt_item *old = tt_version_get(version, op->key);
+    if ((old && old->value.bytes.len >= op->text.len) ||
+        (is_agent && written_size(rq, op->text) <= size_max)) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_ETOOLARGE, "%s may not make an object larger than %zu bytes",
+                   is_agent ? "a node's agent" : "a client", size_max);
+}
+
+static int rely_on_rules(const struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_compare rows[API_RULES_ROWS_MAX];
+    size_t count = api_rules_rows(rq, rows);
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
+        r = tt_admission_compare(&op->admission, rows[i].key, rows[i].mod_revision, err);
+    }
+    return r;
+}
+
+int api_write_authorise(struct api_request *rq, struct api_write *op, enum tt_verb verb,
+                        struct tt_err *err)
+{
+    enum tt_verb asked = rq->verb;
+    rq->verb = verb;
+    int r = api_authorise(rq, op->admission.version, err);
+    rq->verb = asked;
+    op->admission.grant = rq->grant;
+    return r ? r : rely_on_rules(rq, op, err);
+}
+
+/* May it be written, as far as this version says? TT_EPENDING: webhooks are to be asked first. */
+static int judge(struct api_request *rq, struct api_write *op, struct tt_version *version,
+                 struct tt_err *err)
+{
+    int r = api_reviews_begin(rq, version, &op->admission.reviews, err);
+    if (r == TT_OK && (rq->subject.kind == TT_SUBJECT_AGENT || rq->by_rules)) {
+        r = api_authorise(rq, version, err); /* rights are those of this version */
+        op->admission.grant = rq->grant;
+        r = r ? r : rely_on_rules(rq, op, err);
+    }
+    if (r == TT_OK && op->admission.reviews != NULL) {
+        op->admission.reviews->is_dry_run |= op->delete_options.dry_run;
+    }
+    if (r == TT_OK) {
+        r = op->admit(rq, op, err);
+    }
+    if (r == TT_OK) {
+        r = check_growth(rq, op, version, err);
+    }
+    if (r == TT_OK && rq->query.planned_at > 0) {
+        r = api_write_hold_plan(rq, op, version, err);
+    }
+    return r;
+}
+
+static int decide(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct api_write *op = rq->op;
+    op->admission.version = version;
+    op->admission.rbac = api_rules_of(rq->worker);
+    op->seen_revision = tt_version_revision(version);
+    op->admission.compare_count = 0;
+    op->admission.also_count = 0;
+    tt_issues_init(&rq->warnings, rq->arena);
+    rq->causes = NULL;
+    int r = judge(rq, op, version, err);
+    op->admission.version = NULL;
+    if (r == TT_EPENDING) {
+        return api_reviews_ask(rq, attempt, err);
+    }
+    if (r) {
+        api_reviews_tell(rq);
+        return refused(rq, op, r, err);
+    }
+    bool dry_run = api_is_dry_run(rq) || op->delete_options.dry_run;
+    if (op->action != API_WRITE_NOTHING && !dry_run) {
+        return propose(rq, op, version, err);
+    }
+    if (!op->confirmed) {
+        op->confirmed = true;
+        api_barrier(rq, attempt);
+        return TT_OK;
+    }
+    return answer(rq, op, op->old_revision, err);
+}
+
+/* Documents of an attempt lie in the worker's scratch, which is warm from the one before; what
+ * waits for the commit with the request is small. */
+static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    if (api_rules_wait(rq, version, attempt)) {
+        return TT_OK;
+    }
+    tt_arena_reset(rq->worker->scratch);
+    if (tt_kind_is_sealed(rq->kind)) {
+        tt_arena_hold_secret(rq->worker->scratch); /* the body, too: overwritten below */
+    }
+    int r = decide(rq, version, err);
+    tt_arena_reset(rq->worker->scratch);
+    return r;
+}
+
+int api_write_new(struct api_request *rq, struct api_write **ret_op, struct tt_err *err)
+{
+    struct api_write *op = tt_arena_alloc(rq->arena, sizeof *op);
+    if (!op) {
+        return api_no_memory(err);
+    }
+    memset(op, 0, offsetof(struct api_write, refusal));
+    tt_err_init(&op->refusal);
+    if (!tt_field_validation_parse(rq->query.field_validation, &op->validation)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "fieldValidation: Unsupported value: \"%.*s\": supported values: "
+                       "\"Ignore\", \"Warn\", \"Strict\"",
+                       TT_STR_ARG(rq->query.field_validation));
+    }
+    op->http_status = 200;
+    op->admission.arena = rq->arena;
+    op->admission.subject = &rq->subject;
+    op->admission.kinds = rq->kinds;
+    op->admission.grant = rq->grant;
+    op->admission.now_ms = tt_clock_wall_ms(rq->worker->api->config.clock);
+    rq->op = op;
+    *ret_op = op;
+    return TT_OK;
+}
+
+int api_write_new_json(struct api_request *rq,
+                       int (*admit)(struct api_request *rq, struct api_write *op,
+                                    struct tt_err *err),
+                       struct api_write **ret_op, struct tt_err *err)
+{
+    int r = api_write_new(rq, ret_op, err);
+    if (r == TT_OK) {
+        r = api_body_json(rq, &(*ret_op)->body, err);
+    }
+    if (r == TT_OK) {
+        (*ret_op)->admit = admit;
+    }
+    return r;
+}
+
+int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type, struct tt_err *err)
+{
+    struct tt_str content_type = rq->http->content_type;
+    struct tt_str type = TT_STR("");
+    if (content_type.len > 0 && tt_str_cut(&content_type, ';', &type)) {
+        type = tt_str_trim(type);
+    }
+    int r = tt_patch_type_parse(rq->kind, type, ret_type, err);
+    if (r == TT_OK && *ret_type == TT_PATCH_APPLY && rq->path.subresource.len > 0) {
+        return TT_FAIL(err, TT_EMEDIATYPE,
+                       "server-side apply is served for whole objects, not for %.*s/%.*s: send a "
+                       "merge patch",
+                       TT_STR_ARG(rq->path.resource), TT_STR_ARG(rq->path.subresource));
+    }
+    return r;
+}
+
+int api_write_manager(const struct api_request *rq, const struct api_write *op,
+                      struct tt_manager *ret_manager, struct tt_err *err)
+{
+    struct tt_str name = rq->query.field_manager;
+    if (name.len > TT_MANAGER_SIZE_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "fieldManager: Too long: may not be more than %d bytes",
+                       TT_MANAGER_SIZE_MAX);
+    }
+    struct tt_str user = rq->subject.user;
+    bool has_user = user.len > 0 && user.len <= TT_MANAGER_SIZE_MAX;
+    *ret_manager = (struct tt_manager){.name = name.len > 0 ? name
+                                               : has_user   ? user
+                                                            : TT_STR("unknown"),
+                                       .now_ms = op->admission.now_ms,
+                                       .force = rq->query.force};
+    return TT_OK;
+}
+
+int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    TT_ASSERT(op->admit != NULL);
+    struct tt_version *version = tt_store_version(rq->worker->api->config.store);
+    int r = attempt(rq, version, err);
+    tt_version_unref(version);
+    return r;
+}

@@ -1,0 +1,90 @@
+/* They are told what the client asks for as Kubernetes' options of the subresource: the query, with
+ * the types that its members have there. */
+#include "api/routes/pods/connect.h"
+
+#include "lib/http/uri.h"
+
+enum member_type { TEXT, FLAG, TEXTS, NUMBERS };
+static const struct {
+    const char *name;      /* of the query's parameter, and of the member */
+    enum member_type type; /* what the member holds */
+} members[] = {{"stdin", FLAG},     {"stdout", FLAG},   {"stderr", FLAG},   {"tty", FLAG},
+               {"container", TEXT}, {"command", TEXTS}, {"ports", NUMBERS}, {"path", TEXT}};
+
+static yyjson_mut_val *list_of(yyjson_mut_doc *doc, yyjson_mut_val *options, struct tt_str name)
+{
+    yyjson_mut_val *list = tt_json_member(options, name);
+    if (list == NULL) {
+        list = yyjson_mut_arr(doc);
+        list = list != NULL && tt_json_put(doc, options, name, list) ? list : NULL;
+    }
+    return list;
+}
+
+static bool put(yyjson_mut_doc *doc, yyjson_mut_val *options, const struct tt_query_param *param,
+                enum member_type type)
+{
+    int64_t number = 0;
+    yyjson_mut_val *list;
+    switch (type) {
+    case TEXT:
+        return tt_json_put_str(doc, options, param->name, param->value);
+    case FLAG:
+        return tt_json_put(doc, options, param->name,
+                           yyjson_mut_bool(doc, tt_str_eq_c(param->value, "true") ||
+                                                    tt_str_eq_c(param->value, "1")));
+    case TEXTS:
+        list = list_of(doc, options, param->name);
+        return list != NULL &&
+               yyjson_mut_arr_add_strncpy(doc, list, param->value.ptr, param->value.len);
+    case NUMBERS:
+    default:
+        list = list_of(doc, options, param->name);
+        return list != NULL && (!tt_str_to_i64(param->value, &number) ||
+                                yyjson_mut_arr_add_sint(doc, list, number));
+    }
+}
+
+static int read_options(struct api_request *rq, yyjson_mut_doc *doc, yyjson_mut_val *options,
+                        struct tt_err *err)
+{
+    struct tt_query query;
+    int r = tt_query_parse(rq->http->query, rq->arena, &query, err);
+    for (uint32_t i = 0; r == TT_OK && i < query.count; i++) {
+        for (size_t k = 0; k < sizeof members / sizeof members[0]; k++) {
+            if (tt_str_eq_c(query.param[i].name, members[k].name) &&
+                !put(doc, options, &query.param[i], members[k].type)) {
+                return api_no_memory(err);
+            }
+        }
+    }
+    return r;
+}
+
+int api_connect_review(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    const struct tt_subresource *sub = tt_kind_subresource(rq->kind, rq->path.subresource);
+    yyjson_mut_doc *doc = tt_json_new(rq->arena);
+    yyjson_mut_val *options = doc != NULL ? yyjson_mut_obj(doc) : NULL;
+    TT_ASSERT(sub != NULL);
+    if (options == NULL || !tt_json_put_str(doc, options, TT_STR("kind"), sub->kind) ||
+        !tt_json_put_str(doc, options, TT_STR("apiVersion"), rq->kind->api_version)) {
+        return api_no_memory(err);
+    }
+    /* The query of what is passed on is for whoever gets it. */
+    int r = rq->path.is_passed_on ? TT_OK : read_options(rq, doc, options, err);
+    if (r == TT_OK && rq->path.rest.len > 0 &&
+        !tt_json_put_str(doc, options, TT_STR("path"), rq->path.rest)) {
+        return api_no_memory(err);
+    }
+    struct tt_review review = {.operation = TT_REVIEW_CONNECT,
+                               .kind = rq->kind,
+                               .subresource = rq->path.subresource,
+                               .ns = rq->path.ns,
+                               .name = rq->path.name,
+                               .body_kind = sub->kind,
+                               .body_version = rq->kind->api_version,
+                               .doc = doc,
+                               .object = options};
+    return r ? r : api_reviews_act(rq, version, &review, err);
+}

@@ -1,0 +1,444 @@
+/* pods/NAME/log: the API server asks the agent of the pod's node and passes its stream on.
+ *
+ * Happy path: pod → node → address and port of its daemon endpoint → a client of that node, kept
+ * for a while → GET /containerLogs/NS/POD/CONTAINER with the query → the agent's bytes, as they
+ * come. The agent's certificate must be that of the node, so that no other machine can answer.
+ * A client that asks for a WebSocket gets the same bytes as messages (binary.k8s.io).
+ * Back-pressure: what the client does not take is held, and the agent waits meanwhile; when all
+ * that is held for slow clients is more than HELD_ALL_MAX, who is slow is cut. Failure: an agent
+ * that cannot be reached is a 502, its refusal keeps its status. */
+#include "api/routes/features.h"
+#include "api/routes/pods/log_path.h"
+#include "api/routes/pods/pod_agent.h"
+#include "api/serve/worker.h"
+#include "lib/http/client.h"
+#include "lib/http/websocket.h"
+
+#define LOG_PROTOCOL "binary.k8s.io"
+enum {
+    AGENTS_MAX = 256,
+    AGENT_IDLE_MS = 60000,
+    HELD_MAX = 4 << 20,        /* bytes held for a slow client: an agent that waits sends less */
+    HELD_ALL_MAX = 64 << 20,   /* bytes held by a worker */
+    PAUSE_SIZE = 1 << 20,      /* bytes held, from which on the agent waits */
+    PAUSE_ALL_SIZE = 32 << 20, /* by a worker, from which on each agent waits at once */
+    CALL_TIMEOUT_MS = 600000,  /* of logs without follow: a slow client takes its time */
+};
+
+/* What a worker keeps: clients of nodes. */
+struct agents {
+    struct tt_api_worker *worker; /* whose they are */
+    struct tt_list all;           /* struct agent by link */
+    uint32_t count;               /* of all; at most AGENTS_MAX */
+    size_t held;                  /* bytes in all log_call.held */
+};
+/* The client of one node. */
+struct agent {
+    struct tt_list link;           /* in agents->all */
+    struct agents *agents;         /* whose list it is in */
+    struct tt_http_client *client; /* owned; this struct is freed once it is closed */
+    struct tt_agent_place place;   /* where it is, and whose certificate it must show */
+    uint64_t used_ms;              /* monotonic */
+    uint32_t calls;                /* running */
+};
+/* One log stream; outlives a client that goes away until its call is done. */
+struct log_call {
+    struct tt_http_call call; /* ctx is this struct */
+    struct agent *agent;      /* kept: outlives the call, which it counts */
+    struct agents *agents;    /* kept: of the worker */
+    struct api_request *rq;   /* NULL once the client went away */
+    struct tt_buf path;       /* call.path lies in it */
+    struct tt_buf held;       /* not yet taken by the client, or the agent's refusal */
+    bool is_socket;           /* as messages of a WebSocket */
+    bool streaming;           /* the response has begun */
+    bool done;                /* the agent's answer is complete */
+};
+
+/* ---- clients ---- */
+
+static void agent_closed(void *ctx)
+{
+    struct agent *agent = ctx;
+    struct tt_api_worker *worker = agent->agents->worker;
+    tt_free(agent);
+    api_worker_release(worker);
+}
+
+static void agent_close(struct agent *agent)
+{
+    tt_list_remove(&agent->link);
+    agent->agents->count--;
+    tt_http_client_close(agent->client, agent_closed, agent);
+}
+
+static struct agent *agent_find(struct agents *agents, const struct tt_agent_place *place)
+{
+    for (struct tt_list *node = agents->all.next; node != &agents->all; node = node->next) {
+        struct agent *agent = TT_CONTAINER_OF(node, struct agent, link);
+        if (agent->place.port == place->port && strcmp(agent->place.node, place->node) == 0 &&
+            strcmp(agent->place.host, place->host) == 0) {
+            return agent;
+        }
+    }
+    return NULL;
+}
+
+static int agent_get(struct api_request *rq, const struct tt_agent_place *place,
+                     struct agent **ret_agent, struct tt_err *err)
+{
+    struct tt_api_worker *worker = rq->worker;
+    struct agents *agents = api_state(worker, &api_log_feature);
+    struct agent *agent = agent_find(agents, place);
+    if (agent) {
+        *ret_agent = agent;
+        return TT_OK;
+    }
+    if (agents->count >= AGENTS_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "too many nodes are being asked for logs");
+    }
+    char uri[TT_AGENT_HOST_SIZE];
+    int r = tt_agent_place_identity(rq->worker->api->config.cluster_name, place, uri, err);
+    if (r) {
+        return r;
+    }
+    agent = TT_NEW(struct agent);
+    agent->place = *place;
+    agent->agents = agents;
+    struct tt_http_client_config config = {.loop = worker->loop,
+                                           .tls = worker->api->config.client_tls,
+                                           .host = agent->place.host,
+                                           .port = agent->place.port,
+                                           .server_name = uri,
+                                           .idle_timeout_ms = AGENT_IDLE_MS};
+    r = tt_http_client_new(&config, &agent->client, err);
+    if (r) {
+        tt_free(agent);
+        return r;
+    }
+    tt_list_push_back(&agents->all, &agent->link);
+    agents->count++;
+    api_worker_hold(worker);
+    *ret_agent = agent;
+    return TT_OK;
+}
+
+/* ---- the stream ---- */
+
+static void forget_held(struct log_call *log)
+{
+    TT_ASSERT(log->agents->held >= log->held.len);
+    log->agents->held -= log->held.len;
+    tt_buf_reset(&log->held);
+}
+
+static void log_free(struct log_call *log)
+{
+    forget_held(log);
+    tt_http_call_fini(&log->call);
+    tt_buf_fini(&log->path);
+    tt_buf_fini(&log->held);
+    tt_free(log);
+}
+
+static void log_cleanup(struct api_request *rq)
+{
+    struct log_call *log = rq->op;
+    if (!log) {
+        return;
+    }
+    rq->op = NULL;
+    if (log->done) { /* only the client was waited for: no call is left that would free it */
+        log_free(log);
+        return;
+    }
+    log->rq = NULL;
+    tt_http_call_cancel(&log->call);
+}
+
+/* TT_EBUSY: nothing was taken. */
+static int log_write(const struct log_call *log)
+{
+    struct tt_http_part part = {.bytes = tt_buf_view(&log->held)};
+    if (!log->is_socket) {
+        return tt_http_stream_write(log->rq->ex, &part, 1);
+    }
+    TT_AUTO_BUF struct tt_buf message;
+    tt_buf_init(&message, HELD_MAX + 16);
+    tt_websocket_put(&message, TT_WEBSOCKET_BINARY, TT_STR(""), part.bytes);
+    part.bytes = tt_buf_view(&message);
+    return tt_http_stream_write(log->rq->ex, &part, 1);
+}
+
+static void end_socket(struct api_request *rq)
+{
+    TT_AUTO_BUF struct tt_buf message;
+    tt_buf_init(&message, 16);
+    tt_websocket_put(&message, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* 1000 */
+    const struct tt_http_part part = {.bytes = tt_buf_view(&message)};
+    TT_IGNORE(tt_http_stream_write(rq->ex, &part, 1)); /* the connection's end says it, too */
+}
+
+/* Gives the client what it takes; ends its stream when all is said. */
+static void log_flush(struct log_call *log)
+{
+    struct api_request *rq = log->rq;
+    if (!rq || !log->streaming) {
+        return;
+    }
+    if (log->held.len > 0) {
+        if (log_write(log) == TT_EBUSY) {
+            if (log->held.len >= PAUSE_SIZE || log->agents->held >= PAUSE_ALL_SIZE) {
+                tt_http_call_pause(&log->call, true);
+            }
+            return;
+        }
+        forget_held(log);
+    }
+    if (log->call.is_paused) {
+        tt_http_call_pause(&log->call, false);
+    }
+    if (log->done) {
+        rq->op = NULL;
+        if (log->is_socket) {
+            end_socket(rq);
+        }
+        api_stream_end(rq);
+        log_free(log);
+    }
+}
+
+static void log_drained(void *ctx, struct tt_http_exchange *ex)
+{
+    (void)ctx;
+    struct api_request *rq = tt_http_user(ex);
+    if (tt_sm_state(&rq->sm) == API_STREAMING && rq->op) {
+        log_flush(rq->op);
+    }
+}
+
+/* What a reader of logs says means nothing; when it leaves, the connection ends. */
+static void ignore_data(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes)
+{
+    (void)ctx;
+    (void)ex;
+    (void)bytes;
+}
+
+static void begin_socket(struct log_call *log)
+{
+    char accept[TT_WEBSOCKET_ACCEPT_SIZE];
+    struct tt_http_header headers[2] = {{TT_STR("sec-websocket-accept"), TT_STR("")},
+                                        {TT_STR("sec-websocket-protocol"), TT_STR(LOG_PROTOCOL)}};
+    const struct tt_http_request *http = log->rq->http;
+    struct tt_str offered = tt_http_handshake(http, "sec-websocket-protocol");
+    tt_websocket_accept(tt_http_handshake(http, "sec-websocket-key"), accept);
+    headers[0].value = tt_str_c(accept);
+    const struct tt_http_upgrade upgrade = {headers, offered.len > 0 ? 2 : 1, ignore_data,
+                                            log_drained};
+    api_stream_upgrade(log->rq, &upgrade);
+}
+
+static void log_started(struct tt_http_call *call)
+{
+    struct log_call *log = call->ctx;
+    if (log->rq && call->status == 200) {
+        log->streaming = true;
+        if (log->is_socket) {
+            begin_socket(log);
+        } else {
+            api_stream_begin(log->rq, "text/plain", log_drained);
+        }
+    }
+}
+
+static void log_data(struct tt_http_call *call, struct tt_str bytes)
+{
+    struct log_call *log = call->ctx;
+    struct agents *agents = log->agents;
+    size_t before = log->held.len;
+    if (!log->rq) {
+        return;
+    }
+    tt_buf_str(&log->held, bytes);
+    agents->held += log->held.len - before;
+    if (tt_buf_ok(&log->held)) {
+        log_flush(log);
+    }
+    bool is_too_much = log->held.len > 0 && agents->held > HELD_ALL_MAX;
+    if (!log->rq || (tt_buf_ok(&log->held) && !is_too_much)) {
+        return;
+    }
+    struct api_request *rq = log->rq;
+    if (log->streaming) {
+        rq->op = NULL;
+        log->rq = NULL;
+        api_stream_abort(rq); /* the client is too slow: a hole would go unseen */
+    }
+    tt_http_call_cancel(call);
+}
+
+/* The agent did not say 200: its reason becomes ours. */
+static void log_refused(struct log_call *log, const struct tt_err *cause)
+{
+    struct api_request *rq = log->rq;
+    struct tt_err err;
+    tt_err_init(&err);
+    int status = log->call.status;
+    if (cause) {
+        char text[512];
+        (void)tt_err_format(cause, text, sizeof text); /* cut is fine */
+        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the agent of node %s cannot be reached: %s",
+                      log->agent->place.node, text);
+    } else {
+        int code = status == 404 ? TT_ENOTFOUND : status == 400 ? TT_EBADREQUEST : TT_EUNAVAILABLE;
+        (void)TT_FAIL(&err, code, "%.*s", (int)(log->held.len > 200 ? 200 : log->held.len),
+                      log->held.ptr ? log->held.ptr : "");
+    }
+    rq->op = NULL;
+    log->rq = NULL;
+    api_fail(rq, &err);
+}
+
+static void log_done(struct tt_http_call *call, const struct tt_err *err)
+{
+    struct log_call *log = call->ctx;
+    log->agent->calls--;
+    log->agent->used_ms = api_now_ms(log->agent->agents->worker);
+    if (log->rq && !log->streaming) {
+        log_refused(log, err);
+    } else if (log->rq && err) {
+        struct api_request *rq = log->rq;
+        rq->op = NULL;
+        log->rq = NULL;
+        api_stream_abort(rq);
+    }
+    log->done = true;
+    if (log->rq) {
+        log_flush(log); /* frees it, or the drained client will */
+    } else {
+        log_free(log);
+    }
+}
+
+/* ---- start ---- */
+
+static int start_call(struct api_request *rq, struct agent *agent, struct tt_str container,
+                      struct tt_err *err)
+{
+    struct log_call *log = TT_NEW(struct log_call);
+    log->agent = agent;
+    log->agents = agent->agents;
+    log->rq = rq;
+    log->is_socket = rq->http->upgrade.len > 0;
+    tt_buf_init(&log->path, 8192);
+    tt_buf_init(&log->held, HELD_MAX);
+    api_log_path(&rq->query, rq->path.ns, rq->path.name, container, &log->path);
+    log->call.method = "GET";
+    log->call.path = tt_buf_view(&log->path);
+    log->call.timeout_ms = rq->query.follow ? 0 : CALL_TIMEOUT_MS;
+    log->call.started = log_started;
+    log->call.data = log_data;
+    log->call.done = log_done;
+    log->call.ctx = log;
+    int r = tt_buf_ok(&log->path) ? tt_http_call_start(agent->client, &log->call, err)
+                                  : api_no_memory(err);
+    if (r) {
+        log_free(log);
+        return r;
+    }
+    agent->calls++;
+    agent->used_ms = api_now_ms(rq->worker);
+    rq->op = log;
+    rq->cleanup = log_cleanup;
+    return TT_OK;
+}
+
+static int log_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct tt_str container = TT_STR_NONE;
+    struct tt_agent_place place;
+    struct agent *agent = NULL;
+    yyjson_val *pod = NULL;
+    int r = api_pod_place(rq, version, &pod, &place, err);
+    r = r ? r : api_pod_container(rq, pod, &container, err);
+    r = r ? r : agent_get(rq, &place, &agent, err);
+    return r ? r : start_call(rq, agent, container, err);
+}
+
+/* As far as we speak it: the bytes as they are. */
+static int check_socket(const struct tt_http_request *http, struct tt_err *err)
+{
+    struct tt_str offered = tt_http_handshake(http, "sec-websocket-protocol");
+    bool is_known = offered.len == 0 || tt_str_find_str(offered, TT_STR(LOG_PROTOCOL)) >= 0;
+    return http->upgrade.len == 0 ||
+                   (tt_str_eq_nocase(http->upgrade, TT_STR("websocket")) && is_known)
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST,
+                         "logs come as text, or by WebSocket as " LOG_PROTOCOL);
+}
+
+static int handle_log(struct api_request *rq, struct tt_err *err)
+{
+    int r = check_socket(rq->http, err);
+    if (r) {
+        return r;
+    }
+    if (!rq->worker->api->config.client_tls) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no identity to ask agents with");
+    }
+    if (tt_str_eq_c(rq->path.resource, "pods")) {
+        api_barrier(rq, log_from);
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_ENOTFOUND, "the server could not find the requested resource");
+}
+
+/* ---- the feature ---- */
+
+static int open_agents(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
+{
+    (void)err;
+    struct agents *agents = TT_NEW(struct agents);
+    agents->worker = worker;
+    tt_list_init(&agents->all);
+    *ret_state = agents;
+    return TT_OK;
+}
+
+static void tick_agents(void *state, struct tt_version *version)
+{
+    (void)version;
+    struct agents *agents = state;
+    uint64_t now_ms = api_now_ms(agents->worker);
+    struct tt_list *next;
+    for (struct tt_list *node = agents->all.next; node != &agents->all; node = next) {
+        next = node->next;
+        struct agent *agent = TT_CONTAINER_OF(node, struct agent, link);
+        if (agent->calls == 0 && now_ms - agent->used_ms > AGENT_IDLE_MS) {
+            agent_close(agent);
+        }
+    }
+}
+
+static void close_agents(void *state)
+{
+    struct agents *agents = state;
+    while (!tt_list_empty(&agents->all)) {
+        agent_close(TT_CONTAINER_OF(agents->all.next, struct agent, link));
+    }
+}
+
+static void free_agents(void *state)
+{
+    struct agents *agents = state;
+    TT_ASSERT(agents->count == 0);
+    tt_free(agents);
+}
+
+static const struct api_operation operations[] = {{TT_VERB_GET, "log", NULL, handle_log}};
+const struct api_feature api_log_feature = {.name = "logs",
+                                            API_OPERATIONS(operations),
+                                            .open = open_agents,
+                                            .tick = tick_agents,
+                                            .close = close_agents,
+                                            .free = free_agents};

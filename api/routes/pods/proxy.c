@@ -1,0 +1,431 @@
+/* pods/NAME/proxy/… and services/NAME/proxy/…: an HTTP request to a port of a pod, by way of the
+ * agent of its node, so that the servers need no way into the pods' network.
+ *
+ * Happy path: target → tunnel to the agent, which connects to the pod → the request as HTTP/1.1,
+ * over TLS if it has to be → the pod's answer, as it comes, but for links from its root, which get
+ * the way here before them. What the client does not take is held, and the pod waits.
+ * Who we are stays here: the client's credentials never travel on. Pages of pods come from the
+ * API's own address; a browser is told to give them no rights of it (sandbox). Failure: before the
+ * answer begins a Status; behind it the stream is cut. */
+#include "api/routes/features.h"
+#include "api/routes/pods/connect.h"
+#include "api/routes/pods/proxy_links.h"
+#include "api/routes/pods/proxy_target.h"
+#include "lib/http/response.h"
+#include "lib/http/tunnel.h"
+#include "lib/tls/pipe.h"
+
+enum {
+    HEAD_MAX = 64 << 10,
+    HELD_MAX = 1 << 20,
+    HEADERS_MAX = 20,
+    PIECE_MAX = 64 << 10,
+    TLS_MORE = 128 << 10, /* what TLS adds to a request, and more */
+};
+
+/* Outlives a client that goes away until its tunnel is closed. */
+struct passage {
+    struct api_request *rq;            /* NULL: answered, or the client went away */
+    struct tt_http_tunnel *tunnel;     /* frees itself; NULL: closed */
+    struct tt_http_response *response; /* owned; the pod's answer */
+    struct tt_buf head;                /* of the request; with TLS all of it */
+    struct tt_str rest;                /* of the body, in rq: not yet sent; with TLS none */
+    struct tt_tls_pipe *tls;           /* owned; NULL: in the clear */
+    struct tt_buf sealed;              /* what TLS wants to be sent */
+    size_t sealed_sent;                /* of it */
+    struct proxy_links links;          /* of a page in HTML */
+    struct tt_buf held;                /* of the answer, not yet taken by the client */
+    bool is_streaming;                 /* the answer has begun */
+    bool is_complete;                  /* and is whole */
+};
+
+static void passage_free(struct passage *passage)
+{
+    tt_http_response_free(passage->response);
+    tt_tls_pipe_free(passage->tls);
+    tt_buf_fini(&passage->sealed);
+    tt_buf_fini(&passage->head);
+    tt_buf_fini(&passage->held);
+    tt_free(passage);
+}
+
+/* The request no longer waits for it. */
+static void leave(struct passage *passage)
+{
+    passage->rq = NULL;
+    if (passage->tunnel) {
+        tt_http_tunnel_close(passage->tunnel);
+    } else {
+        passage_free(passage);
+    }
+}
+
+static void proxy_cleanup(struct api_request *rq)
+{
+    if (rq->op) {
+        leave(TT_TAKE(rq->op));
+    }
+}
+
+/* ---- the answer ---- */
+
+/* Gives the client what it takes; ends its stream when all is said. False: it has to read first. */
+static bool flush(struct passage *passage)
+{
+    struct api_request *rq = passage->rq;
+    const struct tt_http_part part = {.bytes = tt_buf_view(&passage->held)};
+    if (part.bytes.len > 0 && tt_http_stream_write(rq->ex, &part, 1) != TT_OK) {
+        return false;
+    }
+    tt_buf_reset(&passage->held);
+    if (passage->is_complete) {
+        api_stream_end(rq);
+    }
+    return true;
+}
+
+static void client_drained(void *ctx, struct tt_http_exchange *ex)
+{
+    (void)ctx;
+    const struct api_request *rq = tt_http_user(ex);
+    struct passage *passage = rq->op;
+    bool ends = passage && passage->is_complete; /* with this flush, and is gone then */
+    if (passage && flush(passage) && !ends && passage->tunnel) {
+        tt_http_tunnel_pause(passage->tunnel, false);
+    }
+}
+
+/* Headers of one connection, and what is ours to say. */
+static bool goes_on(struct tt_str name)
+{
+    static const char *const own[] = {"connection",        "keep-alive", "proxy-connection",
+                                      "transfer-encoding", "upgrade",    "content-length",
+                                      "trailer",           "te",         "content-security-policy"};
+    bool is_own = false;
+    for (size_t i = 0; i < sizeof own / sizeof own[0] && !is_own; i++) {
+        is_own = tt_str_eq_c(name, own[i]);
+    }
+    return !is_own;
+}
+
+/* The way to the root of the pod's server is the path of the request without what is below it. */
+static struct tt_str root_of(const struct api_request *rq)
+{
+    struct tt_str path = rq->http->path;
+    struct tt_str rest = rq->path.rest;
+    return tt_str_ends(path, rest) ? tt_str_head(path, path.len - rest.len) : TT_STR("");
+}
+
+/* Links of other answers are not ours to find. */
+static void look_for_page(struct passage *passage, const struct tt_http_header *header)
+{
+    bool is_type = tt_str_eq_c(header->name, "content-type");
+    struct tt_str rest = header->value;
+    struct tt_str type = TT_STR("");
+    if (is_type && tt_str_cut(&rest, ';', &type) &&
+        tt_str_eq_nocase(tt_str_trim(type), TT_STR("text/html"))) {
+        proxy_links_init(&passage->links, root_of(passage->rq));
+    }
+}
+
+/* A redirection within the pod's server stays there. */
+static struct tt_http_header redirected(const struct passage *passage, struct tt_http_header header)
+{
+    struct proxy_links links;
+    proxy_links_init(&links, root_of(passage->rq));
+    if (tt_str_eq_c(header.name, "location") && proxy_links_need(&links, header.value)) {
+        const char *text = tt_arena_printf(passage->rq->arena, "%.*s%.*s", TT_STR_ARG(links.prefix),
+                                           TT_STR_ARG(header.value));
+        header.value = text ? tt_str_c(text) : header.value;
+    }
+    return header;
+}
+
+static void answer_begins(void *ctx)
+{
+    struct passage *passage = ctx;
+    struct tt_http_header headers[HEADERS_MAX];
+    size_t count = 0;
+    size_t all;
+    if (!passage->rq) {
+        return;
+    }
+    const struct tt_http_header *found = tt_http_response_headers(passage->response, &all);
+    headers[count++] =
+        (struct tt_http_header){TT_STR("content-security-policy"),
+                                TT_STR("sandbox allow-forms allow-popups allow-scripts")};
+    for (size_t i = 0; i < all && count < HEADERS_MAX; i++) {
+        if (goes_on(found[i].name)) {
+            look_for_page(passage, &found[i]);
+            headers[count++] = redirected(passage, found[i]);
+        }
+    }
+    passage->is_streaming = true;
+    api_stream_pass(passage->rq, tt_http_response_status(passage->response), headers, count,
+                    client_drained);
+}
+
+static void answer_goes_on(void *ctx, struct tt_str bytes)
+{
+    struct passage *passage = ctx;
+    proxy_links_write(&passage->links, bytes, &passage->held);
+}
+
+/* ---- the tunnel ---- */
+
+/* What TLS made, as the tunnel takes it. */
+static int send_sealed(struct passage *passage)
+{
+    int r = TT_OK;
+    while (r == TT_OK && passage->sealed_sent < passage->sealed.len &&
+           !tt_http_tunnel_is_full(passage->tunnel)) {
+        struct tt_str left = tt_str_skip(tt_buf_view(&passage->sealed), passage->sealed_sent);
+        struct tt_str piece = tt_str_head(left, PIECE_MAX);
+        r = tt_http_tunnel_write(passage->tunnel, piece);
+        passage->sealed_sent += piece.len;
+    }
+    if (passage->sealed_sent == passage->sealed.len) {
+        tt_buf_reset(&passage->sealed);
+        passage->sealed_sent = 0;
+    }
+    return r;
+}
+
+/* The head, then the body as the tunnel takes it. */
+static void send_more(struct passage *passage)
+{
+    int r = passage->tls ? send_sealed(passage) : TT_OK;
+    if (!passage->tls && passage->head.len > 0) {
+        r = tt_http_tunnel_write(passage->tunnel, tt_buf_view(&passage->head));
+        tt_buf_reset(&passage->head);
+    }
+    while (r == TT_OK && passage->rq && passage->rest.len > 0 &&
+           !tt_http_tunnel_is_full(passage->tunnel)) {
+        struct tt_str piece = tt_str_head(passage->rest, PIECE_MAX);
+        r = tt_http_tunnel_write(passage->tunnel, piece);
+        passage->rest = tt_str_skip(passage->rest, piece.len);
+    }
+    if (r != TT_OK) {
+        tt_http_tunnel_close(passage->tunnel);
+    }
+}
+
+static void take_answer(struct passage *passage, struct tt_str bytes)
+{
+    enum tt_http_response_state state = tt_http_response_read(passage->response, &bytes);
+    passage->is_complete = state == TT_HTTP_RESPONSE_DONE;
+    if ((state != TT_HTTP_RESPONSE_MORE && !passage->is_complete) || !tt_buf_ok(&passage->held)) {
+        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed tells the client */
+    } else if (passage->is_streaming && !flush(passage)) {
+        tt_http_tunnel_pause(passage->tunnel, true);
+    }
+}
+
+static void tunnel_data(void *ctx, struct tt_str bytes)
+{
+    struct passage *passage = ctx;
+    TT_AUTO_BUF struct tt_buf opened;
+    tt_buf_init(&opened, HELD_MAX);
+    if (!passage->rq || passage->is_complete) {
+        return;
+    }
+    if (!passage->tls) {
+        take_answer(passage, bytes);
+        return;
+    }
+    int r = tt_tls_pipe_step(passage->tls, bytes, &passage->sealed, &opened, NULL);
+    if (r != TT_OK || !tt_buf_ok(&passage->sealed) || !tt_buf_ok(&opened)) {
+        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed tells the client */
+        return;
+    }
+    send_more(passage);
+    if (opened.len > 0) {
+        take_answer(passage, tt_buf_view(&opened));
+    }
+}
+
+static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
+{
+    struct passage *passage = ctx;
+    (void)headers; /* there is nothing to agree on */
+    (void)header_count;
+    if (passage->tls) {
+        tunnel_data(passage, TT_STR_NONE); /* TLS begins */
+    } else {
+        send_more(passage);
+    }
+}
+
+static void tunnel_writable(void *ctx)
+{
+    send_more(ctx);
+}
+
+static void tell_failure(struct passage *passage, const struct tt_err *cause)
+{
+    struct api_request *rq = passage->rq;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (!cause) {
+        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the pod did not answer in HTTP");
+    }
+    if (passage->is_streaming) {
+        api_stream_abort(rq);
+    } else {
+        api_fail(rq, cause ? cause : &err);
+    }
+}
+
+static void tunnel_closed(void *ctx, const struct tt_err *err)
+{
+    struct passage *passage = ctx;
+    passage->tunnel = NULL;
+    if (!passage->rq) {
+        passage_free(passage);
+        return;
+    }
+    bool was_complete = passage->is_complete;
+    passage->is_complete = tt_http_response_end(passage->response) == TT_HTTP_RESPONSE_DONE;
+    if (!passage->is_complete || !tt_buf_ok(&passage->held)) {
+        tell_failure(passage, err);
+    } else if (!was_complete) {
+        (void)flush(passage); /* else the client reads first: drained */
+    }
+}
+
+/* ---- start ---- */
+
+static int write_head(const struct api_request *rq, const struct tt_pod_port *target,
+                      struct tt_buf *head, struct tt_err *err)
+{
+    static const char *const methods[] = {
+        [TT_HTTP_GET] = "GET",         [TT_HTTP_HEAD] = "HEAD",   [TT_HTTP_POST] = "POST",
+        [TT_HTTP_PUT] = "PUT",         [TT_HTTP_PATCH] = "PATCH", [TT_HTTP_DELETE] = "DELETE",
+        [TT_HTTP_OPTIONS] = "OPTIONS", [TT_HTTP_LOCK] = "LOCK",   [TT_HTTP_UNLOCK] = "UNLOCK"};
+    const struct tt_http_request *http = rq->http;
+    struct tt_str path = rq->path.rest.len > 0 ? rq->path.rest : TT_STR("/");
+    tt_buf_printf(head, "%s %.*s%s%.*s HTTP/1.1\r\n", methods[http->method], TT_STR_ARG(path),
+                  http->query.len > 0 ? "?" : "", TT_STR_ARG(http->query));
+    tt_buf_printf(head, "host: %.*s:%u\r\nconnection: close\r\ncontent-length: %zu\r\n",
+                  TT_STR_ARG(target->pod), target->port, http->body.len);
+    const struct tt_http_header headers[] = {{TT_STR("accept"), http->accept},
+                                             {TT_STR("content-type"), http->content_type},
+                                             {TT_STR("if-none-match"), http->if_none_match}};
+    for (size_t i = 0; i < sizeof headers / sizeof headers[0]; i++) {
+        bool is_clean =
+            tt_str_find(headers[i].value, '\r') < 0 && tt_str_find(headers[i].value, '\n') < 0;
+        if (headers[i].value.len > 0 && is_clean) {
+            tt_buf_printf(head, "%.*s: %.*s\r\n", TT_STR_ARG(headers[i].name),
+                          TT_STR_ARG(headers[i].value));
+        }
+    }
+    tt_buf_c(head, "\r\n");
+    return tt_buf_ok(head) ? TT_OK : api_no_memory(err);
+}
+
+/* The whole request goes through TLS at once. A certificate is not checked: where the tunnel leads
+ * is known, and nobody signs for pods. */
+static int begin_tls(struct passage *passage, struct tt_err *err)
+{
+    tt_buf_str(&passage->head, passage->rest);
+    passage->rest = TT_STR("");
+    if (!tt_buf_ok(&passage->head)) {
+        return api_no_memory(err);
+    }
+    const struct tt_tls_pipe_config config = {.request = tt_buf_view(&passage->head)};
+    return tt_tls_pipe_new(&config, &passage->tls, err);
+}
+
+static int open_tunnel(struct api_request *rq, struct passage *passage,
+                       const struct tt_pod_port *target, struct tt_err *err)
+{
+    char uri[TT_AGENT_HOST_SIZE];
+    const char *path = tt_arena_printf(rq->arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(rq->path.ns),
+                                       TT_STR_ARG(target->pod), target->port);
+    int r = path ? tt_agent_place_identity(rq->worker->api->config.cluster_name, &target->place,
+                                           uri, err)
+                 : api_no_memory(err);
+    const struct tt_http_tunnel_config config = {
+        .loop = rq->worker->loop,
+        .tls = rq->worker->api->config.client_tls,
+        .host = target->place.host,
+        .port = target->place.port,
+        .server_name = uri,
+        .method = "POST",
+        .path = tt_str_c(path),
+        .upgrade = TT_STR("tcp"),
+        .events = {tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed},
+        .ctx = passage};
+    return r ? r : tt_http_tunnel_open(&config, &passage->tunnel, err);
+}
+
+static int proxy_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    static const struct tt_http_response_events events = {answer_begins, answer_goes_on};
+    struct api_proxy_target target;
+    int r = api_connect_review(rq, version, err);
+    if (r == TT_EPENDING) {
+        return api_reviews_ask(rq, proxy_from, err);
+    }
+    r = r ? r : api_proxy_find(rq, version, &target, err);
+    r = r ? r : api_tunnel_take(rq, err);
+    if (r) {
+        return r;
+    }
+    struct passage *passage = TT_NEW(struct passage);
+    passage->rq = rq;
+    passage->rest = rq->http->body;
+    passage->response = tt_http_response_new(&events, passage, rq->http->method == TT_HTTP_HEAD);
+    tt_buf_init(&passage->head, HEAD_MAX + rq->http->body.len);
+    tt_buf_init(&passage->sealed, TLS_MORE + 2 * rq->http->body.len);
+    tt_buf_init(&passage->held, HELD_MAX);
+    r = write_head(rq, &target.port, &passage->head, err);
+    r = r || !target.is_tls ? r : begin_tls(passage, err);
+    r = r ? r : open_tunnel(rq, passage, &target.port, err);
+    if (r) {
+        passage_free(passage);
+        return r;
+    }
+    rq->op = passage;
+    rq->cleanup = proxy_cleanup;
+    return TT_OK;
+}
+
+/* Relative links of a page mean what is below it only when its own address ends with a slash. */
+static int add_slash(struct api_request *rq, struct tt_err *err)
+{
+    const struct tt_http_request *http = rq->http;
+    const char *location = tt_arena_printf(rq->arena, "%.*s/%s%.*s", TT_STR_ARG(http->path),
+                                           http->query.len > 0 ? "?" : "", TT_STR_ARG(http->query));
+    if (!location) {
+        return api_no_memory(err);
+    }
+    const struct tt_http_header header = {TT_STR("location"), tt_str_c(location)};
+    api_stream_pass(rq, 301, &header, 1, NULL);
+    api_stream_end(rq);
+    return TT_OK;
+}
+
+static int handle_proxy(struct api_request *rq, struct tt_err *err)
+{
+    if (!rq->worker->api->config.client_tls) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no identity to ask agents with");
+    }
+    if (rq->http->upgrade.len > 0 || rq->http->method == TT_HTTP_OTHER) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "only plain HTTP requests are passed on: use port-forward for others");
+    }
+    bool is_read = rq->http->method == TT_HTTP_GET || rq->http->method == TT_HTTP_HEAD;
+    if (rq->path.rest.len == 0 && is_read) {
+        return add_slash(rq, err);
+    }
+    api_barrier(rq, proxy_from);
+    return TT_OK;
+}
+
+static const struct api_operation operations[] = {
+    {TT_VERB_GET, "proxy", NULL, handle_proxy},    {TT_VERB_CREATE, "proxy", NULL, handle_proxy},
+    {TT_VERB_UPDATE, "proxy", NULL, handle_proxy}, {TT_VERB_PATCH, "proxy", NULL, handle_proxy},
+    {TT_VERB_DELETE, "proxy", NULL, handle_proxy},
+};
+const struct api_feature api_proxy_feature = {.name = "proxy", API_OPERATIONS(operations)};

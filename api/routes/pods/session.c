@@ -1,0 +1,135 @@
+/* pods/NAME/exec, attach, portforward: the API server authorises, finds the agent of the pod's node
+ * and passes the client's protocol on, byte by byte (lib/http/splice.h).
+ *
+ * Happy path: pod → node → agent, asked for the same upgrade → 101 → bytes. The connection to the
+ * agent serves this session alone and ends with it, so that nothing else can travel on it.
+ * The stream is guarded like a watch: when the right ends, it is cut (api/serve/guard.c).
+ * Failure: a refusal of the agent keeps its meaning; an agent that cannot be reached is a 503. */
+#include "api/routes/features.h"
+#include "api/routes/pods/connect.h"
+#include "api/routes/pods/pod_agent.h"
+#include "lib/http/splice.h"
+#include "lib/http/uri.h"
+
+enum { PATH_MAX_SIZE = 40 << 10 };
+
+/* ---- the stream ---- */
+
+static void session_cleanup(struct api_request *rq)
+{
+    if (rq->op) {
+        tt_http_splice_drop(TT_TAKE(rq->op));
+    }
+}
+
+static void client_data(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes)
+{
+    (void)ctx;
+    const struct api_request *rq = tt_http_user(ex);
+    tt_http_splice_data(rq->op, bytes);
+}
+
+static void client_drained(void *ctx, struct tt_http_exchange *ex)
+{
+    (void)ctx;
+    const struct api_request *rq = tt_http_user(ex);
+    tt_http_splice_drained(rq->op);
+}
+
+static void agent_accepted(void *ctx, const struct tt_http_header *headers, size_t header_count)
+{
+    const struct tt_http_upgrade upgrade = {headers, header_count, client_data, client_drained};
+    api_stream_upgrade(ctx, &upgrade);
+}
+
+static void agent_ended(void *ctx, const struct tt_err *err)
+{
+    struct api_request *rq = ctx;
+    rq->op = NULL; /* the splice frees itself */
+    if (tt_sm_state(&rq->sm) != API_STREAMING) {
+        api_fail(rq, err);
+    } else if (err) {
+        api_stream_abort(rq);
+    } else {
+        api_stream_end(rq);
+    }
+}
+
+/* ---- start ---- */
+
+/* What the agent calls it; the query goes with it as it came, but the container is ours to say. */
+static int write_path(struct api_request *rq, struct tt_str container, struct tt_buf *path,
+                      struct tt_err *err)
+{
+    struct tt_str sub = rq->path.subresource;
+    tt_buf_printf(path, "/%.*s/",
+                  TT_STR_ARG(tt_str_eq_c(sub, "portforward") ? TT_STR("portForward") : sub));
+    tt_uri_encode(path, rq->path.ns);
+    tt_buf_char(path, '/');
+    tt_uri_encode(path, rq->path.name);
+    if (container.len > 0) {
+        tt_buf_char(path, '/');
+        tt_uri_encode(path, container);
+    }
+    tt_buf_char(path, '?');
+    tt_buf_str(path, rq->http->query);
+    return tt_buf_ok(path) ? TT_OK : api_no_memory(err);
+}
+
+static int session_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    static const struct tt_http_splice_events events = {.accepted = agent_accepted,
+                                                        .ended = agent_ended};
+    struct tt_str container = TT_STR("");
+    struct tt_agent_place place;
+    char uri[TT_AGENT_HOST_SIZE];
+    yyjson_val *pod = NULL;
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_MAX_SIZE);
+    int r = api_connect_review(rq, version, err);
+    if (r == TT_EPENDING) {
+        return api_reviews_ask(rq, session_from, err);
+    }
+    r = r ? r : api_pod_place(rq, version, &pod, &place, err);
+    if (r == TT_OK && !tt_str_eq_c(rq->path.subresource, "portforward")) {
+        r = api_pod_container(rq, pod, &container, err);
+    }
+    r = r ? r : tt_agent_place_identity(rq->worker->api->config.cluster_name, &place, uri, err);
+    r = r ? r : write_path(rq, container, &path, err);
+    r = r ? r : api_tunnel_take(rq, err);
+    if (r) {
+        return r;
+    }
+    const struct tt_http_tunnel_config tunnel = {.loop = rq->worker->loop,
+                                                 .tls = rq->worker->api->config.client_tls,
+                                                 .host = place.host,
+                                                 .port = place.port,
+                                                 .server_name = uri,
+                                                 .path = tt_buf_view(&path)};
+    struct tt_http_splice *splice = NULL;
+    r = tt_http_splice_start(rq->ex, &tunnel, &events, rq, &splice, err);
+    rq->op = splice;
+    rq->cleanup = session_cleanup;
+    return r;
+}
+
+static int handle_session(struct api_request *rq, struct tt_err *err)
+{
+    if (!rq->worker->api->config.client_tls) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no identity to ask agents with");
+    }
+    if (rq->http->upgrade.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%.*s needs an upgrade of the connection to SPDY/3.1 or WebSocket",
+                       TT_STR_ARG(rq->path.subresource));
+    }
+    api_barrier(rq, session_from);
+    return TT_OK;
+}
+
+static const struct api_operation operations[] = {
+    {TT_VERB_CREATE, "exec", NULL, handle_session},
+    {TT_VERB_CREATE, "attach", NULL, handle_session},
+    {TT_VERB_CREATE, "portforward", NULL, handle_session},
+};
+const struct api_feature api_session_feature = {.name = "sessions", API_OPERATIONS(operations)};

@@ -1,0 +1,35 @@
+#include "api/routes/sites/site_heading.h"
+
+#include "lib/http/uri.h"
+
+bool site_heading_parse(struct tt_str query, struct site_heading *ret)
+{
+    struct tt_str part = TT_STR("");
+    *ret = (struct site_heading){.id = 0};
+    if (!tt_str_cut(&query, '&', &part) || !tt_str_starts(part, TT_STR("id=")) ||
+        !tt_str_to_u64(tt_str_skip(part, 3), &ret->id) || !tt_str_cut(&query, '&', &part)) {
+        return false;
+    }
+    ret->is_ask = tt_str_eq_c(part, "ask");
+    ret->has_more = tt_str_eq_c(query, "more");
+    ret->rest = query;
+    return ret->is_ask ||
+           (tt_str_starts(part, TT_STR("status=")) &&
+            tt_str_to_u64(tt_str_skip(part, 7), &ret->status) && ret->status >= 100 &&
+            ret->status <= 599 && (ret->has_more || ret->status >= 200));
+}
+
+void site_heading_warnings(struct tt_str rest, struct tt_buf *warnings)
+{
+    static const struct tt_str name = {"warning=", 8};
+    struct tt_str part;
+    while (rest.len > 0 && tt_str_cut(&rest, '&', &part)) {
+        char *text = tt_str_starts(part, name) ? tt_buf_reserve(warnings, part.len) : NULL;
+        ptrdiff_t size =
+            text != NULL ? tt_uri_decode(tt_str_skip(part, name.len), false, text, part.len) : 0;
+        if (size > 0) {
+            warnings->len += (size_t)size;
+            tt_buf_char(warnings, '\n');
+        }
+    }
+}

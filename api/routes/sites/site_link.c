@@ -1,0 +1,791 @@
+/* sites/NAME/proxy/…: a request to another cluster, over a connection that its link opened here.
+ *
+ *   client → its worker → message → the worker that has the link → a line of JSON to the link
+ *   client ← its worker ← message ← that worker ← POST sites/NAME/link with the answer
+ *
+ * GET sites/NAME/link is the link: a stream of questions, which `tuttid site` keeps open at every
+ * server it knows. It asks its own cluster in the name of who asks here, and that cluster judges;
+ * here only number, size and time are bounded, for all and for each user. The body of a change
+ * stays here until the site asks for it: before that a lost link has changed nothing, and behind it
+ * nobody knows; so the first may be tried again, and the second is told as it is. What goes on for
+ * longer (watches, logs, sessions) begins in the same way, and becomes a stream (site_stream.h)
+ * when the site says that more is to come. Failure: no link here, one that is busy, one that says
+ * nothing in time, one that goes away: each is told the client. A link that was silent several
+ * times in a row is cut, since its connection may be dead: a living one comes back at once. */
+#include "api/client/site_request.h"
+#include "api/routes/features.h"
+#include "api/routes/pods/connect.h"
+#include "api/routes/sites/site_heading.h"
+#include "api/routes/sites/site_stream.h"
+#include "base/json.h"
+#include "base/rng.h"
+
+enum {
+    ASKED_MAX = 64,      /* questions that a worker waits for, of all sites */
+    ASKED_LINK_MAX = 16, /* of one link */
+    CHANGES_MAX = 48,    /* of all sites: they may take long, and others want to look meanwhile */
+    CHANGES_LINK_MAX = 12,
+    CHANGES_USER_MAX = 16,
+    CHANGES_USER_LINK_MAX = 8,
+    BODIES_SIZE_MAX = 16 << 20, /* of changes that a worker holds until sites take them */
+    STREAMS_MAX = 256,          /* that a worker has links of */
+    STREAMS_LINK_MAX = 32,
+    USER_PART = 2,          /* one user gets half of what is asked and of the streams, at most */
+    WAIT_MS = 1500,         /* the site gives its own cluster one second */
+    WAIT_STREAM_MS = 10000, /* until it begins: a session needs a node's runtime */
+    WAIT_CHANGE_MS = 45000, /* once the site has it: more than proxy.c takes for all its steps */
+    SILENT_MAX = 3,
+    LINE_SIZE_MAX = 32 << 10,
+    ANSWER_SIZE_MAX = 2 << 20,
+    WARNINGS_SIZE_MAX = 8 << 10,
+    TYPE_SIZE = 160,
+};
+#define WAY_BACK UINT32_MAX
+
+/* What one worker has. */
+struct links {
+    struct tt_api_worker *worker; /* kept */
+    struct tt_list open;          /* struct link by node; the newest first */
+    struct tt_list asked;         /* struct question by node: an answer is waited for */
+    uint32_t asked_count;         /* in asked */
+    uint32_t stream_count;        /* of all links */
+    size_t body_size;             /* of the bodies of those in asked */
+    uint64_t id;                  /* of the last question; from a random one on */
+};
+/* The stream to a site; in the arena of its request. */
+struct link {
+    struct tt_list node;                           /* in links.open */
+    struct links *links;                           /* kept */
+    struct api_request *rq;                        /* its subject is the site */
+    uint32_t asked_count;                          /* of its questions in links.asked */
+    uint32_t silent_count;                         /* of the last ones that had no answer in time */
+    bool takes_changes;                            /* it said so: older ones would only read */
+    struct site_stream *streams[STREAMS_LINK_MAX]; /* until their clients left; NULL: free */
+};
+/* Goes to the workers in turn, stays with one that has a link, and ends where it began. */
+struct question {
+    struct tt_msg msg;            /* from worker to worker */
+    struct tt_api_worker *origin; /* of rq; answers and frees */
+    struct api_request *rq;       /* NULL once the client went away */
+    char *site, *user, *path;     /* owned; whose link, who asks, what */
+    char *accept;                 /* owned; may be "" */
+    bool is_stream;               /* its answer is passed on as it comes */
+    const char *method;           /* static; without a stream, all but GET is a change */
+    char *sent_type, *key;        /* owned; of a change: its content type, Tutti-Request-Id; "" */
+    struct tt_buf body;           /* owned; of a change, until the site has it */
+    bool is_taken;                /* the site has the change, and may have made it */
+    char *upgrade;                /* owned; the protocol of a session; "": none */
+    struct tt_buf header;         /* owned; of that protocol, from the client */
+    uint32_t next;                /* index of the worker that is visited, or WAY_BACK */
+    struct tt_list node;          /* in links.asked; self otherwise */
+    struct link *link;            /* while in links.asked */
+    uint64_t id, deadline_ms;     /* likewise; the deadline is monotonic */
+    int status;                   /* of the answer, HTTP's */
+    char type[TYPE_SIZE];         /* its content type */
+    struct tt_buf answer;         /* owned; its body */
+    struct tt_buf warnings;       /* owned; a line each */
+    struct site_stream *stream;   /* with a stream's first answer, on its way to the origin */
+    struct tt_err failure;        /* why there is none; code 0: there is one */
+};
+
+static void question_free(struct question *question)
+{
+    tt_free(question->site);
+    tt_free(question->user);
+    tt_free(question->path);
+    tt_free(question->accept);
+    tt_free(question->upgrade);
+    tt_free(question->sent_type);
+    tt_free(question->key);
+    tt_buf_fini(&question->header);
+    tt_buf_fini(&question->body);
+    tt_buf_fini(&question->warnings);
+    tt_buf_fini(&question->answer);
+    tt_free(question);
+}
+
+/* ---- from worker to worker ---- */
+
+static void visit(struct tt_msg *msg);
+
+static int post_to(struct tt_api_worker *worker, struct question *question)
+{
+    question->msg = (struct tt_msg){.run = visit};
+    return tt_mailbox_post_answer(tt_loop_mailbox(worker->loop), &question->msg);
+}
+
+static void send_back(struct question *question)
+{
+    question->next = WAY_BACK;
+    int r = post_to(question->origin, question);
+    TT_ASSERT(r == TT_OK); /* it is held until then */
+}
+
+/* To the next worker that runs; back when there is none. */
+static void send_on(struct question *question)
+{
+    struct tt_api *api = question->origin->api;
+    while (question->next < api->worker_count) {
+        if (post_to(api->workers[question->next], question) == TT_OK) {
+            return;
+        }
+        question->next++;
+    }
+    (void)TT_FAIL(&question->failure, TT_EUNAVAILABLE,
+                  "site %s has no link to this server: `tuttid site` runs there, and its --home "
+                  "names every server",
+                  question->site);
+    send_back(question);
+}
+
+/* ---- questions that are out ---- */
+
+static bool is_change(const struct question *question)
+{
+    return !question->is_stream && strcmp(question->method, "GET") != 0;
+}
+
+static void drop_body(struct question *question)
+{
+    struct links *links = question->link->links;
+    TT_ASSERT(links->body_size >= question->body.len);
+    links->body_size -= question->body.len;
+    tt_buf_fini(&question->body);
+}
+
+static void take_off(struct question *question)
+{
+    struct link *link = question->link;
+    TT_ASSERT(link->asked_count > 0 && link->links->asked_count > 0);
+    drop_body(question);
+    link->asked_count--;
+    link->links->asked_count--;
+    tt_list_remove(&question->node);
+    question->link = NULL;
+}
+
+static void write_line(const struct question *question, struct tt_buf *buf)
+{
+    struct tt_json_writer json;
+    tt_json_begin(&json, buf);
+    tt_json_object(&json, NULL);
+    tt_json_u64(&json, "id", question->id);
+    tt_json_c(&json, "user", question->user);
+    tt_json_c(&json, "path", question->path);
+    tt_json_c(&json, "accept", question->accept);
+    if (question->is_stream) {
+        tt_json_bool(&json, "stream", true);
+        tt_json_c(&json, "upgrade", question->upgrade);
+        tt_json_c(&json, "method", question->method);
+        tt_json_str(&json, "header", tt_buf_view(&question->header));
+    } else if (is_change(question)) {
+        tt_json_c(&json, "method", question->method);
+        tt_json_c(&json, "type", question->sent_type);
+        tt_json_c(&json, "key", question->key);
+        tt_json_u64(&json, "size", question->body.len);
+    }
+    tt_json_object_end(&json);
+    tt_buf_char(buf, '\n');
+}
+
+/* Nobody waits for the rest. A link that does not take even this is dead, or will be. */
+static void write_gone(const struct link *link, uint64_t id)
+{
+    TT_AUTO_BUF struct tt_buf line;
+    tt_buf_init(&line, LINE_SIZE_MAX);
+    tt_buf_printf(&line, "{\"id\":%" PRIu64 ",\"gone\":true}\n", id);
+    const struct tt_http_part part = {.bytes = tt_buf_view(&line)};
+    if (tt_http_stream_write(link->rq->ex, &part, 1) != TT_OK) {
+        api_stream_abort(link->rq);
+    }
+}
+
+struct tally {
+    uint32_t count, of_link; /* questions; of them those to this site */
+    uint32_t of_user;        /* that this user asks */
+    uint32_t of_both;        /* and this site */
+};
+
+static struct tally count_asked(const struct link *link, const char *user, bool only_changes)
+{
+    const struct tt_list *asked = &link->links->asked;
+    struct tally tally = {0};
+    for (const struct tt_list *node = asked->next; node != asked; node = node->next) {
+        const struct question *other = TT_CONTAINER_OF(node, struct question, node);
+        bool is_here = other->link == link, is_own = strcmp(other->user, user) == 0;
+        if (is_change(other) || !only_changes) {
+            tally.count++;
+            tally.of_link += is_here;
+            tally.of_user += is_own;
+            tally.of_both += is_here && is_own;
+        }
+    }
+    return tally;
+}
+
+/* Neither one user nor one site nor all changes together keep others from asking. */
+static int check_changes(const struct link *link, const struct question *question,
+                         struct tt_err *err)
+{
+    const struct tally is = count_asked(link, question->user, true);
+    if (is.of_both >= CHANGES_USER_LINK_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "site %s makes %d changes of yours already", question->site,
+                       CHANGES_USER_LINK_MAX);
+    }
+    if (is.of_user >= CHANGES_USER_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "sites make %d changes of yours already", CHANGES_USER_MAX);
+    }
+    return is.count < CHANGES_MAX && is.of_link < CHANGES_LINK_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY, "too many changes wait for site %s", question->site);
+}
+
+/* Looks may wait for seconds, too. */
+static int check_user(const struct link *link, const struct question *question, struct tt_err *err)
+{
+    const struct tally is = count_asked(link, question->user, false);
+    return is.of_both < ASKED_LINK_MAX / USER_PART && is.of_user < ASKED_MAX / USER_PART
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY, "%u requests of yours wait for sites, %u of them for %s",
+                         is.of_user, is.of_both, question->site);
+}
+
+static int check_room(const struct link *link, const struct question *question, struct tt_err *err)
+{
+    const struct links *links = link->links;
+    if (link->asked_count == ASKED_LINK_MAX || links->asked_count == ASKED_MAX ||
+        links->body_size + question->body.len > BODIES_SIZE_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "too many requests wait for site %s", question->site);
+    }
+    if (is_change(question) && !link->takes_changes) {
+        return TT_FAIL(err, TT_EMETHOD,
+                       "site %s can only be read from here: its `tuttid site` is older than this "
+                       "server",
+                       question->site);
+    }
+    int r = is_change(question) ? check_changes(link, question, err) : TT_OK;
+    return r == TT_OK ? check_user(link, question, err) : r;
+}
+
+/* Writes it to the link, and waits; else question->failure says why not. */
+static void ask(struct link *link, struct question *question)
+{
+    struct links *links = link->links;
+    TT_AUTO_BUF struct tt_buf line;
+    if (check_room(link, question, &question->failure) != TT_OK) {
+        return;
+    }
+    tt_buf_init(&line, LINE_SIZE_MAX);
+    question->id = ++links->id;
+    write_line(question, &line);
+    const struct tt_http_part part = {.bytes = tt_buf_view(&line)};
+    if (!tt_buf_ok(&line)) {
+        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the request is too long for a link");
+    } else if (tt_http_stream_write(link->rq->ex, &part, 1) != TT_OK) {
+        (void)TT_FAIL(&question->failure, TT_EBUSY, "site %s does not read", question->site);
+    } else {
+        question->link = link;
+        question->deadline_ms =
+            api_now_ms(links->worker) + (question->is_stream ? WAIT_STREAM_MS : WAIT_MS);
+        tt_list_push_back(&links->asked, &question->node);
+        links->body_size += question->body.len;
+        link->asked_count++;
+        links->asked_count++;
+    }
+}
+
+static struct link *find_link(const struct links *links, struct tt_str site)
+{
+    for (struct tt_list *node = links->open.next; node != &links->open; node = node->next) {
+        struct link *link = TT_CONTAINER_OF(node, struct link, node);
+        if (tt_str_eq(link->rq->subject.site, site)) {
+            return link;
+        }
+    }
+    return NULL;
+}
+
+/* What the site's API wants its client to know goes on to the client. */
+static void pass_warnings(const struct question *question, struct api_request *rq)
+{
+    struct tt_str rest = tt_buf_view(&question->warnings);
+    struct tt_str line;
+    while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
+        tt_issues_add(&rq->warnings, TT_ISSUE_INVALID, TT_STR(""), "%.*s", TT_STR_ARG(line));
+    }
+}
+
+static void tell_client(struct question *question)
+{
+    struct api_request *rq = question->rq;
+    struct tt_api_worker *origin = question->origin;
+    if (rq != NULL) {
+        rq->op = NULL;
+        rq->cleanup = NULL;
+    }
+    if (question->stream != NULL) {
+        const struct site_stream_start start = {.type = question->type,
+                                                .header = tt_buf_view(&question->answer),
+                                                .is_session = question->upgrade[0] != '\0'};
+        site_stream_attach(question->stream, rq, &start);
+    } else if (rq != NULL) {
+        if (question->failure.code != TT_OK) {
+            api_fail(rq, &question->failure);
+        } else {
+            pass_warnings(question, rq);
+            api_respond_typed(rq, question->status, question->type, tt_buf_view(&question->answer));
+        }
+    }
+    question_free(question);
+    api_worker_release(origin);
+}
+
+static void visit(struct tt_msg *msg)
+{
+    struct question *question = TT_CONTAINER_OF(msg, struct question, msg);
+    if (question->next == WAY_BACK) {
+        tell_client(question);
+        return;
+    }
+    const struct tt_api *api = question->origin->api;
+    const struct links *links = api_state(api->workers[question->next], &api_site_link_feature);
+    struct link *link = find_link(links, tt_str_c(question->site));
+    if (link == NULL) {
+        question->next++;
+        send_on(question);
+        return;
+    }
+    ask(link, question);
+    if (question->link == NULL) {
+        send_back(question);
+    }
+}
+
+/* ---- the client ---- */
+
+static void client_left(struct api_request *rq)
+{
+    struct question *question = rq->op;
+    question->rq = NULL;
+}
+
+/* Is it passed on as it comes? What goes on until somebody leaves is, and a log, which may be of
+ * any size and is read by a node first. A query that cannot be read is the site's to refuse. */
+static bool is_stream(struct api_request *rq)
+{
+    struct api_query query = {.watch = false};
+    return rq->http->upgrade.len > 0 ||
+           (rq->http->method == TT_HTTP_GET &&
+            (tt_str_ends(rq->path.rest, TT_STR("/log")) ||
+             (api_query_parse(rq->arena, rq->http->query, &query, NULL) == TT_OK &&
+              (query.watch || query.follow))));
+}
+
+/* NULL: a site is not asked with it. */
+static const char *method_of(const struct tt_http_request *http)
+{
+    static const char *const names[] = {
+        [TT_HTTP_GET] = "GET",     [TT_HTTP_POST] = "POST",     [TT_HTTP_PUT] = "PUT",
+        [TT_HTTP_PATCH] = "PATCH", [TT_HTTP_DELETE] = "DELETE", [TT_HTTP_OTHER] = NULL};
+    return names[http->method];
+}
+
+static struct question *question_new(struct api_request *rq)
+{
+    struct question *question = TT_NEW(struct question);
+    struct tt_str query = rq->http->query;
+    question->origin = rq->worker;
+    question->rq = rq;
+    question->site = tt_str_xdup(rq->path.name);
+    question->user = tt_str_xdup(rq->subject.user);
+    question->accept = tt_str_xdup(rq->http->accept);
+    question->path = tt_xasprintf("%.*s%s%.*s", TT_STR_ARG(rq->path.rest), query.len > 0 ? "?" : "",
+                                  TT_STR_ARG(query));
+    question->is_stream = is_stream(rq);
+    question->method = method_of(rq->http);
+    question->sent_type = tt_str_xdup(rq->http->content_type);
+    question->key = tt_str_xdup(rq->http->request_key);
+    question->upgrade = tt_str_xdup(rq->http->upgrade);
+    tt_buf_init(&question->header, LINE_SIZE_MAX);
+    for (const struct tt_http_repeated *h = rq->http->handshake; h != NULL; h = h->next) {
+        tt_site_handshake_write(&question->header, &h->header);
+    }
+    tt_list_init(&question->node);
+    tt_buf_init(&question->answer, ANSWER_SIZE_MAX);
+    tt_buf_init(&question->warnings, WARNINGS_SIZE_MAX);
+    tt_buf_init(&question->body, rq->http->body.len);
+    if (is_change(question)) {
+        tt_buf_str(&question->body, rq->http->body);
+    }
+    tt_err_init(&question->failure);
+    return question;
+}
+
+static int proxy_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    if (tt_version_get(version, rq->key) == NULL) {
+        return api_not_found(rq, rq->path.name, err);
+    }
+    int r = api_connect_review(rq, version, err);
+    if (r != TT_OK) {
+        return r == TT_EPENDING ? api_reviews_ask(rq, proxy_from, err) : r;
+    }
+    struct question *question = question_new(rq);
+    struct tt_http_header header[TT_SITE_HANDSHAKE_MAX];
+    size_t count;
+    r = tt_site_question_check(tt_str_c(question->user), tt_str_c(question->path),
+                               tt_str_c(question->accept), err);
+    r = r ? r : tt_site_upgrade_check(tt_str_c(question->upgrade), err);
+    r = r ? r
+          : tt_site_change_check(tt_str_c(question->method), tt_str_c(question->sent_type),
+                                 tt_str_c(question->key), err);
+    r = r ? r : tt_site_handshake_read(tt_buf_view(&question->header), header, &count, err);
+    if (r != TT_OK) {
+        question_free(question);
+        return r;
+    }
+    rq->op = question;
+    rq->cleanup = client_left;
+    api_worker_hold(rq->worker);
+    send_on(question);
+    return TT_OK;
+}
+
+static int handle_proxy(struct api_request *rq, struct tt_err *err)
+{
+    if (method_of(rq->http) == NULL) {
+        return TT_FAIL(err, TT_EMETHOD, "sites are asked with GET, POST, PUT, PATCH and DELETE");
+    }
+    if (rq->path.rest.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "what of the site? Its API begins behind …/proxy/");
+    }
+    api_barrier(rq, proxy_from);
+    return TT_OK;
+}
+
+/* ---- the site ---- */
+
+/* An administrator may everything, but a link is the site itself. */
+static int check_site(const struct api_request *rq, struct tt_err *err)
+{
+    return rq->subject.kind == TT_SUBJECT_SITE && tt_str_eq(rq->subject.site, rq->path.name)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN, "only site %.*s itself opens its link",
+                         TT_STR_ARG(rq->path.name));
+}
+
+/* Never a code that clients repeat by themselves. */
+static int fail_unknown(struct question *question)
+{
+    return TT_FAIL(&question->failure, TT_ETIMEOUT,
+                   "site %s has the change, but does not say what came of it: it may or may not "
+                   "have been made",
+                   question->site);
+}
+
+static void link_lost(struct api_request *rq)
+{
+    struct link *link = rq->op;
+    struct tt_list *next;
+    for (struct tt_list *node = link->links->asked.next; node != &link->links->asked; node = next) {
+        struct question *question = TT_CONTAINER_OF(node, struct question, node);
+        next = node->next;
+        if (question->link == link) {
+            take_off(question);
+            (void)(question->is_taken ? fail_unknown(question)
+                                      : TT_FAIL(&question->failure, TT_EUNAVAILABLE,
+                                                "the link of site %s was lost", question->site));
+            send_back(question);
+        }
+    }
+    TT_ASSERT(link->asked_count == 0);
+    tt_list_remove(&link->node);
+    for (size_t i = 0; i < STREAMS_LINK_MAX; i++) {
+        if (link->streams[i] != NULL) {
+            site_stream_cut(TT_TAKE(link->streams[i]));
+            link->links->stream_count--;
+        }
+    }
+}
+
+static void link_drained(void *ctx, struct tt_http_exchange *ex)
+{
+    (void)ctx; /* questions that find it full are refused, none is kept */
+    (void)ex;
+}
+
+static int handle_link(struct api_request *rq, struct tt_err *err)
+{
+    struct links *links = api_state(rq->worker, &api_site_link_feature);
+    int r = check_site(rq, err);
+    struct link *link = r == TT_OK ? tt_arena_alloc(rq->arena, sizeof *link) : NULL;
+    if (link == NULL) {
+        return r == TT_OK ? api_no_memory(err) : r;
+    }
+    *link = (struct link){
+        .links = links, .rq = rq, .takes_changes = tt_str_eq_c(rq->http->query, "changes")};
+    link->node.next = links->open.next; /* first: an older one may be dead */
+    link->node.prev = &links->open;
+    links->open.next->prev = &link->node;
+    links->open.next = &link->node;
+    rq->op = link;
+    rq->cleanup = link_lost;
+    api_stream_begin(rq, "application/x-ndjson", link_drained);
+    const struct tt_http_part hello = {.bytes = TT_STR("\n")}; /* the link knows that it is open */
+    return tt_http_stream_write(rq->ex, &hello, 1);
+}
+
+/* Pages of a site come from this cluster's address: no browser may take them for its own. */
+static void take_type(struct question *question, struct tt_str type)
+{
+    bool is_json = tt_str_starts(type, TT_STR("application/json"));
+    bool is_known = (is_json || tt_str_starts(type, TT_STR("text/plain"))) && type.len < TYPE_SIZE;
+    type = is_known ? type : TT_STR("application/octet-stream");
+    memcpy(question->type, type.ptr, type.len);
+    question->type[type.len] = '\0';
+}
+
+static struct question *find_question(const struct links *links, struct tt_str site, uint64_t id)
+{
+    for (struct tt_list *node = links->asked.next; node != &links->asked; node = node->next) {
+        struct question *question = TT_CONTAINER_OF(node, struct question, node);
+        if (question->id == id && tt_str_eq_c(site, question->site)) {
+            return question;
+        }
+    }
+    return NULL;
+}
+
+/* ---- streams ---- */
+
+static void stream_left(void *ctx, struct site_stream *stream)
+{
+    struct link *link = ctx;
+    for (size_t i = 0; i < STREAMS_LINK_MAX; i++) {
+        if (link->streams[i] == stream) {
+            link->streams[i] = NULL;
+            link->links->stream_count--;
+            write_gone(link, site_stream_id(stream));
+            return;
+        }
+    }
+    TT_ASSERT(false);
+}
+
+static bool may_follow(const struct link *link, const char *user)
+{
+    const struct links *links = link->links;
+    uint32_t of_user = 0, of_both = 0;
+    for (const struct tt_list *node = links->open.next; node != &links->open; node = node->next) {
+        const struct link *other = TT_CONTAINER_OF(node, struct link, node);
+        for (size_t i = 0; i < STREAMS_LINK_MAX; i++) {
+            const struct site_stream *stream = other->streams[i];
+            bool is_own = stream != NULL && strcmp(site_stream_user(stream), user) == 0;
+            of_user += is_own;
+            of_both += is_own && other == link;
+        }
+    }
+    return links->stream_count < STREAMS_MAX && of_user < STREAMS_MAX / USER_PART &&
+           of_both < STREAMS_LINK_MAX / USER_PART;
+}
+
+/* More is to come behind the first answer. question->failure says why not. */
+static void begin_stream(struct link *link, struct question *question)
+{
+    const struct site_stream_config config = {.at_link = link->links->worker,
+                                              .at_client = question->origin,
+                                              .id = question->id,
+                                              .user = question->user,
+                                              .left = stream_left,
+                                              .ctx = link};
+    bool has_room = may_follow(link, question->user);
+    for (size_t i = 0; i < STREAMS_LINK_MAX && has_room; i++) {
+        if (link->streams[i] == NULL) {
+            question->stream = site_stream_new(&config);
+            link->streams[i] = question->stream;
+            link->links->stream_count++;
+            return;
+        }
+    }
+    (void)TT_FAIL(&question->failure, TT_EBUSY,
+                  "too much is being followed at site %s: %d streams at a time, %d of one user",
+                  question->site, STREAMS_LINK_MAX, STREAMS_LINK_MAX / USER_PART);
+    write_gone(link, question->id);
+}
+
+static struct site_stream *find_stream(const struct links *links, struct tt_str site, uint64_t id)
+{
+    for (struct tt_list *node = links->open.next; node != &links->open; node = node->next) {
+        const struct link *link = TT_CONTAINER_OF(node, struct link, node);
+        for (size_t i = 0; i < STREAMS_LINK_MAX; i++) {
+            if (link->streams[i] != NULL && site_stream_id(link->streams[i]) == id &&
+                tt_str_eq(link->rq->subject.site, site)) {
+                return link->streams[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+static int go_on(struct api_request *rq, const struct site_heading *heading, struct tt_err *err)
+{
+    const struct links *links = api_state(rq->worker, &api_site_link_feature);
+    struct site_stream *stream = find_stream(links, rq->subject.site, heading->id);
+    const struct site_stream_piece piece = {.is_last = !heading->has_more,
+                                            .is_broken = heading->status >= 300};
+    if (stream == NULL) {
+        return TT_FAIL(err, TT_ENOTFOUND, "nobody waits for this answer any more");
+    }
+    return heading->is_ask ? site_stream_ask(stream, rq, err)
+                           : site_stream_give(stream, rq, &piece, err);
+}
+
+/* ---- answers ---- */
+
+static void take_answer(struct api_request *rq, struct question *question,
+                        const struct site_heading *heading)
+{
+    struct link *link = question->link;
+    take_off(question);
+    question->status = (int)heading->status;
+    take_type(question, rq->http->content_type);
+    site_heading_warnings(heading->rest, &question->warnings);
+    tt_buf_str(&question->answer, rq->http->body);
+    if (!tt_buf_ok(&question->answer)) {
+        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the answer of site %s is too large",
+                      question->site);
+    } else if (heading->has_more) {
+        begin_stream(link, question);
+    }
+    send_back(question);
+}
+
+/* The site is about to make the change. */
+static void hand_over(struct api_request *rq, struct question *question)
+{
+    question->is_taken = true;
+    question->deadline_ms = api_now_ms(rq->worker) + WAIT_CHANGE_MS;
+    api_respond_typed(rq, 200, "application/octet-stream", tt_buf_view(&question->body));
+    drop_body(question);
+}
+
+static int handle_answer(struct api_request *rq, struct tt_err *err)
+{
+    const struct links *links = api_state(rq->worker, &api_site_link_feature);
+    struct site_heading heading;
+    int r = check_site(rq, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!site_heading_parse(rq->http->query, &heading)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "an answer needs ?id=NUMBER&status=NUMBER");
+    }
+    struct link *link = find_link(links, rq->subject.site);
+    if (link != NULL) {
+        link->silent_count = 0; /* it lives, however late it answers */
+    }
+    struct question *question = find_question(links, rq->subject.site, heading.id);
+    if (question != NULL && heading.is_ask && is_change(question) && !question->is_taken) {
+        hand_over(rq, question);
+        return TT_OK;
+    }
+    if (question == NULL || heading.is_ask) {
+        return go_on(rq, &heading, err);
+    }
+    if (heading.has_more && !question->is_stream) {
+        return TT_FAIL(err, TT_EBADREQUEST, "this answer has to come in one piece");
+    }
+    take_answer(rq, question, &heading);
+    api_respond_json(rq, 200, TT_STR("{}"));
+    return TT_OK;
+}
+
+/* ---- the feature ---- */
+
+static int open_links(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
+{
+    (void)err;
+    struct links *links = TT_NEW(struct links);
+    links->worker = worker;
+    /* A late answer may come to another worker, or to a server that began anew: its number must not
+     * be that of somebody else's question. Links read it as a signed one. */
+    links->id = tt_random_u64() >> 2;
+    tt_list_init(&links->open);
+    tt_list_init(&links->asked);
+    *ret_state = links;
+    return TT_OK;
+}
+
+static struct question *find_late(const struct links *links, uint64_t now_ms)
+{
+    for (struct tt_list *node = links->asked.next; node != &links->asked; node = node->next) {
+        struct question *question = TT_CONTAINER_OF(node, struct question, node);
+        if (question->deadline_ms <= now_ms) {
+            return question;
+        }
+    }
+    return NULL;
+}
+
+static int fail_late(struct question *question)
+{
+    if (question->is_taken) {
+        return fail_unknown(question);
+    }
+    return is_change(question)
+               ? TT_FAIL(&question->failure, TT_EUNAVAILABLE,
+                         "site %s did not take the change: nothing was changed", question->site)
+               : TT_FAIL(&question->failure, TT_ETIMEOUT, "site %s does not answer",
+                         question->site);
+}
+
+static void tick_links(void *state, struct tt_version *version)
+{
+    struct links *links = state;
+    uint64_t now_ms = api_now_ms(links->worker);
+    (void)version;
+    struct question *question;
+    while ((question = find_late(links, now_ms)) != NULL) {
+        struct link *link = question->link;
+        uint64_t id = question->is_stream ? question->id : 0;
+        bool is_slow = question->is_stream || question->is_taken; /* which says nothing of it */
+        take_off(question);
+        (void)fail_late(question);
+        send_back(question);
+        if (id > 0) {
+            write_gone(link, id);
+        }
+        if (!is_slow && ++link->silent_count == SILENT_MAX) {
+            api_stream_abort(link->rq);
+        }
+    }
+}
+
+static void drain_links(void *state)
+{
+    struct links *links = state;
+    while (!tt_list_empty(&links->open)) {
+        api_stream_end(TT_CONTAINER_OF(links->open.next, struct link, node)->rq);
+    }
+}
+
+static void free_links(void *state)
+{
+    tt_free(state);
+}
+
+static const struct api_operation operations[] = {
+    {TT_VERB_GET, "proxy", "site.tutti.dev", handle_proxy},
+    {TT_VERB_CREATE, "proxy", "site.tutti.dev", handle_proxy},
+    {TT_VERB_UPDATE, "proxy", "site.tutti.dev", handle_proxy},
+    {TT_VERB_PATCH, "proxy", "site.tutti.dev", handle_proxy},
+    {TT_VERB_DELETE, "proxy", "site.tutti.dev", handle_proxy},
+    {TT_VERB_GET, "link", "site.tutti.dev", handle_link},
+    {TT_VERB_CREATE, "link", "site.tutti.dev", handle_answer},
+};
+const struct api_feature api_site_link_feature = {.name = "links of sites",
+                                                  API_OPERATIONS(operations),
+                                                  .open = open_links,
+                                                  .tick = tick_links,
+                                                  .drain = drain_links,
+                                                  .free = free_links};

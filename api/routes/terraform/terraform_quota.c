@@ -1,0 +1,59 @@
+/* One look goes over the rows of all states; there are some thousand at most. Failure: two who ask
+ * at the same moment may both get the last room; the bounds leave some for that. */
+#include "api/routes/terraform/terraform_quota.h"
+
+#include "api/admission/hooks.h"
+#include "api/routes/terraform/terraform.h"
+#include "api/routes/terraform/terraform_text.h"
+
+static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct terraform_room *room = ctx;
+    (void)err; /* nothing can fail */
+    room->stored += item->value.bytes.len;
+    return TT_OK;
+}
+
+/* Nothing else in a TerraformState is an object of this name, and quotes in texts are escaped. */
+static int add_promise(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct terraform_room *room = ctx;
+    (void)err; /* nothing can fail */
+    if (tt_str_find_str(item->value.bytes, TT_STR("\"lock\":{")) >= 0) {
+        room->promised += TERRAFORM_PACKED_SIZE_MAX;
+    }
+    return TT_OK;
+}
+
+int terraform_room_look(const struct tt_admission *admission, struct terraform_room *ret_room,
+                        struct tt_err *err)
+{
+    const struct tt_object_ref revisions = {TT_STR(TERRAFORM_GROUP), TT_STR(TERRAFORM_REVISION),
+                                            TT_STR(""), TT_STR("")};
+    const struct tt_object_ref states = {TT_STR(TERRAFORM_GROUP), TT_STR(TERRAFORM_STATE),
+                                         TT_STR(""), TT_STR("")};
+    *ret_room = (struct terraform_room){0};
+    int r = admission_each(admission, &revisions, add_size, ret_room, err);
+    return r ? r : admission_each(admission, &states, add_promise, ret_room, err);
+}
+
+int terraform_room_check(const struct terraform_room *room, bool is_new, uint64_t growth,
+                         struct tt_err *err)
+{
+    uint64_t max = is_new ? TERRAFORM_EASY_SIZE_MAX : TERRAFORM_TOTAL_SIZE_MAX;
+    if (growth == 0 || room->stored + room->promised + growth <= max) {
+        return TT_OK;
+    }
+    return TT_FAIL(
+        err, TT_ENOSPACE,
+        "all Terraform states together take %llu MiB, and those that are locked may take "
+        "%llu MiB more, of %llu MiB%s: delete states that are not needed any more, and "
+        "take away locks that were left behind (tuttictl get terraformstates -A)",
+        (unsigned long long)(room->stored >> 20), (unsigned long long)(room->promised >> 20),
+        (unsigned long long)(max >> 20), is_new ? " for new ones" : "");
+}
+
+size_t terraform_room_revisions(const struct terraform_room *room)
+{
+    return room->stored < TERRAFORM_EASY_SIZE_MAX ? TERRAFORM_REVISIONS_MAX : 1;
+}

@@ -1,0 +1,429 @@
+/* What becomes of a Terraform state, its history and its lock.
+ *
+ * Happy path of a write: the text is read and packed once; each attempt makes a revision of it,
+ * names that in the state, and drops the oldest one, all in one transaction. Failure: who writes or
+ * unlocks without the ID of the lock that is there is answered 423 with what is known of its
+ * holder, as Terraform wants it; a write that comes twice is written once. Terraform asks
+ * for the lock before it makes anything: what there would be no room for afterwards is refused then
+ * (terraform_room.h). */
+#include <openssl/evp.h>
+
+#include "api/admission/hooks.h"
+#include "api/routes/objects/write.h"
+#include "api/routes/terraform/terraform.h"
+#include "api/routes/terraform/terraform_quota.h"
+#include "api/routes/terraform/terraform_text.h"
+#include "base/intmath.h"
+#include "base/json.h"
+#include "lib/json/build.h"
+
+enum {
+    DROPPED_MAX = 3,          /* revisions, with one write */
+    LOCK_SIZE_MAX = 16 << 10, /* bytes that describe a lock */
+    NAME_SIZE_MAX = 230,      /* of a state: its revisions have a number behind it */
+    DIGEST_SIZE = 32,
+    LOCKED = 423, /* RFC 4918, 11.3 */
+};
+
+/* ---- the state ---- */
+
+static int make_state(struct api_request *rq, struct api_write *op, struct tt_object *ret_state,
+                      struct tt_err *err)
+{
+    struct tt_str subresource = rq->path.subresource;
+    struct tt_issues found;
+    if (rq->path.name.len > NAME_SIZE_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the name of a state has at most %d characters",
+                       (int)NAME_SIZE_MAX);
+    }
+    rq->path.subresource = TT_STR("");
+    int r = api_write_authorise(rq, op, TT_VERB_CREATE, err);
+    rq->path.subresource = subresource;
+    if (r) {
+        return r;
+    }
+    struct tt_arena *scratch = rq->worker->scratch;
+    struct tt_object state = {.kind = rq->kind, .arena = scratch, .doc = tt_json_new(scratch)};
+    state.root =
+        TT_JSON_BUILD(state.doc, "{metadata: {name: %}, status: {}}", TT_IN(rq->path.name));
+    if (!state.root) {
+        return api_no_memory(err);
+    }
+    yyjson_mut_doc_set_root(state.doc, state.root);
+    tt_issues_init(&found, scratch);
+    r = tt_object_adopt(&state, TT_FIELDS_STRICT, &found, err);
+    *ret_state = state;
+    return r;
+}
+
+/* Forgets what an attempt before decided. */
+static int load_state(struct api_request *rq, struct api_write *op, struct tt_object *ret_state,
+                      struct tt_err *err)
+{
+    op->action = API_WRITE_NOTHING;
+    op->shown = TT_STR("");
+    op->answers_status = true;
+    op->http_status = 200;
+    op->old_revision = 0;
+    tt_arena_hold_secret(rq->worker->scratch);
+    return tt_version_get(op->admission.version, rq->key) ? api_write_load(rq, op, ret_state, err)
+                                                          : make_state(rq, op, ret_state, err);
+}
+
+static int save_state(struct api_request *rq, struct api_write *op, struct tt_object *state,
+                      struct tt_err *err)
+{
+    bool is_new = op->old_revision == 0;
+    int r = is_new ? api_write_new_object(rq, op, state, NULL, err)
+                   : api_write_encode(rq, op, state, err);
+    op->action = API_WRITE_PUT;
+    op->http_status = 200;
+    op->name = rq->path.name;
+    op->uid = api_write_keep(rq, tt_object_uid(state));
+    return r;
+}
+
+/* ---- room ---- */
+
+/* Bytes of the state's own revisions, which make room for the next one. */
+static int own_size(struct api_request *rq, const struct api_write *op,
+                    const struct tt_object *state, uint64_t *ret_size, struct tt_err *err)
+{
+    size_t i, count;
+    yyjson_mut_val *name;
+    uint64_t size = 0;
+    yyjson_mut_arr_foreach(tt_json_mut_get(state->root, "status.revisions"), i, count, name)
+    {
+        struct tt_str key;
+        int r =
+            terraform_revision_key(rq, rq->worker->scratch, tt_json_mut_str_of(name), &key, err);
+        if (r) {
+            return r;
+        }
+        const struct tt_item *item = tt_version_get(op->admission.version, key);
+        size += item ? item->value.bytes.len : 0;
+    }
+    *ret_size = size;
+    return TT_OK;
+}
+
+/* May it become so large? Who has a lock was told before. */
+static int check_room(struct api_request *rq, const struct api_write *op,
+                      const struct tt_object *state, uint64_t size, struct terraform_room *ret_room,
+                      struct tt_err *err)
+{
+    uint64_t own = 0;
+    int r = terraform_room_look(&op->admission, ret_room, err);
+    if (r || tt_json_mut_get_str(state->root, "status.lock.id").len > 0) {
+        return r;
+    }
+    r = own_size(rq, op, state, &own, err);
+    return r ? r : terraform_room_check(ret_room, own == 0, size - tt_u64_min(size, own), err);
+}
+
+/* ---- the lock ---- */
+
+/* As Terraform names the members (statemgr.LockInfo), and as we do. */
+static const struct {
+    const char *theirs, *ours; /* names of the same member */
+} lock_members[] = {
+    {"ID", "id"},           {"Operation", "operation"}, {"Info", "info"}, {"Who", "who"},
+    {"Version", "version"}, {"Created", "created"},     {"Path", "path"},
+};
+
+/* 423 with the holder. */
+static int tell_holder(struct api_request *rq, struct api_write *op, const struct tt_object *state,
+                       struct tt_err *err)
+{
+    yyjson_mut_val *lock = tt_json_mut_get(state->root, "status.lock");
+    struct tt_json_writer w;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 2 * LOCK_SIZE_MAX);
+    tt_json_begin(&w, &text);
+    tt_json_object(&w, NULL);
+    for (size_t i = 0; i < sizeof lock_members / sizeof lock_members[0]; i++) {
+        tt_json_str(&w, lock_members[i].theirs, tt_json_mut_get_str(lock, lock_members[i].ours));
+    }
+    tt_json_object_end(&w);
+    op->shown = tt_buf_ok(&text) ? api_write_keep(rq, tt_buf_view(&text)) : TT_STR("");
+    op->shown_splice = 1;
+    op->old_revision = 0; /* none is shown */
+    op->answers_status = false;
+    op->http_status = LOCKED;
+    rq->format = API_FORMAT_JSON;
+    return op->shown.len > 0 ? TT_OK : api_no_memory(err);
+}
+
+/* Nobody has locked it, or whoever knows this ID. */
+static bool is_open_to(const struct tt_object *state, struct tt_str id)
+{
+    struct tt_str held = tt_json_mut_get_str(state->root, "status.lock.id");
+    return held.len == 0 || tt_str_eq(held, id);
+}
+
+static int read_lock(struct api_request *rq, const struct api_write *op, yyjson_mut_val **ret_lock,
+                     struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    if (op->body.len > LOCK_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "a lock is described in %d bytes at most",
+                       (int)LOCK_SIZE_MAX);
+    }
+    int r =
+        tt_json_parse(rq->worker->scratch, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    *ret_lock = r ? NULL : yyjson_mut_doc_get_root(doc);
+    if (r == TT_OK && tt_json_mut_get_str(*ret_lock, "ID").len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the body names no lock: {\"ID\": \"…\"}");
+    }
+    return r;
+}
+
+/* By our clock: theirs may be anything, and Terraform reads no lock without a time. */
+static bool set_lock(const struct api_write *op, const struct tt_object *state,
+                     yyjson_mut_val *wanted, struct tt_str holder)
+{
+    char now[TT_TIME_TEXT_SIZE];
+    size_t size = tt_time_format(op->admission.now_ms, now);
+    yyjson_mut_val *lock = yyjson_mut_obj(state->doc);
+    bool ok = lock != NULL;
+    for (size_t i = 0; ok && i < sizeof lock_members / sizeof lock_members[0]; i++) {
+        struct tt_str value = tt_json_mut_get_str(wanted, lock_members[i].theirs);
+        ok = value.len == 0 ||
+             tt_json_put_str(state->doc, lock, tt_str_c(lock_members[i].ours), value);
+    }
+    return ok && tt_json_put_str(state->doc, lock, TT_STR("created"), tt_str(now, size)) &&
+           tt_json_put_str(state->doc, lock, TT_STR("holder"), holder) &&
+           tt_json_set(state->doc, state->root, "status.lock", lock);
+}
+
+static int admit_lock(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct terraform_room room;
+    yyjson_mut_val *wanted = NULL;
+    struct tt_object state = {.root = NULL};
+    int r = read_lock(rq, op, &wanted, err);
+    r = r ? r : load_state(rq, op, &state, err);
+    if (r) {
+        return r;
+    }
+    struct tt_str held = tt_json_mut_get_str(state.root, "status.lock.id");
+    if (held.len > 0) { /* its own: the answer to a first try was lost */
+        return is_open_to(&state, tt_json_mut_get_str(wanted, "ID"))
+                   ? TT_OK
+                   : tell_holder(rq, op, &state, err);
+    }
+    r = check_room(rq, op, &state, TERRAFORM_PACKED_SIZE_MAX, &room, err);
+    if (r) {
+        return r;
+    }
+    return set_lock(op, &state, wanted, rq->subject.user) ? save_state(rq, op, &state, err)
+                                                          : api_no_memory(err);
+}
+
+int terraform_handle_lock(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    int r = api_write_new_json(rq, admit_lock, &op, err);
+    return r ? r : api_write_start(rq, op, err);
+}
+
+static int admit_unlock(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    yyjson_mut_val *named = NULL;
+    struct tt_object state = {.root = NULL};
+    /* `terraform force-unlock` does not say which lock it means. */
+    bool is_forced = op->body.len == 0;
+    int r = is_forced ? TT_OK : read_lock(rq, op, &named, err);
+    if (r == TT_OK && !tt_version_get(op->admission.version, rq->key)) {
+        return api_not_found(rq, rq->path.name, err);
+    }
+    r = r ? r : load_state(rq, op, &state, err);
+    if (r) {
+        return r;
+    }
+    if (!is_forced && !is_open_to(&state, tt_json_mut_get_str(named, "ID"))) {
+        return tell_holder(rq, op, &state, err);
+    }
+    return tt_json_remove_path(state.root, "status.lock") ? save_state(rq, op, &state, err)
+                                                          : TT_OK; /* it was given back before */
+}
+
+int terraform_handle_unlock(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    int r = api_write_new_json(rq, admit_unlock, &op, err);
+    return r ? r : api_write_start(rq, op, err);
+}
+
+/* ---- what is written ---- */
+
+/* The revision without its metadata, as text: each attempt begins with it. */
+static int write_body(struct api_request *rq, struct tt_str state, struct tt_str *ret_body,
+                      struct tt_err *err)
+{
+    struct terraform_head head;
+    struct tt_str packed;
+    struct tt_json_writer w;
+    unsigned char digest[DIGEST_SIZE];
+    char digest_text[2 * DIGEST_SIZE + 1];
+    tt_arena_hold_secret(rq->arena);
+    int r = terraform_head_read(rq->arena, state, &head, err);
+    r = r ? r : terraform_pack(rq->arena, state, &packed, err);
+    if (r) {
+        return r;
+    }
+    int ok = EVP_Digest(state.ptr, state.len, digest, NULL, EVP_sha256(), NULL);
+    TT_ASSERT(ok == 1);                                      /* SHA-256 over memory cannot fail */
+    (void)tt_hex_encode(digest, sizeof digest, digest_text); /* fixed size */
+    struct tt_buf *text = &rq->worker->text;
+    tt_buf_reset(text);
+    tt_json_begin(&w, text);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "state", rq->path.name);
+    tt_json_i64(&w, "serial", head.serial);
+    tt_json_str(&w, "lineage", head.lineage);
+    tt_json_str(&w, "terraformVersion", head.version);
+    tt_json_i64(&w, "resources", head.resource_count);
+    tt_json_u64(&w, "size", state.len);
+    tt_json_c(&w, "digest", digest_text);
+    tt_json_str(&w, "writer", rq->subject.user);
+    tt_json_str(&w, "content", packed);
+    tt_json_object_end(&w);
+    *ret_body = tt_buf_ok(text) ? api_write_keep(rq, tt_buf_view(text)) : TT_STR("");
+    return ret_body->len > 0 ? TT_OK : api_no_memory(err);
+}
+
+/* The name joins the list, and the oldest leave it with their rows. */
+static int turn_over(struct api_request *rq, struct api_write *op, const struct tt_object *state,
+                     struct tt_str name, struct tt_err *err)
+{
+    yyjson_mut_val *names = tt_json_mut_get(state->root, "status.revisions");
+    struct terraform_room room;
+    int r = check_room(rq, op, state, op->body.len, &room, err);
+    if (r) {
+        return r;
+    }
+    size_t max = terraform_room_revisions(&room);
+    if (!names) {
+        names = yyjson_mut_arr(state->doc);
+        if (!names || !tt_json_set(state->doc, state->root, "status.revisions", names)) {
+            return api_no_memory(err);
+        }
+    }
+    for (size_t i = 0; r == TT_OK && i < DROPPED_MAX && yyjson_mut_arr_size(names) >= max; i++) {
+        struct tt_txn_op drop = {.kind = TT_OP_DELETE};
+        struct tt_str oldest = tt_json_mut_str_of(yyjson_mut_arr_remove_first(names));
+        r = terraform_revision_key(rq, rq->worker->scratch, oldest, &drop.key, err);
+        r = r ? r : tt_admission_also(&op->admission, &drop, err);
+    }
+    if (r) {
+        return r;
+    }
+    return yyjson_mut_arr_add_strncpy(state->doc, names, name.ptr, name.len) ? TT_OK
+                                                                             : api_no_memory(err);
+}
+
+static int describe(struct api_write *op, const struct tt_object *state,
+                    const struct tt_object *revision, struct tt_err *err)
+{
+    static const char *const same[] = {"serial", "lineage", "terraformVersion", "resources", "size",
+                                       "digest", "writer"};
+    yyjson_mut_val *status = tt_json_mut_get(state->root, "status");
+    char now[TT_TIME_TEXT_SIZE];
+    size_t size = tt_time_format(op->admission.now_ms, now);
+    bool ok = tt_json_put_str(state->doc, status, TT_STR("written"), tt_str(now, size));
+    for (size_t i = 0; ok && i < sizeof same / sizeof same[0]; i++) {
+        yyjson_mut_val *value = tt_json_mut_get(revision->root, same[i]);
+        (void)tt_json_remove(status, tt_str_c(same[i])); /* absent is fine */
+        ok = !value ||
+             tt_json_put(state->doc, status, tt_str_c(same[i]), tt_json_copy(state->doc, value));
+    }
+    return ok ? TT_OK : api_no_memory(err);
+}
+
+/* The revision is written with the state, which owns it. */
+static int add_revision(struct api_request *rq, struct api_write *op, const struct tt_object *state,
+                        struct tt_object *revision, struct tt_str name, struct tt_err *err)
+{
+    char uid[TT_UUID_TEXT_SIZE];
+    struct tt_buf *text = &rq->worker->text;
+    struct tt_txn_op put = {.kind = TT_OP_PUT, .value = {.codec = TT_CODEC_JSON}};
+    yyjson_mut_val *metadata = TT_JSON_BUILD(
+        revision->doc,
+        "{name: %, ownerReferences: [{apiVersion: %, kind: %, name: %, uid: %, controller: true}]}",
+        TT_IN(name), TT_IN(TERRAFORM_VERSION), TT_IN("TerraformState"), TT_IN(rq->path.name),
+        TT_IN(tt_object_uid(state)));
+    if (!metadata || !tt_json_set(revision->doc, revision->root, "metadata", metadata)) {
+        return api_no_memory(err);
+    }
+    api_write_new_uid(rq, uid);
+    op->admission.reviews = NULL; /* no webhook hears of states: they are full of secrets */
+    const struct tt_object_create params = {
+        .ns = rq->path.ns, .now_ms = op->admission.now_ms, .uid = uid, .name_suffix = ""};
+    op->admission.causes = api_request_causes(rq);
+    int r = op->admission.causes ? tt_admit_create(&op->admission, revision, &params, err)
+                                 : api_no_memory(err);
+    tt_buf_reset(text);
+    r = r ? r : tt_object_encode(revision, text, &put.value.splice, err);
+    r = r ? r : terraform_revision_key(rq, rq->worker->scratch, name, &put.key, err);
+    if (r) {
+        return r;
+    }
+    const char *copy = tt_arena_strndup(rq->worker->scratch, text->ptr, text->len);
+    if (!copy) {
+        return api_no_memory(err);
+    }
+    put.value.bytes = tt_str(copy, text->len);
+    r = tt_value_seal(rq->worker->api->config.sealer, rq->worker->scratch, put.key, &put.value,
+                      err);
+    return r ? r : tt_admission_also(&op->admission, &put, err);
+}
+
+static int read_revision(struct api_request *rq, const struct api_write *op,
+                         struct tt_object *ret_revision, struct tt_err *err)
+{
+    struct tt_issues found;
+    const struct tt_kind *kind =
+        tt_kinds_kind(rq->kinds, TT_STR(TERRAFORM_VERSION), TT_STR("TerraformStateRevision"));
+    tt_issues_init(&found, rq->worker->scratch);
+    return tt_object_decode(kind, op->body, TT_FIELDS_STRICT, &found, ret_revision, err);
+}
+
+static int admit_write(struct api_request *rq, struct api_write *op, struct tt_err *err)
+{
+    struct tt_object state = {.root = NULL}, revision = {.root = NULL};
+    int r = load_state(rq, op, &state, err);
+    r = r ? r : read_revision(rq, op, &revision, err);
+    if (r) {
+        return r;
+    }
+    if (!is_open_to(&state, rq->query.lock_id)) {
+        return tell_holder(rq, op, &state, err);
+    }
+    if (tt_str_eq(tt_json_mut_get_str(state.root, "status.digest"),
+                  tt_json_mut_get_str(revision.root, "digest"))) {
+        return TT_OK; /* the answer to a first try was lost */
+    }
+    /* Names go up, also behind a restore and when the state is made anew. */
+    const char *name = tt_arena_printf(rq->worker->scratch, "%.*s-%llu", TT_STR_ARG(rq->path.name),
+                                       (unsigned long long)op->seen_revision);
+    if (!name) {
+        return api_no_memory(err);
+    }
+    r = turn_over(rq, op, &state, tt_str_c(name), err);
+    r = r ? r : describe(op, &state, &revision, err);
+    r = r ? r : save_state(rq, op, &state, err);
+    return r ? r : add_revision(rq, op, &state, &revision, tt_str_c(name), err);
+}
+
+int terraform_handle_write(struct api_request *rq, struct tt_err *err)
+{
+    struct api_write *op = NULL;
+    int r = api_write_new(rq, &op, err);
+    r = r ? r : write_body(rq, rq->http->body, &op->body, err);
+    if (r) {
+        return r;
+    }
+    op->admit = admit_write;
+    return api_write_start(rq, op, err);
+}

@@ -1,0 +1,114 @@
+/* Activities: objects of kind Activity, so that clients find out about a wrong name. The work
+ * itself are Tasks whose resource is the activity's ARN (task.c). */
+#include "api/stepfunctions/call.h"
+
+#define MISSING "ActivityDoesNotExist"
+
+static void tell_it(struct states_call *call, const char *template)
+{
+    states_tell(call,
+                TT_JSON_BUILD(call->doc, template, TT_IN(call->arn), TT_IN(call->title),
+                              TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
+}
+
+/* Once more is the same. */
+static void create_heard(struct states_call *call)
+{
+    if (call->http_status == 201 || call->http_status == 200) {
+        states_tell(
+            call, TT_JSON_BUILD(call->doc, "{activityArn: %, creationDate: %}", TT_IN(call->arn),
+                                TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
+    } else if (call->http_status == 409) {
+        const struct states_question question = {
+            .plural = "activities", .name = call->name, .next = create_heard};
+        states_ask(call, &question);
+    } else {
+        states_refuse(call);
+    }
+}
+
+static void create(struct states_call *call)
+{
+    call->title = states_text(call, "name");
+    if (!states_check_name(call, call->title)) {
+        return;
+    }
+    call->name = states_object_name(call, call->title, TT_STR(""));
+    call->arn = tt_workflow_arn(call->arena, "activity", call->title);
+    bool is_titled = !tt_str_eq(call->name, call->title);
+    const struct states_question question = {
+        .method = TT_HTTP_POST,
+        .plural = "activities",
+        .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: {title: %?, tags: %}}",
+                              TT_IN(call->name), TT_IN(is_titled ? call->title : TT_STR("")),
+                              TT_IN(states_tags(call))),
+        .next = create_heard};
+    states_ask(call, &question);
+}
+
+static void describe_heard(struct states_call *call)
+{
+    if (call->http_status == 200) {
+        tell_it(call, "{activityArn: %, name: %, creationDate: %}");
+    } else if (call->http_status == 404) {
+        states_missing(call, MISSING);
+    } else {
+        states_refuse(call);
+    }
+}
+
+void states_ask_activity(struct states_call *call, enum tt_http_method method,
+                         void (*next)(struct states_call *call))
+{
+    if (states_title(call, "activityArn", "activity", MISSING)) {
+        const struct states_question question = {
+            .method = method,
+            .plural = "activities",
+            .name = states_object_name(call, call->title, TT_STR("")),
+            .next = next};
+        states_ask(call, &question);
+    }
+}
+
+static void describe(struct states_call *call)
+{
+    states_ask_activity(call, TT_HTTP_GET, describe_heard);
+}
+
+static void delete (struct states_call *call)
+{
+    states_ask_activity(call, TT_HTTP_DELETE, states_tell_deleted);
+}
+
+static bool add_listed(const struct states_call *call, yyjson_val *activity, yyjson_mut_val *list)
+{
+    struct tt_str title = tt_workflow_title(activity);
+    return yyjson_mut_arr_append(
+        list, TT_JSON_BUILD(call->doc, "{activityArn: %, name: %, creationDate: %}",
+                            TT_IN(tt_workflow_arn(call->arena, "activity", title)), TT_IN(title),
+                            TT_IN(states_time(call, activity, "metadata.creationTimestamp"))));
+}
+
+static void list_heard(struct states_call *call)
+{
+    states_tell_list(call, "activities", add_listed);
+}
+
+static void list(struct states_call *call)
+{
+    TT_AUTO_BUF struct tt_buf query;
+    tt_buf_init(&query, 4096);
+    if (states_page(call, STATES_TOKEN_MAX, &query)) {
+        const struct states_question question = {
+            .plural = "activities", .part = query.ptr, .next = list_heard};
+        states_ask(call, &question);
+    }
+}
+
+const struct states_operation states_activity_operations[] = {
+    {"CreateActivity", create},
+    {"DescribeActivity", describe},
+    {"DeleteActivity", delete},
+    {"ListActivities", list},
+    {NULL, NULL},
+};

@@ -1,0 +1,316 @@
+/* Happy path: X-Amz-Target → operation; its questions go the way of all requests (api_ask), and
+ * what comes back is parsed once and handed to whoever waits for it. Failure: what is told about a
+ * request before it is known what it wants comes here as well, and is said in the same form. */
+#include "api/stepfunctions/call.h"
+#include "api/auth/signature.h"
+#include "api/stepfunctions/states.h"
+#include "api/stepfunctions/work.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { PATH_SIZE_MAX = 8 << 10, BODY_PADDING = 64, PAGE_MAX = 1000, PAGE_DEFAULT = 100 };
+#define CONTENT_TYPE "application/x-amz-json-1.0"
+#define TARGET       "AWSStepFunctions."
+#define ACCOUNT      "system:serviceaccount:"
+
+/* ---- answers ---- */
+
+static void tell(struct states_call *call, int http_status, yyjson_mut_val *value)
+{
+    struct tt_buf *text = &call->rq->worker->text;
+    tt_buf_reset(text);
+    if (value != NULL) {
+        tt_json_mut_write(text, value);
+    }
+    if (value == NULL || !tt_buf_ok(text)) {
+        api_tell(
+            call->rq, 500, CONTENT_TYPE,
+            TT_STR("{\"__type\":\"InternalFailure\",\"message\":\"the answer is too large\"}"));
+        return;
+    }
+    api_tell(call->rq, http_status, CONTENT_TYPE, tt_buf_view(text));
+}
+
+void states_tell(struct states_call *call, yyjson_mut_val *result)
+{
+    tell(call, 200, result);
+}
+
+static void fail(struct states_call *call, int http_status, const char *type, struct tt_str message)
+{
+    tell(call, http_status,
+         TT_JSON_BUILD(call->doc, "{__type: %, message: %}", TT_IN(type), TT_IN(message)));
+}
+
+void states_fail(struct states_call *call, const char *type, const char *fmt, ...)
+{
+    TT_AUTO_BUF struct tt_buf message;
+    va_list args;
+    tt_buf_init(&message, 64 << 10);
+    va_start(args, fmt);
+    tt_buf_vprintf(&message, fmt, args);
+    va_end(args);
+    fail(call, 400, type, tt_buf_view(&message));
+}
+
+void states_refuse(struct states_call *call)
+{
+    static const struct {
+        int from;         /* status of our API */
+        int to;           /* of Step Functions */
+        const char *type; /* likewise */
+    } errors[] = {{401, 400, "UnrecognizedClientException"},
+                  {403, 400, "AccessDeniedException"},
+                  {404, 400, "ResourceNotFound"},
+                  {409, 400, "ConflictException"},
+                  {429, 400, "ThrottlingException"},
+                  {500, 500, "InternalFailure"},
+                  {503, 503, "ServiceUnavailable"},
+                  {504, 503, "ServiceUnavailable"}};
+    struct tt_str message = tt_json_get_str(call->out, "message");
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        if (errors[i].from == call->http_status) {
+            fail(call, errors[i].to, errors[i].type, message);
+            return;
+        }
+    }
+    fail(call, 400, "ValidationException", message);
+}
+
+void states_tell_deleted(struct states_call *call)
+{
+    if (call->http_status == 200 || call->http_status == 404) {
+        states_tell(call, yyjson_mut_obj(call->doc));
+    } else {
+        states_refuse(call);
+    }
+}
+
+void states_tell_list(struct states_call *call, const char *name,
+                      bool (*add)(const struct states_call *call, yyjson_val *object,
+                                  yyjson_mut_val *list))
+{
+    size_t i, count;
+    yyjson_val *object;
+    yyjson_mut_val *list = yyjson_mut_arr(call->doc);
+    bool is_good = list != NULL;
+    if (call->http_status != 200) {
+        states_refuse(call);
+        return;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(call->out, "items"), i, count, object)
+    {
+        is_good = is_good && add(call, object, list);
+    }
+    yyjson_mut_val *result = TT_JSON_BUILD(call->doc, "{nextToken: %?}",
+                                           TT_IN(tt_json_get_str(call->out, "metadata.continue")));
+    is_good = is_good && tt_json_put(call->doc, result, tt_str_c(name), list);
+    states_tell(call, is_good ? result : NULL);
+}
+
+/* ---- questions ---- */
+
+static struct tt_str body_of(const struct states_call *call, yyjson_mut_val *body)
+{
+    struct tt_buf *text = &call->rq->worker->text;
+    tt_buf_reset(text);
+    if (body != NULL) {
+        tt_json_mut_write(text, body);
+    }
+    char *copy = tt_buf_ok(text) ? tt_arena_alloc(call->arena, text->len + BODY_PADDING) : NULL;
+    if (copy == NULL) {
+        return TT_STR_NONE;
+    }
+    memset(copy + text->len, 0, BODY_PADDING);
+    if (text->len > 0) {
+        memcpy(copy, text->ptr, text->len);
+    }
+    return tt_str(copy, text->len);
+}
+
+void states_ask(struct states_call *call, const struct states_question *question)
+{
+    struct tt_http_request *http = tt_arena_alloc(call->arena, sizeof *http);
+    struct tt_str part = tt_str_c(question->part != NULL ? question->part : "");
+    struct tt_str body = body_of(call, question->body);
+    char *path =
+        tt_arena_printf(call->arena, "/apis/workflow.tutti.dev/v1/namespaces/%.*s/%s%s%.*s%.*s",
+                        TT_STR_ARG(call->ns), question->plural, question->name.len > 0 ? "/" : "",
+                        TT_STR_ARG(question->name), TT_STR_ARG(part));
+    if (http == NULL || path == NULL || body.ptr == NULL) {
+        states_fail(call, "ValidationException", "the request is too large");
+        return;
+    }
+    struct tt_str rest = tt_str_c(path), target;
+    (void)tt_str_cut(&rest, '?', &target); /* never NULL here */
+    bool is_patch = question->method == TT_HTTP_PATCH;
+    *http =
+        (struct tt_http_request){.method = question->method,
+                                 .path = target,
+                                 .query = rest,
+                                 .content_type = is_patch ? TT_STR("application/merge-patch+json")
+                                                          : TT_STR("application/json"),
+                                 .body = body};
+    if (question->is_brief) {
+        http->accept = TT_STR("application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1");
+    }
+    call->next = question->next;
+    api_ask(call->rq, http);
+}
+
+static void hear(struct api_request *rq, int http_status, struct tt_str body)
+{
+    struct states_call *call = rq->told;
+    yyjson_doc *doc = NULL;
+    if (call == NULL) { /* before anything was asked */
+        call = tt_arena_alloc(rq->arena, sizeof *call);
+        yyjson_mut_doc *own = tt_json_new(rq->arena);
+        if (call == NULL || own == NULL) {
+            api_tell(rq, 503, CONTENT_TYPE, TT_STR("{\"__type\":\"ServiceUnavailable\"}"));
+            return;
+        }
+        *call =
+            (struct states_call){.rq = rq, .arena = rq->arena, .doc = own, .next = states_refuse};
+    }
+    int r = tt_json_read(rq->arena, body, &doc, NULL);
+    call->http_status = http_status;
+    call->out = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    call->next(call);
+}
+
+/* ---- the beginning ---- */
+
+static const struct states_operation *find(struct tt_str target)
+{
+    static const struct states_operation *const lists[] = {
+        states_machine_operations,   states_version_operations,  states_alias_operations,
+        states_execution_operations, states_activity_operations, states_task_operations,
+        states_tag_operations,       states_trial_operations};
+    if (!tt_str_starts(target, TT_STR(TARGET))) {
+        return NULL;
+    }
+    struct tt_str name = tt_str_skip(target, sizeof TARGET - 1);
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (const struct states_operation *at = lists[i]; at->name != NULL; at++) {
+            if (tt_str_eq_c(name, at->name)) {
+                return at;
+            }
+        }
+    }
+    return NULL;
+}
+
+static int begin(struct api_request *rq, struct tt_err *err)
+{
+    struct states_call *call = tt_arena_alloc(rq->arena, sizeof *call);
+    struct tt_str target = tt_signature_header(rq->http, TT_STR("x-amz-target"));
+    struct tt_str user = rq->subject.user, body = rq->http->body, ns;
+    yyjson_mut_doc *made = tt_json_new(rq->arena);
+    yyjson_doc *doc = NULL;
+    if (call == NULL || made == NULL) {
+        return api_no_memory(err);
+    }
+    TT_ASSERT(tt_str_starts(user, TT_STR(ACCOUNT))); /* signatures are of nobody else */
+    user = tt_str_skip(user, sizeof ACCOUNT - 1);
+    (void)tt_str_cut(&user, ':', &ns); /* never NULL here */
+    *call = (struct states_call){.rq = rq, .arena = rq->arena, .doc = made, .ns = ns};
+    rq->told = call;
+    const struct states_operation *operation = find(target);
+    if (operation == NULL) {
+        states_fail(call, "UnknownOperationException", "there is no operation %.*s",
+                    TT_STR_ARG(tt_str_head(target, 100)));
+        return TT_OK;
+    }
+    int r = tt_json_read(rq->arena, body.len > 0 ? body : TT_STR("{}"), &doc, err);
+    call->in = yyjson_doc_get_root(doc);
+    if (r != TT_OK || !yyjson_is_obj(call->in)) {
+        states_fail(call, "SerializationException", "the body is no JSON object");
+        return TT_OK;
+    }
+    operation->begin(call);
+    return TT_OK;
+}
+
+static void free_state(void *state)
+{
+    states_work_free(state);
+}
+
+const struct api_dialect tt_states_dialect = {begin, hear, free_state};
+
+/* ---- what clients send and get ---- */
+
+struct tt_str states_text(const struct states_call *call, const char *member)
+{
+    struct tt_str text = tt_json_str_of(yyjson_obj_get(call->in, member));
+    return text.ptr != NULL ? text : TT_STR("");
+}
+
+bool states_page_size(struct states_call *call, size_t *ret_size)
+{
+    int64_t limit = tt_json_get_i64(call->in, "maxResults", 0);
+    if (limit < 0 || limit > PAGE_MAX) {
+        states_fail(call, "ValidationException",
+                    "1 validation error detected: Value '%" PRId64
+                    "' at 'maxResults' failed to satisfy constraint: Member must have value less "
+                    "than or equal to %d",
+                    limit, PAGE_MAX);
+        return false;
+    }
+    *ret_size = limit > 0 ? (size_t)limit : PAGE_DEFAULT;
+    return true;
+}
+
+bool states_page(struct states_call *call, size_t token_max, struct tt_buf *query)
+{
+    size_t limit = 0;
+    struct tt_str token = states_text(call, "nextToken");
+    if (!states_page_size(call, &limit)) {
+        return false;
+    }
+    if (token.len > token_max || (token.len == 0 && yyjson_obj_get(call->in, "nextToken"))) {
+        states_fail(call, "ValidationException",
+                    "1 validation error detected: Value '%.*s' at 'nextToken' failed to satisfy "
+                    "constraint: Member must have length %s than or equal to %zu",
+                    TT_STR_ARG(token), token.len == 0 ? "greater" : "less",
+                    token.len == 0 ? 1 : token_max);
+        return false;
+    }
+    for (size_t i = 0; i < token.len; i++) { /* of base64url: it becomes a part of a query */
+        char c = token.ptr[i];
+        if (c != '-' && c != '_' && c != '=' && !isalnum((unsigned char)c)) {
+            states_fail(call, "InvalidToken", "Invalid Token: '%.*s'", TT_STR_ARG(token));
+            return false;
+        }
+    }
+    tt_buf_printf(query, "?limit=%zu", limit);
+    if (token.len > 0) {
+        tt_buf_printf(query, "&continue=%.*s", TT_STR_ARG(token));
+    }
+    return true;
+}
+
+yyjson_mut_val *states_time_ms(const struct states_call *call, uint64_t wall_ms)
+{
+    char text[32];
+    int size =
+        snprintf(text, sizeof text, "%" PRIu64 ".%03u", wall_ms / 1000, (unsigned)(wall_ms % 1000));
+    return yyjson_mut_rawncpy(call->doc, text, (size_t)size);
+}
+
+yyjson_mut_val *states_time(const struct states_call *call, yyjson_val *object, const char *dotted)
+{
+    uint64_t wall_ms = 0;
+    return tt_time_parse(tt_json_get_str(object, dotted), &wall_ms) ? states_time_ms(call, wall_ms)
+                                                                    : NULL;
+}
+
+yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *value)
+{
+    struct tt_buf *text = &call->rq->worker->text;
+    tt_buf_reset(text);
+    tt_json_write(text, value);
+    return tt_buf_ok(text) ? yyjson_mut_strncpy(call->doc, text->ptr, text->len) : NULL;
+}

@@ -1,0 +1,126 @@
+/* Which events of executions are logged: loggingConfiguration of clients, spec.logging of objects.
+ * There are no log groups: the one that is named stands in each line, and need not exist. */
+#include "api/stepfunctions/call.h"
+
+#define WRONG "InvalidLoggingConfiguration"
+
+static const char *const levels[][2] = {
+    {"OFF", "Off"}, {"ALL", "All"}, {"ERROR", "Error"}, {"FATAL", "Fatal"}};
+enum { LEVELS = sizeof levels / sizeof levels[0], ARN_SIZE_MAX = 256 };
+
+static yyjson_val *given(const struct states_call *call)
+{
+    return yyjson_obj_get(call->in, "loggingConfiguration");
+}
+
+/* Which row is it in this column? LEVELS: none. */
+static size_t find_level(struct tt_str level, size_t column)
+{
+    size_t i = 0;
+    while (i < LEVELS && level.len > 0 && !tt_str_eq_c(level, levels[i][column])) {
+        i++;
+    }
+    return i;
+}
+
+bool states_check_logging(struct states_call *call)
+{
+    struct tt_str level = tt_json_get_str(given(call), "level");
+    yyjson_val *destinations = yyjson_obj_get(given(call), "destinations"), *destination;
+    size_t i, count = yyjson_arr_size(destinations), at = find_level(level, 0);
+    if (at == LEVELS) {
+        states_fail(call, "ValidationException",
+                    "1 validation error detected: Value '%.*s' at 'loggingConfiguration.level' "
+                    "failed to satisfy constraint: Member must satisfy enum value set: [ALL, "
+                    "FATAL, ERROR, OFF]",
+                    TT_STR_ARG(level));
+        return false;
+    }
+    if (count > 1 || (count == 0 && at > 0)) {
+        states_fail(call, WRONG,
+                    "Invalid Logging Configuration: Must specify exactly one Log Destination.");
+        return false;
+    }
+    yyjson_arr_foreach(destinations, i, count, destination)
+    {
+        struct tt_str arn = tt_json_get_str(destination, "cloudWatchLogsLogGroup.logGroupArn");
+        if (arn.len == 0 || arn.len > ARN_SIZE_MAX) {
+            states_fail(call, WRONG,
+                        "Invalid Logging Configuration: the ARN of the log group has 1 to %d "
+                        "characters",
+                        ARN_SIZE_MAX);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* As objects have it; NULL: no memory. */
+static yyjson_mut_val *read_given(const struct states_call *call)
+{
+    yyjson_val *logging = given(call), *destination;
+    yyjson_val *destinations = yyjson_obj_get(logging, "destinations");
+    yyjson_mut_val *list = yyjson_mut_arr(call->doc);
+    size_t i, count;
+    yyjson_mut_val *made =
+        TT_JSON_BUILD(call->doc, "{level: %, includeExecutionData: %}",
+                      TT_IN(levels[find_level(tt_json_get_str(logging, "level"), 0)][1]),
+                      TT_IN((bool)yyjson_is_true(yyjson_obj_get(logging, "includeExecutionData"))));
+    bool is_good = made != NULL && list != NULL;
+    yyjson_arr_foreach(destinations, i, count, destination)
+    {
+        struct tt_str arn = tt_json_get_str(destination, "cloudWatchLogsLogGroup.logGroupArn");
+        is_good = is_good && yyjson_mut_arr_add_strncpy(call->doc, list, arn.ptr, arn.len);
+    }
+    return is_good && (destinations == NULL ||
+                       tt_json_put(call->doc, made, TT_STR("destinations"), list))
+               ? made
+               : NULL;
+}
+
+bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec)
+{
+    yyjson_mut_val *logging = tt_json_member(spec, TT_STR("logging"));
+    return logging == NULL || tt_json_member(logging, TT_STR("destinations")) != NULL ||
+           tt_json_put(call->doc, logging, TT_STR("destinations"), yyjson_mut_null(call->doc));
+}
+
+yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_val *spec)
+{
+    return given(call) == NULL || tt_json_put(call->doc, spec, TT_STR("logging"), read_given(call))
+               ? spec
+               : NULL;
+}
+
+bool states_has_logging(const struct states_call *call, yyjson_val *machine)
+{
+    yyjson_val *there = tt_json_get(machine, "spec.logging");
+    return given(call) == NULL || there == NULL
+               ? given(call) == NULL && there == NULL
+               : tt_json_equal(read_given(call), yyjson_val_mut_copy(call->doc, there));
+}
+
+yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machine)
+{
+    yyjson_val *logging = tt_json_get(machine, "spec.logging"), *arn;
+    yyjson_val *destinations = yyjson_obj_get(logging, "destinations");
+    yyjson_mut_val *list = yyjson_mut_arr(call->doc);
+    size_t i, count;
+    size_t level = find_level(tt_json_get_str(logging, "level"), 1);
+    yyjson_mut_val *told =
+        TT_JSON_BUILD(call->doc, "{level: %, includeExecutionData: %}",
+                      TT_IN(levels[level < LEVELS ? level : 0][0]),
+                      TT_IN((bool)yyjson_is_true(yyjson_obj_get(logging, "includeExecutionData"))));
+    bool is_good = told != NULL && list != NULL;
+    yyjson_arr_foreach(destinations, i, count, arn)
+    {
+        is_good = is_good &&
+                  yyjson_mut_arr_append(
+                      list, TT_JSON_BUILD(call->doc, "{cloudWatchLogsLogGroup: {logGroupArn: %}}",
+                                          TT_IN(tt_json_str_of(arn))));
+    }
+    return is_good && (destinations == NULL ||
+                       tt_json_put(call->doc, told, TT_STR("destinations"), list))
+               ? told
+               : NULL;
+}

@@ -1,0 +1,92 @@
+/* Names as clients give them, and the ARNs that they use from then on. */
+#include "api/stepfunctions/call.h"
+
+enum { TITLE_SIZE_MAX = 80 };
+
+bool states_title(struct states_call *call, const char *member, const char *kind,
+                  const char *missing)
+{
+    struct tt_str arn = states_text(call, member), rest = arn, part;
+    call->arn = arn;
+    if (!tt_str_starts(arn, TT_STR("arn:"))) {
+        states_fail(call, "InvalidArn", "Invalid Arn: 'Invalid ARN prefix: %.*s'", TT_STR_ARG(arn));
+        return false;
+    }
+    if (tt_str_starts(arn, TT_STR(TT_ARN_PREFIX))) {
+        rest = tt_str_skip(arn, sizeof TT_ARN_PREFIX - 1);
+        if (tt_str_cut(&rest, ':', &part) && tt_str_eq_c(part, kind) && rest.len > 0) {
+            call->title = rest;
+            return true;
+        }
+    }
+    states_missing(call, missing);
+    return false;
+}
+
+void states_ask_chosen(struct states_call *call, const char *part,
+                       void (*next)(struct states_call *call))
+{
+    bool is_alias = call->alias.len > 0;
+    const struct states_question question = {
+        .plural = is_alias ? "statemachinealiases" : "statemachineversions",
+        .name = is_alias ? tt_workflow_alias_name(call->arena, call->machine, call->alias)
+                         : tt_workflow_version_name(call->arena, call->machine, call->version),
+        .part = part,
+        .next = next};
+    states_ask(call, &question);
+}
+
+bool states_choice(struct states_call *call, const char *member, const char *missing)
+{
+    if (!states_title(call, member, "stateMachine", missing)) {
+        return false;
+    }
+    const struct tt_workflow_choice choice = tt_workflow_choice(call->title);
+    if (choice.alias.len > 0 && !tt_workflow_is_alias(choice.alias)) {
+        states_missing(call, missing);
+        return false;
+    }
+    call->title = choice.title;
+    call->version = choice.version;
+    call->alias = choice.alias;
+    call->machine = states_object_name(call, choice.title, TT_STR(""));
+    return true;
+}
+
+void states_missing(struct states_call *call, const char *type)
+{
+    char words[100];
+    size_t used = 0;
+    for (const char *at = type; *at != '\0' && used + 2 < sizeof words; at++) {
+        if (*at >= 'A' && *at <= 'Z' && at != type) {
+            words[used++] = ' ';
+        }
+        words[used++] = *at;
+    }
+    words[used] = '\0';
+    states_fail(call, type, "%s: '%.*s'", words, TT_STR_ARG(call->arn));
+}
+
+bool states_check_name(struct states_call *call, struct tt_str title)
+{
+    static const char refused[] = " <>{}[]?*\"#%\\^|~`$&,;:/";
+    bool is_good = title.len > 0 && title.len <= TITLE_SIZE_MAX && tt_utf8_valid(title);
+    for (size_t i = 0; is_good && i < title.len; i++) {
+        unsigned char c = (unsigned char)title.ptr[i];
+        /* C1 controls are two bytes: 0xc2, then 0x80 to 0x9f */
+        bool is_control =
+            c < 0x20 || c == 0x7f ||
+            (c == 0xc2 && i + 1 < title.len && (unsigned char)title.ptr[i + 1] < 0xa0);
+        is_good = !is_control && strchr(refused, c) == NULL;
+    }
+    if (!is_good) {
+        states_fail(call, "InvalidName", "Invalid Name: '%.*s'", TT_STR_ARG(title));
+    }
+    return is_good;
+}
+
+struct tt_str states_object_name(const struct states_call *call, struct tt_str title,
+                                 struct tt_str salt)
+{
+    return tt_workflow_object_name(call->arena, title, salt);
+}

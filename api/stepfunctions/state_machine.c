@@ -1,0 +1,387 @@
+/* State machines: objects of kind StateMachine.
+ *
+ * What is asked for and cannot be had (traces, keys of one's own) is refused, never ignored. */
+#include "api/stepfunctions/call.h"
+
+#include <openssl/evp.h>
+
+#define MISSING "StateMachineDoesNotExist"
+
+static bool is_to_publish(const struct states_call *call)
+{
+    return yyjson_is_true(yyjson_obj_get(call->in, "publish"));
+}
+
+/* False: told that something is wanted that there is not. */
+static bool check_wishes(struct states_call *call)
+{
+    struct tt_str key = tt_json_get_str(call->in, "encryptionConfiguration.type");
+    if (yyjson_is_true(tt_json_get(call->in, "tracingConfiguration.enabled"))) {
+        states_fail(call, "InvalidTracingConfiguration", "there are no traces here");
+    } else if (key.len > 0 && !tt_str_eq_c(key, "AWS_OWNED_KEY")) {
+        states_fail(call, "InvalidEncryptionConfiguration", "there are no keys of customers here");
+    } else if (states_text(call, "versionDescription").len > 0 && !is_to_publish(call)) {
+        states_fail(call, "ValidationException",
+                    "Version description can only be set when publish is true");
+    } else {
+        return states_check_description(call, states_text(call, "versionDescription"),
+                                        "versionDescription") &&
+               states_check_logging(call);
+    }
+    return false;
+}
+
+/* ---- telling of one ---- */
+
+static const char *type_of(yyjson_val *machine)
+{
+    return tt_str_eq_c(tt_json_get_str(machine, "spec.type"), "Express") ? "EXPRESS" : "STANDARD";
+}
+
+/* A UUID made of the machine's own and of which change it was. */
+const char *states_revision(const struct states_call *call, yyjson_val *machine)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    char hex[33];
+    unsigned size = 0;
+    bool is_version = tt_json_get_i64(machine, "spec.version", 0) > 0;
+    yyjson_val *owner = yyjson_arr_get_first(tt_json_get(machine, "metadata.ownerReferences"));
+    struct tt_str uid =
+        is_version ? tt_json_get_str(owner, "uid") : tt_json_get_str(machine, "metadata.uid");
+    long long generation =
+        tt_json_get_i64(machine, is_version ? "spec.generation" : "metadata.generation", 1);
+    char *text = tt_arena_printf(call->arena, "%.*s/%lld", TT_STR_ARG(uid), generation);
+    if (generation <= 1 || text == NULL ||
+        EVP_Digest(text, strlen(text), digest, &size, EVP_sha256(), NULL) != 1) {
+        return "";
+    }
+    (void)tt_hex_encode(digest, 16, hex);
+    text = tt_arena_printf(call->arena, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12,
+                           hex + 16, hex + 20);
+    return text != NULL ? text : "";
+}
+
+static int64_t first_choice(yyjson_val *alias)
+{
+    size_t i, count;
+    yyjson_val *route;
+    int64_t most = -1, version = 0;
+    yyjson_arr_foreach(tt_json_get(alias, "spec.routes"), i, count, route)
+    {
+        int64_t weight = tt_json_get_i64(route, "weight", 0);
+        if (weight > most) {
+            most = weight;
+            version = tt_json_get_i64(route, "version", 0);
+        }
+    }
+    return version;
+}
+
+static void describe_heard(struct states_call *call)
+{
+    yyjson_val *machine = call->out;
+    if (call->http_status == 404) {
+        states_missing(call, MISSING);
+        return;
+    }
+    if (call->http_status != 200) {
+        states_refuse(call);
+        return;
+    }
+    if (call->alias.len > 0) { /* the version that most begin with */
+        call->version = first_choice(machine);
+        call->alias = TT_STR("");
+        states_ask_chosen(call, NULL, describe_heard);
+        return;
+    }
+    yyjson_mut_val *logs = states_logging(call, machine);
+    states_tell(
+        call,
+        TT_JSON_BUILD(call->doc,
+                      "{stateMachineArn: %, name: %, status: %, definition: %, roleArn: %, type: %,"
+                      " description: %?, creationDate: %, loggingConfiguration: %, "
+                      "tracingConfiguration: {enabled: "
+                      "%}, revisionId: %?}",
+                      TT_IN(call->arn), TT_IN(call->title), TT_IN("ACTIVE"),
+                      TT_IN(tt_json_get_str(machine, "spec.definition")),
+                      TT_IN(tt_json_get_str(machine, "spec.roleArn")), TT_IN(type_of(machine)),
+                      TT_IN(tt_json_get_str(machine, "spec.description")),
+                      TT_IN(states_time(call, machine, "metadata.creationTimestamp")), TT_IN(logs),
+                      TT_IN((bool)false), TT_IN(states_revision(call, machine))));
+}
+
+static void ask_machine(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
+                        void (*next)(struct states_call *call))
+{
+    if (states_title(call, "stateMachineArn", "stateMachine", MISSING)) {
+        const struct states_question question = {
+            .method = method,
+            .plural = "statemachines",
+            .name = states_object_name(call, call->title, TT_STR("")),
+            .body = body,
+            .next = next};
+        states_ask(call, &question);
+    }
+}
+
+static void describe(struct states_call *call)
+{
+    if (!states_choice(call, "stateMachineArn", MISSING)) {
+        return;
+    }
+    if (call->version > 0 || call->alias.len > 0) {
+        states_ask_chosen(call, NULL, describe_heard);
+    } else {
+        const struct states_question question = {
+            .plural = "statemachines", .name = call->machine, .next = describe_heard};
+        states_ask(call, &question);
+    }
+}
+
+/* ---- making one ---- */
+
+static void tell_made(struct states_call *call)
+{
+    states_tell(call,
+                TT_JSON_BUILD(call->doc,
+                              "{stateMachineArn: %, creationDate: %, stateMachineVersionArn: %?}",
+                              TT_IN(call->arn),
+                              TT_IN(states_time(call, call->object, "metadata.creationTimestamp")),
+                              TT_IN(states_published_arn(call))));
+}
+
+/* It is there. Should this end before it is published, the same request does the rest. */
+static void made(struct states_call *call)
+{
+    call->object = call->out;
+    if (is_to_publish(call)) {
+        call->machine = call->name;
+        call->generation = tt_json_get_i64(call->out, "metadata.generation", 1);
+        states_publish(call, states_text(call, "versionDescription"), tell_made);
+    } else {
+        tell_made(call);
+    }
+}
+
+/* One that is there already is as good when it is the same. */
+static void create_compared(struct states_call *call)
+{
+    struct tt_str type = states_text(call, "type");
+    if (call->http_status != 200) {
+        states_refuse(call);
+    } else if (tt_str_eq(tt_json_get_str(call->out, "spec.definition"),
+                         states_text(call, "definition")) &&
+               tt_str_eq_c(type.len > 0 ? type : TT_STR("STANDARD"), type_of(call->out)) &&
+               states_has_logging(call, call->out)) {
+        made(call);
+    } else {
+        states_fail(call, "StateMachineAlreadyExists", "State Machine Already Exists: '%.*s'",
+                    TT_STR_ARG(call->arn));
+    }
+}
+
+static void create_heard(struct states_call *call)
+{
+    if (call->http_status == 201) {
+        made(call);
+    } else if (call->http_status == 409) {
+        const struct states_question question = {
+            .plural = "statemachines", .name = call->name, .next = create_compared};
+        states_ask(call, &question);
+    } else {
+        states_refuse(call);
+    }
+}
+
+static void create(struct states_call *call)
+{
+    struct tt_str definition = states_text(call, "definition"), type = states_text(call, "type");
+    call->title = states_text(call, "name");
+    if (!states_check_name(call, call->title) || !check_wishes(call) ||
+        !states_check_definition(call, definition, type)) {
+        return;
+    }
+    call->name = states_object_name(call, call->title, TT_STR(""));
+    call->arn = tt_workflow_arn(call->arena, "stateMachine", call->title);
+    bool is_titled = !tt_str_eq(call->name, call->title);
+    yyjson_mut_val *spec = TT_JSON_BUILD(
+        call->doc, "{definition: %, type: %, roleArn: %?, title: %?, tags: %}", TT_IN(definition),
+        TT_IN(tt_str_eq_c(type, "EXPRESS") ? "Express" : "Standard"),
+        TT_IN(states_text(call, "roleArn")), TT_IN(is_titled ? call->title : TT_STR("")),
+        TT_IN(states_tags(call)));
+    const struct states_question question = {
+        .method = TT_HTTP_POST,
+        .plural = "statemachines",
+        .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(call->name),
+                              TT_IN(states_put_logging(call, spec))),
+        .next = create_heard};
+    states_ask(call, &question);
+}
+
+/* ---- changing and deleting ---- */
+
+static void tell_updated(struct states_call *call)
+{
+    uint64_t now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock);
+    states_tell(call, TT_JSON_BUILD(call->doc,
+                                    "{updateDate: %, revisionId: %?, stateMachineVersionArn: %?}",
+                                    TT_IN(states_time_ms(call, now_ms)),
+                                    TT_IN(states_revision(call, call->object)),
+                                    TT_IN(states_published_arn(call))));
+}
+
+static void update_heard(struct states_call *call)
+{
+    if (call->http_status != 200) {
+        if (call->http_status == 404) {
+            states_missing(call, MISSING);
+        } else {
+            states_refuse(call);
+        }
+        return;
+    }
+    call->object = call->out;
+    if (is_to_publish(call)) {
+        call->machine = states_object_name(call, call->title, TT_STR(""));
+        call->generation = tt_json_get_i64(call->out, "metadata.generation", 1);
+        states_publish(call, states_text(call, "versionDescription"), tell_updated);
+    } else {
+        tell_updated(call);
+    }
+}
+
+static void change(struct states_call *call)
+{
+    yyjson_mut_val *spec =
+        TT_JSON_BUILD(call->doc, "{definition: %?, roleArn: %?}",
+                      TT_IN(states_text(call, "definition")), TT_IN(states_text(call, "roleArn")));
+    spec = states_put_logging(call, spec);
+    spec = states_replace_logging(call, spec) ? spec : NULL;
+    ask_machine(call, TT_HTTP_PATCH, TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(spec)),
+                update_heard);
+}
+
+static void type_heard(struct states_call *call)
+{
+    struct tt_str type = call->http_status == 200 ? tt_str_c(type_of(call->out)) : TT_STR("");
+    if (states_check_definition(call, states_text(call, "definition"), type)) {
+        change(call); /* one that is not there is told then */
+    }
+}
+
+static void update(struct states_call *call)
+{
+    struct tt_str definition = states_text(call, "definition");
+    if (!check_wishes(call) ||
+        (definition.len > 0 && !states_check_definition(call, definition, TT_STR("")))) {
+        return;
+    }
+    if (definition.len == 0 && states_text(call, "roleArn").len == 0 &&
+        yyjson_obj_get(call->in, "loggingConfiguration") == NULL &&
+        yyjson_obj_get(call->in, "tracingConfiguration") == NULL) {
+        states_fail(call, "MissingRequiredParameter",
+                    "Either the definition, the role ARN, the LoggingConfiguration, or the "
+                    "TracingConfiguration must be specified");
+    } else if (tt_str_find_str(definition, TT_STR(STATES_ACTIVITY)) >= 0) {
+        ask_machine(call, TT_HTTP_GET, NULL, type_heard); /* not every type may have those */
+    } else {
+        change(call);
+    }
+}
+
+static void delete (struct states_call *call)
+{
+    if (!states_choice(call, "stateMachineArn", MISSING)) {
+        return;
+    }
+    if (call->version > 0 || call->alias.len > 0) { /* all of it would go */
+        states_fail(call, "ValidationException",
+                    "'%.*s' is a version or an alias: DeleteStateMachineVersion and "
+                    "DeleteStateMachineAlias delete those",
+                    TT_STR_ARG(call->arn));
+        return;
+    }
+    const struct states_question question = {.method = TT_HTTP_DELETE,
+                                             .plural = "statemachines",
+                                             .name = call->machine,
+                                             .next = states_tell_deleted};
+    states_ask(call, &question);
+}
+
+/* ---- lists ---- */
+
+static bool add_listed(const struct states_call *call, yyjson_val *machine, yyjson_mut_val *list)
+{
+    struct tt_str title = tt_workflow_title(machine);
+    return yyjson_mut_arr_append(
+        list, TT_JSON_BUILD(call->doc, "{stateMachineArn: %, name: %, type: %, creationDate: %}",
+                            TT_IN(tt_workflow_arn(call->arena, "stateMachine", title)),
+                            TT_IN(title), TT_IN(type_of(machine)),
+                            TT_IN(states_time(call, machine, "metadata.creationTimestamp"))));
+}
+
+static void list_heard(struct states_call *call)
+{
+    states_tell_list(call, "stateMachines", add_listed);
+}
+
+static void list(struct states_call *call)
+{
+    TT_AUTO_BUF struct tt_buf query;
+    tt_buf_init(&query, 4096);
+    if (states_page(call, STATES_TOKEN_MAX, &query)) {
+        const struct states_question question = {
+            .plural = "statemachines", .part = query.ptr, .next = list_heard};
+        states_ask(call, &question);
+    }
+}
+
+/* ---- what an execution began with ---- */
+
+static void begun_heard(struct states_call *call)
+{
+    yyjson_val *machine = call->out;
+    if (call->http_status == 404) {
+        states_missing(call, "ExecutionDoesNotExist");
+        return;
+    }
+    if (call->http_status != 200) {
+        states_refuse(call);
+        return;
+    }
+    struct tt_str title = tt_workflow_title(machine);
+    yyjson_mut_val *logs = states_logging(call, machine);
+    states_tell(call,
+                TT_JSON_BUILD(
+                    call->doc,
+                    "{stateMachineArn: %, name: %, definition: %, roleArn: %, updateDate: %, "
+                    "loggingConfiguration: %, tracingConfiguration: {enabled: %}, revisionId: %?}",
+                    TT_IN(tt_workflow_arn(call->arena, "stateMachine", title)), TT_IN(title),
+                    TT_IN(tt_json_get_str(machine, "spec.definition")),
+                    TT_IN(tt_json_get_str(machine, "spec.roleArn")),
+                    TT_IN(states_time(call, machine, "metadata.creationTimestamp")), TT_IN(logs),
+                    TT_IN((bool)false), TT_IN(states_revision(call, machine))));
+}
+
+static void execution_found(struct states_call *call)
+{
+    const struct states_question question = {
+        .plural = "executions", .name = call->name, .part = "/machine", .next = begun_heard};
+    states_ask(call, &question);
+}
+
+static void describe_for_execution(struct states_call *call)
+{
+    states_find_execution(call, "executionArn", execution_found);
+}
+
+const struct states_operation states_machine_operations[] = {
+    {"CreateStateMachine", create},
+    {"DescribeStateMachine", describe},
+    {"DescribeStateMachineForExecution", describe_for_execution},
+    {"UpdateStateMachine", update},
+    {"DeleteStateMachine", delete},
+    {"ListStateMachines", list},
+    {"ValidateStateMachineDefinition", states_validate},
+    {NULL, NULL},
+};

@@ -1,0 +1,245 @@
+/* Work for those who poll for it, and answers by token.
+ *
+ * A Task is taken by writing its status against the revision that was read, so that nobody else
+ * gets it. A token begins with the name of its Task, and what follows is compared with the Task's
+ * own: knowing names does not help. */
+#include "api/stepfunctions/call.h"
+#include "api/stepfunctions/work.h"
+
+#include <openssl/crypto.h>
+
+enum {
+    POLL_MS = 60 * 1000,
+    CHOICES = 8, /* workers that ask at a time should not all try the same Task */
+    TRIES_MAX = 16,
+};
+
+/* ---- GetActivityTask ---- */
+
+static int search(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+
+static void take_heard(struct states_call *call)
+{
+    if (call->http_status == 200) {
+        yyjson_val *input = tt_json_get(call->out, "spec.input");
+        states_tell(call, TT_JSON_BUILD(call->doc, "{taskToken: %, input: %}",
+                                        TT_IN(tt_json_get_str(call->out, "spec.token")),
+                                        TT_IN(states_json_text(call, input))));
+    } else if (call->http_status == 409 || call->http_status == 404) {
+        api_barrier(call->rq, search);
+    } else {
+        states_refuse(call);
+    }
+}
+
+/* The Task at hand with this status. */
+static void put_status(struct states_call *call, yyjson_mut_val *status,
+                       void (*next)(struct states_call *call))
+{
+    yyjson_mut_val *task = yyjson_val_mut_copy(call->doc, call->out);
+    bool is_good = status != NULL && tt_json_put(call->doc, task, TT_STR("status"), status);
+    const struct states_question question = {.method = TT_HTTP_PUT,
+                                             .plural = "tasks",
+                                             .name = call->name,
+                                             .part = "/status",
+                                             .body = is_good ? task : NULL,
+                                             .next = next};
+    states_ask(call, &question);
+}
+
+static void free_heard(struct states_call *call)
+{
+    if (call->http_status == 200 && tt_json_get_str(call->out, "status.phase").len == 0) {
+        put_status(call,
+                   TT_JSON_BUILD(call->doc, "{phase: %, worker: %?}", TT_IN("Running"),
+                                 TT_IN(states_text(call, "workerName"))),
+                   take_heard);
+    } else if (call->http_status == 200 || call->http_status == 404) {
+        api_barrier(call->rq, search);
+    } else {
+        states_refuse(call);
+    }
+}
+
+/* Each worker keeps its own index, from the first poll on. */
+static struct states_work *work_of(struct tt_api_worker *worker)
+{
+    if (worker->dialect_state == NULL) {
+        worker->dialect_state = states_work_new();
+    }
+    return worker->dialect_state;
+}
+
+static int search(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct states_call *call = rq->told;
+    struct states_work *work = work_of(rq->worker);
+    uint64_t now_ms = api_now_ms(rq->worker);
+    uint8_t random = 0;
+    if (!states_work_follow(work, version, rq->worker->scratch)) {
+        api_barrier(rq, search); /* the worker has its turn between two steps */
+        return TT_OK;
+    }
+    api_worker_random(rq->worker, &random, sizeof random);
+    struct tt_str name = states_work_find(work, call->ns, call->arn, random % CHOICES + 1);
+    const char *copy = tt_arena_strndup(call->arena, name.ptr, name.len);
+    call->name = tt_str(copy, copy != NULL ? name.len : 0);
+    const struct states_question question = {
+        .plural = "tasks", .name = call->name, .next = free_heard};
+    if (call->name.len > 0) {
+        int r = api_signature_confirm(rq, version, err); /* it may have waited for a minute */
+        if (r != TT_OK) {
+            return r;
+        }
+        states_ask(call, &question);
+    } else if (now_ms < call->deadline_ms) {
+        api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, search);
+    } else {
+        states_tell(call,
+                    TT_JSON_BUILD(call->doc, "{taskToken: %}", TT_IN(yyjson_mut_null(call->doc))));
+    }
+    return TT_OK;
+}
+
+static void activity_heard(struct states_call *call)
+{
+    if (call->http_status == 200) {
+        call->deadline_ms = api_now_ms(call->rq->worker) + POLL_MS;
+        api_barrier(call->rq, search);
+    } else if (call->http_status == 404) {
+        states_missing(call, "ActivityDoesNotExist");
+    } else {
+        states_refuse(call);
+    }
+}
+
+static void get_task(struct states_call *call)
+{
+    states_ask_activity(call, TT_HTTP_GET, activity_heard);
+}
+
+/* ---- answers by token ---- */
+
+static void answer_heard(struct states_call *call);
+
+static void ask_for_task(struct states_call *call)
+{
+    const struct states_question question = {
+        .plural = "tasks", .name = call->name, .next = answer_heard};
+    states_ask(call, &question);
+}
+
+static void put_heard(struct states_call *call)
+{
+    if (call->http_status == 200) {
+        states_tell(call, yyjson_mut_obj(call->doc));
+    } else if ((call->http_status == 409 && ++call->tries < TRIES_MAX) ||
+               call->http_status == 404) {
+        ask_for_task(call); /* a heartbeat was written meanwhile, or it is gone */
+    } else {
+        states_refuse(call);
+    }
+}
+
+static void answer_heard(struct states_call *call)
+{
+    struct tt_str token = states_text(call, "taskToken");
+    struct tt_str wanted = tt_json_get_str(call->out, "spec.token");
+    struct tt_str phase = tt_json_get_str(call->out, "status.phase");
+    bool is_over = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    if (call->http_status == 404 || (call->http_status == 200 && is_over)) {
+        states_fail(call, "TaskTimedOut", "Task Timed Out: 'Provided task does not exist anymore'");
+    } else if (call->http_status != 200) {
+        states_refuse(call);
+    } else if (wanted.len != token.len || CRYPTO_memcmp(wanted.ptr, token.ptr, token.len) != 0) {
+        states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
+    } else {
+        call->found(call);
+    }
+}
+
+/* found: writes the answer. */
+static void answer(struct states_call *call, void (*found)(struct states_call *call))
+{
+    struct tt_str token = states_text(call, "taskToken");
+    ptrdiff_t dot = tt_str_find(token, '.');
+    for (ptrdiff_t at = dot; at >= 0;) { /* the last one: names have dots, too */
+        dot = at;
+        ptrdiff_t next = tt_str_find(tt_str_skip(token, (size_t)at + 1), '.');
+        at = next >= 0 ? at + 1 + next : -1;
+    }
+    call->name = tt_str_head(token, dot > 0 ? (size_t)dot : 0);
+    call->found = found;
+    bool is_name = call->name.len > 0;
+    for (size_t i = 0; i < call->name.len; i++) {
+        char c = call->name.ptr[i];
+        is_name =
+            is_name && ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '.');
+    }
+    if (is_name) {
+        ask_for_task(call);
+    } else {
+        states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
+    }
+}
+
+/* It stays in every answer: the execution may not have seen yet that the Task was taken. */
+static struct tt_str worker_of(const struct states_call *call)
+{
+    return tt_json_get_str(call->out, "status.worker");
+}
+
+static void succeed_found(struct states_call *call)
+{
+    yyjson_doc *doc = NULL;
+    if (tt_json_read(call->arena, states_text(call, "output"), &doc, NULL) != TT_OK) {
+        states_fail(call, "InvalidOutput", "Invalid Output: 'it is no JSON'");
+        return;
+    }
+    put_status(call,
+               TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, output: %}", TT_IN("Succeeded"),
+                             TT_IN(worker_of(call)), TT_IN(yyjson_doc_get_root(doc))),
+               put_heard);
+}
+
+static void succeed(struct states_call *call)
+{
+    answer(call, succeed_found);
+}
+
+static void fail_found(struct states_call *call)
+{
+    put_status(call,
+               TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, error: %?, cause: %?}",
+                             TT_IN("Failed"), TT_IN(worker_of(call)),
+                             TT_IN(states_text(call, "error")), TT_IN(states_text(call, "cause"))),
+               put_heard);
+}
+
+static void fail(struct states_call *call)
+{
+    answer(call, fail_found);
+}
+
+static void beat_found(struct states_call *call)
+{
+    char now[TT_TIME_TEXT_SIZE];
+    size_t size = tt_time_format(tt_clock_wall_ms(call->rq->worker->api->config.clock), now);
+    put_status(call,
+               TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, heartbeatTime: %}",
+                             TT_IN("Running"), TT_IN(worker_of(call)), TT_IN(tt_str(now, size))),
+               put_heard);
+}
+
+static void beat(struct states_call *call)
+{
+    answer(call, beat_found);
+}
+
+const struct states_operation states_task_operations[] = {
+    {"GetActivityTask", get_task},
+    {"SendTaskSuccess", succeed},
+    {"SendTaskFailure", fail},
+    {"SendTaskHeartbeat", beat},
+    {NULL, NULL},
+};

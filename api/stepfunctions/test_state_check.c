@@ -1,0 +1,338 @@
+/* What TestState is asked for: which state, and whether all that is given goes together. */
+#include "api/stepfunctions/mock.h"
+#include "api/stepfunctions/test_state.h"
+
+enum { RETRIES_MAX = 100 }; /* each is run */
+
+bool trial_is_map(const struct trial *trial)
+{
+    return tt_str_eq_c(trial->type, "Map");
+}
+
+bool trial_is_fan(const struct trial *trial)
+{
+    return tt_str_eq_c(trial->type, "Parallel") || trial_is_map(trial);
+}
+
+yyjson_mut_val *trial_result(const struct trial *trial)
+{
+    yyjson_mut_doc *doc = NULL;
+    int r = trial->result.len > 0 ? tt_json_parse(trial->call->arena, trial->result,
+                                                  TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL)
+                                  : TT_ENOTFOUND;
+    return r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
+}
+
+yyjson_mut_val *trial_given(const struct states_call *call, const char *member)
+{
+    yyjson_mut_doc *doc = NULL;
+    int r = tt_json_parse(call->arena, states_text(call, member), TT_JSON_DUPLICATES_REFUSE, NULL,
+                          &doc, NULL);
+    yyjson_mut_val *root = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
+    return yyjson_mut_is_obj(root) ? root : NULL;
+}
+
+/* The state of this name in a machine, or in a Map or Parallel of it; NULL: there is none. */
+static yyjson_mut_val *find_in(yyjson_mut_val *machine, struct tt_str name)
+{
+    size_t i, count, b, branches;
+    yyjson_mut_val *key, *state, *branch;
+    yyjson_mut_val *states = tt_json_member(machine, TT_STR("States"));
+    yyjson_mut_val *found = tt_json_member(states, name);
+    yyjson_mut_obj_foreach(states, i, count, key, state)
+    {
+        yyjson_mut_val *items = tt_json_member(state, TT_STR("ItemProcessor"));
+        items = items != NULL ? items : tt_json_member(state, TT_STR("Iterator"));
+        found = found != NULL || items == NULL ? found : find_in(items, name);
+        yyjson_mut_arr_foreach(tt_json_member(state, TT_STR("Branches")), b, branches, branch)
+        {
+            found = found != NULL ? found : find_in(branch, name);
+        }
+    }
+    return found;
+}
+
+static bool is_inside(const struct trial *trial, struct tt_str name)
+{
+    yyjson_mut_doc *doc = trial->call->doc;
+    yyjson_mut_val *machine = TT_JSON_BUILD(doc, "{States: {Outer: %}}", TT_IN(trial->state));
+    return !tt_str_eq_c(name, "Outer") && find_in(machine, name) != NULL;
+}
+
+/* What is wrong with stateConfiguration; NULL: nothing. */
+static const char *configuration_problem(const struct trial *trial)
+{
+    yyjson_val *given = trial->configuration;
+    yyjson_val *failures = yyjson_obj_get(given, "mapIterationFailureCount");
+    struct tt_str cause = tt_json_get_str(given, "errorCausedByState");
+    int64_t retries = tt_json_get_i64(given, "retrierRetryCount", 0);
+    if (yyjson_obj_get(given, "mapItemReaderData") != NULL) {
+        return "mapItemReaderData cannot be given here";
+    }
+    if (trial->mock == NULL && failures != NULL) {
+        return "TestState does not support MapIterationFailureCount when a mock is not specified.";
+    }
+    if (trial->mock == NULL && given != NULL) {
+        return "stateConfiguration is for states with a mock";
+    }
+    if (failures != NULL && !trial_is_map(trial)) {
+        return "mapIterationFailureCount is for Map states";
+    }
+    if (retries < 0 || retries > RETRIES_MAX) {
+        return "retrierRetryCount must be from 0 to 100";
+    }
+    if (cause.len > 0 && !is_inside(trial, cause)) {
+        return "errorCausedByState must name a state inside of the Map or Parallel state";
+    }
+    return NULL;
+}
+
+/* False: told that something is wanted that there is not. */
+static bool check_wishes(const struct trial *trial)
+{
+    const char *problem = configuration_problem(trial);
+    bool is_done = trial->mock == NULL && tt_str_eq_c(trial->type, "Task");
+    bool wants_secrets = yyjson_is_true(yyjson_obj_get(trial->call->in, "revealSecrets"));
+    if (trial->mock != NULL && wants_secrets) {
+        problem = "TestState does not support RevealSecrets when a mock is specified.";
+    } else if (is_done && wants_secrets) {
+        problem = "revealSecrets cannot be given here: no answer has secrets";
+    } else if (is_done && states_text(trial->call, "context").len > 0) {
+        problem = "a context is for states with a mock";
+    }
+    if (problem != NULL) {
+        states_fail(trial->call, "ValidationException", "%s", problem);
+    }
+    return problem == NULL;
+}
+
+/* False: told that this type of state needs a mock, or takes none. */
+static bool check_type(const struct trial *trial)
+{
+    bool is_task = tt_str_eq_c(trial->type, "Task");
+    if (trial->mock == NULL && trial_is_fan(trial)) {
+        states_fail(trial->call, "InvalidDefinition",
+                    "TestState API does not support Map or Parallel states. Supported state types "
+                    "include: [Task, Wait, Pass, Succeed, Fail, Choice]");
+        return false;
+    }
+    if (trial->mock == NULL && is_task && states_text(trial->call, "roleArn").len == 0) {
+        states_fail(trial->call, "ValidationException",
+                    "RoleArn must be specified when testing a Task state");
+        return false;
+    }
+    if (trial->mock != NULL && !is_task && !trial_is_fan(trial)) {
+        states_fail(trial->call, "ValidationException",
+                    "State type '%.*s' is not supported when a mock is specified",
+                    TT_STR_ARG(trial->type));
+        return false;
+    }
+    return true;
+}
+
+/* Amazon's own, other than those whose answer anybody may make up. */
+static bool is_service(struct tt_str resource)
+{
+    return tt_str_starts(resource, TT_STR("arn:aws:states:::")) &&
+           !tt_str_ends(resource, TT_STR(".waitForTaskToken"));
+}
+
+/* False: told that Amazon's service does not answer so, or that it is not known what it answers.
+ * Without a mode the answers are checked that are known. */
+static bool check_answer(const struct trial *trial)
+{
+    struct tt_str mode = tt_json_get_str(trial->mock, "fieldValidationMode");
+    struct tt_str resource = tt_json_mut_get_str(trial->state, "Resource");
+    struct states_answer answer = {.is_complete = !tt_str_eq_c(mode, "PRESENT")};
+    const char *shape = states_answer_shape(resource);
+    yyjson_mut_val *result = trial_result(trial);
+    if (mode.len > 0 && answer.is_complete && !tt_str_eq_c(mode, "STRICT") &&
+        !tt_str_eq_c(mode, "NONE")) {
+        states_fail(trial->call, "ValidationException",
+                    "fieldValidationMode must be STRICT, PRESENT or NONE");
+        return false;
+    }
+    if (tt_str_eq_c(mode, "NONE") || result == NULL) {
+        return true;
+    }
+    if (shape == NULL && mode.len > 0 && is_service(resource)) {
+        states_fail(trial->call, "ValidationException",
+                    "What '%.*s' answers is not known here: fieldValidationMode must be NONE",
+                    TT_STR_ARG(resource));
+        return false;
+    }
+    if (shape != NULL && !states_answer_check(&answer, shape, result)) {
+        states_fail(trial->call, "ValidationException", "Mock result schema validation error: %s",
+                    answer.problem);
+        return false;
+    }
+    return true;
+}
+
+static size_t branch_count(const struct trial *trial)
+{
+    return yyjson_mut_arr_size(tt_json_member(trial->state, TT_STR("Branches")));
+}
+
+/* False: told that a Map or Parallel does not answer so. */
+static bool check_fan(const struct trial *trial)
+{
+    yyjson_mut_val *result = trial_result(trial);
+    bool is_written = tt_json_member(trial->state, TT_STR("ResultWriter")) != NULL;
+    const char *problem = NULL;
+    if (is_written && !yyjson_mut_is_obj(result)) {
+        problem = "Mocked result must be a JSON object.";
+    } else if (!is_written && !yyjson_mut_is_arr(result)) {
+        problem = "Mocked result must be an array.";
+    } else if (tt_str_eq_c(trial->type, "Parallel") &&
+               yyjson_mut_arr_size(result) != branch_count(trial)) {
+        problem = "Mocked result must contain the same number of items as number of Parallel "
+                  "branches.";
+    }
+    if (problem != NULL) {
+        states_fail(trial->call, "ValidationException", "%s", problem);
+    }
+    return problem == NULL;
+}
+
+/* False: told what is wrong with the mock. */
+static bool check_mock(const struct trial *trial)
+{
+    struct tt_str result = tt_json_get_str(trial->mock, "result");
+    if (!check_wishes(trial) || !check_type(trial)) {
+        return false;
+    }
+    if (result.len > 0 && yyjson_obj_get(trial->mock, "errorOutput") != NULL) {
+        states_fail(trial->call, "ValidationException",
+                    "A test mock should have only one of the following fields: [result, "
+                    "errorOutput].");
+        return false;
+    }
+    return trial_is_fan(trial) && result.len > 0 ? check_fan(trial) : check_answer(trial);
+}
+
+/* A single state, or one of a whole definition. False: told already. */
+static bool find_state(struct trial *trial)
+{
+    struct states_call *call = trial->call;
+    yyjson_mut_doc *doc = NULL;
+    struct tt_str name = states_text(call, "stateName");
+    int r = tt_json_parse(call->arena, states_text(call, "definition"), TT_JSON_DUPLICATES_REFUSE,
+                          NULL, &doc, NULL);
+    yyjson_mut_val *root = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
+    trial->name = name.len > 0 ? name : TT_STR("StateName");
+    trial->state = trial->given = name.len > 0 ? find_in(root, name) : root;
+    trial->type = tt_json_mut_get_str(trial->state, "Type");
+    if (r != TT_OK || trial->state == NULL) {
+        states_fail(call, r != TT_OK ? "InvalidDefinition" : "ValidationException",
+                    r != TT_OK ? "Invalid State Machine Definition: 'INVALID_JSON_DESCRIPTION'"
+                               : "State not found in definition");
+    }
+    return trial->state != NULL;
+}
+
+/* What "$$" may have. */
+static const struct context_field {
+    const char *part; /* "Execution" */
+    const char *name; /* of a field of that part */
+    bool is_text;     /* the field takes a string only */
+} context_fields[] = {
+    {"Execution", "Id", true},
+    {"Execution", "Input", false},
+    {"Execution", "Name", true},
+    {"Execution", "RoleArn", true},
+    {"Execution", "StartTime", true},
+    {"Execution", "RedriveCount", false},
+    {"Execution", "RedriveTime", true},
+    {"State", "EnteredTime", true},
+    {"State", "Name", true},
+    {"State", "RetryCount", false},
+    {"StateMachine", "Id", true},
+    {"StateMachine", "Name", true},
+    {"Task", "Token", true},
+};
+
+/* name.ptr NULL: the part itself is looked for. */
+static const struct context_field *context_field(struct tt_str part, struct tt_str name)
+{
+    for (size_t i = 0; i < sizeof context_fields / sizeof context_fields[0]; i++) {
+        const struct context_field *field = &context_fields[i];
+        if (tt_str_eq_c(part, field->part) &&
+            (name.ptr == NULL || tt_str_eq_c(name, field->name))) {
+            return field;
+        }
+    }
+    return NULL;
+}
+
+/* What is wrong with a part of "$$", for people; NULL: nothing. */
+static const char *context_part_problem(struct tt_arena *arena, struct tt_str part,
+                                        yyjson_mut_val *fields)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *value;
+    if (tt_str_eq_c(part, "Map")) {
+        return "'Map' field is not supported when mocking a Context object";
+    }
+    if (context_field(part, TT_STR_NONE) == NULL) {
+        return tt_arena_printf(arena, "Field '%.*s' is not allowed", TT_STR_ARG(part));
+    }
+    yyjson_mut_obj_foreach(fields, i, count, key, value)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        const struct context_field *field = context_field(part, name);
+        if (field == NULL) {
+            return tt_arena_printf(arena, "Field '%.*s' is not allowed", TT_STR_ARG(name));
+        }
+        if (field->is_text && !yyjson_mut_is_str(value)) {
+            return tt_arena_printf(arena, "%s.%s must be a string", field->part, field->name);
+        }
+    }
+    return NULL;
+}
+
+static const char *context_problem(struct tt_arena *arena, yyjson_mut_val *context)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *fields;
+    const char *problem = NULL;
+    yyjson_mut_obj_foreach(context, i, count, key, fields)
+    {
+        if (problem == NULL) {
+            problem = context_part_problem(arena, tt_json_mut_str_of(key), fields);
+        }
+    }
+    return problem;
+}
+
+/* False: told what is wrong with "$$", or with the variables. */
+static bool check_given(const struct trial *trial)
+{
+    struct states_call *call = trial->call;
+    struct tt_str resource = tt_json_mut_get_str(trial->state, "Resource");
+    bool is_awaited = tt_str_find_str(resource, TT_STR(".sync")) >= 0 ||
+                      tt_str_ends(resource, TT_STR(".waitForTaskToken"));
+    const char *problem = context_problem(call->arena, trial_given(call, "context"));
+    if (problem != NULL) {
+        states_fail(call, "ValidationException", "Invalid Context object provided: %s", problem);
+    } else if (states_text(call, "context").len > 0 && trial_given(call, "context") == NULL) {
+        states_fail(call, "ValidationException",
+                    "Invalid Context object provided: it is no JSON object");
+    } else if (tt_json_member(trial_given(call, "context"), TT_STR("Task")) != NULL &&
+               !is_awaited) {
+        states_fail(call, "ValidationException",
+                    "Invalid Context object provided: Context object contains 'Task' when state is "
+                    "not a Task state with a '.sync' or '.waitForTaskToken' service integration "
+                    "pattern");
+    } else if (states_text(call, "variables").len > 0 && trial_given(call, "variables") == NULL) {
+        states_fail(call, "ValidationException", "the variables are no JSON object");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+bool trial_check(struct trial *trial)
+{
+    return find_state(trial) && check_mock(trial) && check_given(trial);
+}

@@ -1,0 +1,195 @@
+/* TestState of a task without a mock: it is done as in any execution, with the rights of whoever
+ * asks.
+ *
+ *   an Execution that says itself what it does (spec.definition): the task alone → its end
+ * Who goes away meanwhile leaves it to its time-out; it is deleted soon after its end. Failure:
+ * what the task fails with is the answer to the question; only refusals of the Execution are
+ * errors. */
+#include "api/stepfunctions/test_state.h"
+
+#include "base/rng.h"
+#include "lib/http/uri.h"
+
+enum {
+    TIMEOUT_S = 290, /* a little less than its end is waited for */
+    TTL_S = 60,
+    WIRE_SIZE_MAX = 64 << 10, /* of a URL, and of headers */
+};
+#define NESTED  "arn:aws:states:::states:startExecution"
+#define HTTP    "arn:aws:states:::http:invoke"
+#define REFUSED "States.Http.StatusCode." /* and the status */
+
+/* What it does; what becomes of its result is worked out when that is here. */
+static struct tt_str definition_of(const struct trial *trial)
+{
+    static const char *const kept[] = {
+        "Type",           "Resource",           "InputPath",        "Parameters",
+        "TimeoutSeconds", "TimeoutSecondsPath", "HeartbeatSeconds", "HeartbeatSecondsPath",
+        "Credentials"};
+    yyjson_mut_doc *doc = trial->call->doc;
+    yyjson_mut_val *state = yyjson_mut_obj(doc);
+    yyjson_mut_val *states = yyjson_mut_obj(doc);
+    bool is_good = tt_json_put(doc, state, TT_STR("End"), yyjson_mut_true(doc));
+    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
+        yyjson_mut_val *value = tt_json_member(trial->state, tt_str_c(kept[i]));
+        is_good = is_good && (value == NULL ||
+                              tt_json_put(doc, state, tt_str_c(kept[i]), tt_json_copy(doc, value)));
+    }
+    if (!is_good || !tt_json_put(doc, states, trial->name, state)) {
+        return TT_STR("");
+    }
+    yyjson_mut_val *machine =
+        TT_JSON_BUILD(doc, "{StartAt: %, TimeoutSeconds: %, States: %}", TT_IN(trial->name),
+                      TT_IN((int)TIMEOUT_S), TT_IN(states));
+    return machine != NULL ? trial_text(trial->call, machine) : TT_STR("");
+}
+
+static void ended(struct states_call *call)
+{
+    struct trial *trial = call->trial;
+    yyjson_val *execution = call->object;
+    if (strcmp(tt_workflow_status(execution), "SUCCEEDED") == 0) {
+        trial->result =
+            tt_json_mut_str_of(states_json_text(call, tt_json_get(execution, "status.output")));
+    } else {
+        struct tt_str error = tt_json_get_str(execution, "status.error");
+        trial->error = error.len > 0 ? error : TT_STR("States.TaskFailed"); /* it was stopped */
+        trial->cause = tt_json_get_str(execution, "status.cause");
+    }
+    trial->go_on(trial);
+}
+
+static void created(struct states_call *call)
+{
+    if (call->http_status == 201) {
+        states_await_end(call, ended);
+    } else {
+        states_refuse(call);
+    }
+}
+
+void trial_do_task(struct trial *trial, void (*go_on)(struct trial *trial))
+{
+    struct states_call *call = trial->call;
+    yyjson_mut_val *variables = trial_given(call, "variables");
+    struct tt_str resource = tt_json_mut_get_str(trial->state, "Resource");
+    yyjson_doc *input = NULL;
+    char uuid[TT_UUID_TEXT_SIZE];
+    tt_uuid_v4(uuid);
+    const char *name = tt_arena_printf(call->arena, "test-%s", uuid);
+    int r = tt_json_read(call->arena, trial->input, &input, NULL);
+    call->trial = trial;
+    call->name = tt_str_c(name != NULL ? name : "");
+    trial->go_on = go_on;
+    yyjson_mut_val *spec = TT_JSON_BUILD(
+        call->doc, "{stateMachine: %, definition: %, roleArn: %, input: %}", TT_IN(call->name),
+        TT_IN(definition_of(trial)), TT_IN(states_text(call, "roleArn")),
+        TT_IN(r == TT_OK ? yyjson_doc_get_root(input) : NULL));
+    bool is_good = r == TT_OK && spec != NULL &&
+                   (variables == NULL || tt_json_put(call->doc, spec, TT_STR("variables"),
+                                                     tt_json_copy(call->doc, variables)));
+    /* An execution that it starts ends with it: such a one stays as long as others. */
+    is_good =
+        is_good && (tt_str_starts(resource, TT_STR(NESTED)) ||
+                    tt_json_put_i64(call->doc, spec, TT_STR("ttlSecondsAfterFinished"), TTL_S));
+    const struct states_question question = {
+        .method = TT_HTTP_POST,
+        .plural = "executions",
+        .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(call->name),
+                              TT_IN(is_good ? spec : NULL)),
+        .next = created};
+    if (question.body != NULL) {
+        states_ask(call, &question);
+    } else {
+        states_fail(call, "InvalidExecutionInput", "the input is no JSON, or too large");
+    }
+}
+
+/* ---- what an HTTP task sent and got ---- */
+
+/* A text as it is, anything else as JSON. */
+static struct tt_str plain(const struct trial *trial, yyjson_mut_val *value)
+{
+    return yyjson_mut_is_str(value) ? tt_json_mut_str_of(value) : trial_text(trial->call, value);
+}
+
+static yyjson_mut_val *url_of(const struct trial *trial, yyjson_mut_val *parameters)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *value;
+    struct tt_str endpoint = tt_json_mut_get_str(parameters, "ApiEndpoint");
+    char mark = tt_str_find(endpoint, '?') >= 0 ? '&' : '?';
+    TT_AUTO_BUF struct tt_buf url;
+    tt_buf_init(&url, WIRE_SIZE_MAX);
+    tt_buf_str(&url, endpoint);
+    yyjson_mut_obj_foreach(tt_json_member(parameters, TT_STR("QueryParameters")), i, count, key,
+                           value)
+    {
+        tt_buf_char(&url, mark);
+        tt_uri_encode(&url, tt_json_mut_str_of(key));
+        tt_buf_char(&url, '=');
+        tt_uri_encode(&url, plain(trial, value));
+        mark = '&';
+    }
+    return tt_buf_ok(&url) ? yyjson_mut_strncpy(trial->call->doc, url.ptr, url.len) : NULL;
+}
+
+/* "[name: value, other: value]" */
+static yyjson_mut_val *headers_of(const struct trial *trial, yyjson_mut_val *headers)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *value;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, WIRE_SIZE_MAX);
+    tt_buf_char(&text, '[');
+    yyjson_mut_obj_foreach(headers, i, count, key, value)
+    {
+        value = yyjson_mut_is_arr(value) ? yyjson_mut_arr_get_first(value) : value;
+        tt_buf_printf(&text, "%s%.*s: ", i > 0 ? ", " : "", TT_STR_ARG(tt_json_mut_str_of(key)));
+        tt_buf_str(&text, plain(trial, value));
+    }
+    tt_buf_char(&text, ']');
+    return tt_buf_ok(&text) ? yyjson_mut_strncpy(trial->call->doc, text.ptr, text.len) : NULL;
+}
+
+static struct tt_str body_of(const struct trial *trial, yyjson_mut_val *value)
+{
+    return value != NULL ? plain(trial, value) : TT_STR("");
+}
+
+/* Of a refusal the error has the status, and the cause the body. */
+static yyjson_mut_val *response_of(const struct trial *trial, const char *protocol)
+{
+    yyjson_mut_val *result = trial_result(trial);
+    yyjson_mut_val *headers = headers_of(trial, tt_json_member(result, TT_STR("Headers")));
+    char digits[TT_U64_DIGITS_MAX];
+    int64_t code = tt_json_mut_get_i64(result, "StatusCode", 0);
+    struct tt_str status = tt_str(digits, tt_u64_digits((uint64_t)code, digits));
+    struct tt_str body = body_of(trial, tt_json_member(result, TT_STR("ResponseBody")));
+    if (result == NULL) {
+        status = tt_str_skip(trial->error, sizeof REFUSED - 1);
+        body = trial->cause;
+    }
+    return TT_JSON_BUILD(trial->call->doc, "{protocol: %, statusCode: %, headers: %, body: %?}",
+                         TT_IN(protocol), TT_IN(status), TT_IN(headers), TT_IN(body));
+}
+
+bool trial_tell_http(const struct trial *trial, yyjson_mut_val *data, yyjson_mut_val *parameters)
+{
+    yyjson_mut_doc *doc = trial->call->doc;
+    struct tt_str url = tt_json_mut_get_str(parameters, "ApiEndpoint");
+    const char *protocol = tt_str_starts(url, TT_STR("http://")) ? "http" : "https";
+    bool is_refused = tt_str_starts(trial->error, TT_STR(REFUSED));
+    if (trial->mock != NULL || !tt_str_eq_c(states_text(trial->call, "inspectionLevel"), "TRACE") ||
+        !tt_str_eq_c(tt_json_mut_get_str(trial->state, "Resource"), HTTP)) {
+        return true;
+    }
+    yyjson_mut_val *request = TT_JSON_BUILD(
+        doc, "{protocol: %, method: %, url: %, headers: %, body: %?}", TT_IN(protocol),
+        TT_IN(tt_json_mut_get_str(parameters, "Method")), TT_IN(url_of(trial, parameters)),
+        TT_IN(headers_of(trial, tt_json_member(parameters, TT_STR("Headers")))),
+        TT_IN(body_of(trial, tt_json_member(parameters, TT_STR("RequestBody")))));
+    return tt_json_put(doc, data, TT_STR("request"), request) &&
+           ((trial->result.len == 0 && !is_refused) ||
+            tt_json_put(doc, data, TT_STR("response"), response_of(trial, protocol)));
+}

@@ -1,0 +1,354 @@
+/* Versions of state machines: objects of kind StateMachineVersion, which are what their
+ * StateMachine was when they were made.
+ *
+ *   StateMachine → its newest version → of the same generation? that is it
+ *                                     → else the next one is made
+ *   somebody has just made that one → once more
+ *   it is left of another StateMachine that had the name → wait until it is gone, then once more */
+#include "api/stepfunctions/call.h"
+
+#include <stdlib.h>
+
+enum {
+    TRIES_MAX = 10,
+    LEFT_MS_MAX = 10 * 1000, /* what is left of a deleted StateMachine goes within a second */
+    DESCRIPTION_MAX = 256,   /* characters */
+};
+#define MISSING "StateMachineDoesNotExist"
+
+/* ---- publishing ---- */
+
+static void look_at_machine(struct states_call *call);
+
+static struct tt_str uid_of(yyjson_val *object)
+{
+    return tt_json_get_str(object, "metadata.uid");
+}
+
+bool states_is_of_machine(const struct states_call *call, yyjson_val *version)
+{
+    yyjson_val *owner = yyjson_arr_get_first(tt_json_get(version, "metadata.ownerReferences"));
+    return tt_str_eq(tt_json_get_str(owner, "uid"), uid_of(call->object));
+}
+
+static bool is_published(const struct states_call *call, yyjson_val *version)
+{
+    return states_is_of_machine(call, version) &&
+           tt_json_get_i64(version, "spec.generation", 0) ==
+               tt_json_get_i64(call->object, "metadata.generation", 1);
+}
+
+static void finish(struct states_call *call)
+{
+    call->published = call->out;
+    call->found(call);
+}
+
+static int look(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct states_call *call = rq->told;
+    uint64_t now_ms = api_now_ms(rq->worker);
+    (void)err;
+    if (tt_version_get(version, rq->key) != NULL && now_ms < call->deadline_ms) {
+        api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, look);
+    } else {
+        call->next(call);
+    }
+    return TT_OK;
+}
+
+bool states_await_removal(struct states_call *call, void (*again)(struct states_call *call))
+{
+    uint64_t revision = 0, now_ms = api_now_ms(call->rq->worker);
+    call->deadline_ms = call->deadline_ms > 0 ? call->deadline_ms : now_ms + LEFT_MS_MAX;
+    if (call->http_status != 200 || states_is_of_machine(call, call->out) ||
+        now_ms >= call->deadline_ms) { /* it was left on purpose */
+        return false;
+    }
+    (void)tt_str_to_u64(tt_json_get_str(call->out, "metadata.resourceVersion"), &revision);
+    call->next = again;
+    api_wait(call->rq, revision, call->deadline_ms - now_ms, look);
+    return true;
+}
+
+/* What has the name of the next one. */
+static void taken_heard(struct states_call *call)
+{
+    if (++call->tries >= TRIES_MAX) {
+        states_fail(call, "ConflictException", "the name of the next version of '%.*s' is taken",
+                    TT_STR_ARG(call->arn));
+    } else if (!states_await_removal(call, look_at_machine)) {
+        look_at_machine(call);
+    }
+}
+
+static void made_heard(struct states_call *call)
+{
+    if (call->http_status == 201) {
+        finish(call);
+    } else if (call->http_status == 409) {
+        const struct states_question question = {
+            .plural = "statemachineversions", .name = call->name, .next = taken_heard};
+        states_ask(call, &question);
+    } else if (call->http_status == 413) {
+        states_fail(call, "ServiceQuotaExceededException", "%.*s",
+                    TT_STR_ARG(tt_json_get_str(call->out, "message")));
+    } else {
+        states_refuse(call);
+    }
+}
+
+static void make(struct states_call *call)
+{
+    int64_t latest = tt_json_get_i64(call->object, "status.latestVersion", 0);
+    call->name = tt_workflow_version_name(call->arena, call->machine, latest + 1);
+    yyjson_mut_val *spec = TT_JSON_BUILD(
+        call->doc, "{stateMachine: %, description: %?, generation: %}", TT_IN(call->machine),
+        TT_IN(call->description), TT_IN(tt_json_get_i64(call->object, "metadata.generation", 1)));
+    const struct states_question question = {.method = TT_HTTP_POST,
+                                             .plural = "statemachineversions",
+                                             .body = TT_JSON_BUILD(call->doc,
+                                                                   "{metadata: {name: %}, spec: %}",
+                                                                   TT_IN(call->name), TT_IN(spec)),
+                                             .next = made_heard};
+    states_ask(call, &question);
+}
+
+static void latest_heard(struct states_call *call)
+{
+    if (call->http_status == 200 && is_published(call, call->out)) {
+        finish(call);
+    } else if (call->http_status == 200 || call->http_status == 404) {
+        make(call);
+    } else {
+        states_refuse(call);
+    }
+}
+
+static const char *revision_shown(const struct states_call *call, yyjson_val *machine)
+{
+    const char *revision = states_revision(call, machine);
+    return revision[0] != '\0' ? revision : "INITIAL";
+}
+
+static void machine_heard(struct states_call *call)
+{
+    struct tt_str wanted = states_text(call, "revisionId");
+    if (call->http_status == 404) {
+        states_missing(call, MISSING);
+        return;
+    }
+    if (call->http_status != 200) {
+        states_refuse(call);
+        return;
+    }
+    int64_t latest = tt_json_get_i64(call->out, "status.latestVersion", 0);
+    int64_t generation = tt_json_get_i64(call->out, "metadata.generation", 1);
+    const char *revision = revision_shown(call, call->out);
+    call->object = call->out;
+    if (wanted.len > 0 && !tt_str_eq_c(wanted, revision)) {
+        states_fail(call, "ConflictException",
+                    "Failed to publish the State Machine version for revision %.*s. The current "
+                    "State Machine revision is %s.",
+                    TT_STR_ARG(wanted), revision);
+    } else if (call->generation > 0 && call->generation != generation) {
+        states_fail(call, "ConflictException",
+                    "Failed to publish the State Machine version: it was changed meanwhile. The "
+                    "current State Machine revision is %s.",
+                    revision);
+    } else if (latest > 0) {
+        const struct states_question question = {
+            .plural = "statemachineversions",
+            .name = tt_workflow_version_name(call->arena, call->machine, latest),
+            .next = latest_heard};
+        states_ask(call, &question);
+    } else {
+        make(call);
+    }
+}
+
+static void look_at_machine(struct states_call *call)
+{
+    const struct states_question question = {
+        .plural = "statemachines", .name = call->machine, .next = machine_heard};
+    states_ask(call, &question);
+}
+
+bool states_check_description(struct states_call *call, struct tt_str description,
+                              const char *member)
+{
+    size_t count = tt_utf8_count(description);
+    if (count > DESCRIPTION_MAX) {
+        states_fail(call, "ValidationException",
+                    "1 validation error detected: Value at '%s' failed to satisfy constraint: "
+                    "Member must have length less than or equal to %d",
+                    member, DESCRIPTION_MAX);
+    }
+    return count <= DESCRIPTION_MAX;
+}
+
+void states_publish(struct states_call *call, struct tt_str description,
+                    void (*found)(struct states_call *call))
+{
+    call->description = description;
+    call->found = found;
+    look_at_machine(call);
+}
+
+struct tt_str states_published_arn(const struct states_call *call)
+{
+    return tt_workflow_version_arn(call->arena, call->title,
+                                   tt_json_get_i64(call->published, "spec.version", 0));
+}
+
+static void publish_done(struct states_call *call)
+{
+    states_tell(call, TT_JSON_BUILD(
+                          call->doc, "{stateMachineVersionArn: %, creationDate: %}",
+                          TT_IN(states_published_arn(call)),
+                          TT_IN(states_time(call, call->published, "metadata.creationTimestamp"))));
+}
+
+static void publish(struct states_call *call)
+{
+    struct tt_str description = states_text(call, "description");
+    if (!states_choice(call, "stateMachineArn", MISSING)) {
+        return;
+    }
+    if (call->version > 0 || call->alias.len > 0) { /* it was published already */
+        states_missing(call, MISSING);
+    } else if (states_check_description(call, description, "description")) {
+        states_publish(call, description, publish_done);
+    }
+}
+
+/* ---- deleting ---- */
+
+static void delete (struct states_call *call)
+{
+    if (!states_choice(call, "stateMachineVersionArn", "ResourceNotFound")) {
+        return;
+    }
+    if (call->version == 0) {
+        states_fail(call, "ValidationException", "'%.*s' is no version of a state machine",
+                    TT_STR_ARG(call->arn));
+        return;
+    }
+    const struct states_question question = {
+        .method = TT_HTTP_DELETE,
+        .plural = "statemachineversions",
+        .name = tt_workflow_version_name(call->arena, call->machine, call->version),
+        .next = states_tell_deleted};
+    states_ask(call, &question);
+}
+
+/* ---- lists ---- */
+
+/* What is shown of one in a list. */
+struct shown {
+    uint64_t number;     /* of the version */
+    yyjson_val *version; /* its metadata only */
+};
+
+static int by_number(const void *a, const void *b)
+{
+    uint64_t left = ((const struct shown *)a)->number, right = ((const struct shown *)b)->number;
+    return left < right ? 1 : left > right ? -1 : 0; /* the newest first */
+}
+
+/* The machine's own, the newest first; NULL: no memory. */
+static struct shown *sort(const struct states_call *call, size_t *ret_count)
+{
+    yyjson_val *items = yyjson_obj_get(call->out, "items"), *version;
+    struct shown *all = tt_arena_alloc(call->arena, (yyjson_arr_size(items) + 1) * sizeof *all);
+    size_t i, size, count = 0;
+    yyjson_arr_foreach(items, i, size, version)
+    {
+        struct tt_str name = tt_json_get_str(version, "metadata.name");
+        struct tt_str digits = tt_str_skip(name, call->machine.len + 1);
+        if (all != NULL && states_is_of_machine(call, version) &&
+            tt_str_to_u64(digits, &all[count].number)) {
+            all[count++].version = version;
+        }
+    }
+    if (all != NULL) {
+        qsort(all, count, sizeof *all, by_number);
+    }
+    *ret_count = count;
+    return all;
+}
+
+static yyjson_mut_val *listed(const struct states_call *call, const struct shown *one)
+{
+    struct tt_str arn = tt_workflow_version_arn(call->arena, call->title, (int64_t)one->number);
+    return TT_JSON_BUILD(call->doc, "{stateMachineVersionArn: %, creationDate: %}", TT_IN(arn),
+                         TT_IN(states_time(call, one->version, "metadata.creationTimestamp")));
+}
+
+/* from: the number that the page begins with, or what comes next if it is gone by now. */
+static void tell_page(struct states_call *call, uint64_t from, size_t max)
+{
+    size_t count = 0, at = 0;
+    char next[TT_U64_DIGITS_MAX];
+    yyjson_mut_val *list = yyjson_mut_arr(call->doc);
+    const struct shown *all = sort(call, &count);
+    bool is_good = all != NULL && list != NULL;
+    while (at < count && all[at].number > from) {
+        at++;
+    }
+    size_t end = count - at > max ? at + max : count;
+    for (; is_good && at < end; at++) {
+        is_good = yyjson_mut_arr_append(list, listed(call, &all[at]));
+    }
+    size_t size = end < count ? tt_u64_digits(all[end].number, next) : 0;
+    yyjson_mut_val *result = TT_JSON_BUILD(call->doc, "{stateMachineVersions: %, nextToken: %?}",
+                                           TT_IN(list), TT_IN(tt_str(next, size)));
+    states_tell(call, is_good ? result : NULL);
+}
+
+static void list_heard(struct states_call *call)
+{
+    size_t max = 0;
+    uint64_t from = UINT64_MAX;
+    struct tt_str token = states_text(call, "nextToken");
+    if (call->http_status != 200) {
+        states_refuse(call);
+    } else if (token.len > 0 && !tt_str_to_u64(token, &from)) {
+        states_fail(call, "InvalidToken", "Invalid Token: '%.*s'", TT_STR_ARG(token));
+    } else if (states_page_size(call, &max)) {
+        tell_page(call, from, max);
+    }
+}
+
+/* A state machine that is not there has no versions. */
+static void list_found(struct states_call *call)
+{
+    if (call->http_status != 200 && call->http_status != 404) {
+        states_refuse(call);
+        return;
+    }
+    call->object = call->http_status == 200 ? call->out : NULL;
+    const struct states_question question = {
+        .plural = "statemachineversions",
+        .part = tt_arena_printf(call->arena, "?fieldSelector=spec.stateMachine%%3D%.*s",
+                                TT_STR_ARG(call->machine)),
+        .is_brief = true,
+        .next = list_heard};
+    states_ask(call, &question);
+}
+
+static void list(struct states_call *call)
+{
+    if (states_choice(call, "stateMachineArn", MISSING)) {
+        const struct states_question question = {
+            .plural = "statemachines", .name = call->machine, .next = list_found};
+        states_ask(call, &question);
+    }
+}
+
+const struct states_operation states_version_operations[] = {
+    {"PublishStateMachineVersion", publish},
+    {"DeleteStateMachineVersion", delete},
+    {"ListStateMachineVersions", list},
+    {NULL, NULL},
+};

@@ -1,0 +1,176 @@
+/* "<namespace>/<resource>" → names of Tasks. The first call lists all Tasks in steps; after that,
+ * and meanwhile, the history tells what changed. Nobody polls for a while: it is only read when
+ * somebody does, in steps, too. The history has forgotten some of it: all are listed anew. */
+#include "api/stepfunctions/work.h"
+
+#include "base/map.h"
+#include "lib/json/json.h"
+
+enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
+#define TASKS "o/workflow.tutti.dev/tasks/"
+
+struct states_work {
+    struct tt_map *by_resource; /* → struct tt_map of names, owned */
+    uint64_t revision;          /* changes up to it were looked at */
+    struct tt_buf listed;       /* a key: all rows before it were looked at; "": listing is over */
+    bool is_new;                /* nothing was listed yet, or it is worth nothing any more */
+    bool is_short;              /* a name found no room */
+};
+
+static void free_names(void *names)
+{
+    tt_map_free(names);
+}
+
+struct states_work *states_work_new(void)
+{
+    struct states_work *work = TT_NEW(struct states_work);
+    work->by_resource = tt_map_new(NAMES_MAX, free_names);
+    work->is_new = true;
+    tt_buf_init(&work->listed, 2048);
+    return work;
+}
+
+void states_work_free(struct states_work *work)
+{
+    if (work != NULL) {
+        tt_map_free(work->by_resource);
+        tt_buf_fini(&work->listed);
+        tt_free(work);
+    }
+}
+
+static void add(struct states_work *work, struct tt_str term, struct tt_str name)
+{
+    struct tt_map *names = tt_map_get(work->by_resource, term);
+    if (names == NULL) {
+        names = tt_map_new(NAMES_MAX, NULL);
+        if (tt_map_set(work->by_resource, term, names, NULL) != TT_OK) {
+            tt_map_free(names);
+            work->is_short = true;
+            return;
+        }
+    }
+    if (tt_map_set(names, name, names, NULL) != TT_OK) { /* only the key counts */
+        work->is_short = true;
+    }
+}
+
+static void drop(struct states_work *work, struct tt_str term, struct tt_str name)
+{
+    struct tt_map *names = tt_map_get(work->by_resource, term);
+    if (names != NULL && tt_map_remove(names, name) && tt_map_count(names) == 0) {
+        (void)tt_map_remove(work->by_resource, term); /* it was found above */
+    }
+}
+
+/* item: of a Task, as it is now or, when it is gone, as it was. */
+static void look_at(struct states_work *work, const struct tt_item *item, bool is_gone,
+                    struct tt_arena *scratch)
+{
+    struct tt_str name = tt_str_skip(item->key, sizeof TASKS - 1), ns;
+    yyjson_doc *doc = NULL;
+    tt_arena_reset(scratch);
+    if (!tt_str_cut(&name, '/', &ns) ||
+        tt_json_read(scratch, item->value.bytes, &doc, NULL) != TT_OK) {
+        return;
+    }
+    yyjson_val *task = yyjson_doc_get_root(doc);
+    struct tt_str resource = tt_json_get_str(task, "spec.resource");
+    const char *term = tt_arena_printf(scratch, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(resource));
+    if (term == NULL) {
+        return;
+    }
+    if (is_gone || tt_json_get_str(task, "status.phase").len > 0) {
+        drop(work, tt_str_c(term), name);
+    } else {
+        add(work, tt_str_c(term), name);
+    }
+}
+
+static void begin_listing(struct states_work *work, const struct tt_version *version)
+{
+    tt_map_free(work->by_resource);
+    work->by_resource = tt_map_new(NAMES_MAX, free_names);
+    work->revision = tt_version_revision(version);
+    work->is_new = work->is_short = false;
+    tt_buf_reset(&work->listed);
+    tt_buf_c(&work->listed, TASKS);
+}
+
+static void list_step(struct states_work *work, struct tt_version *version,
+                      struct tt_arena *scratch)
+{
+    TT_AUTO(tt_scan) scan = NULL;
+    const struct tt_item *item = NULL;
+    if (tt_scan_new(version, tt_buf_view(&work->listed), TT_STR("o/workflow.tutti.dev/tasks0"), 0,
+                    &scan, NULL) != TT_OK) {
+        return;
+    }
+    for (size_t i = 0; i < LIST_STEP && (item = tt_scan_next(scan)) != NULL; i++) {
+        look_at(work, item, false, scratch);
+        tt_buf_reset(&work->listed);
+        tt_buf_str(&work->listed, item->key);
+        tt_buf_char(&work->listed, '\0'); /* the smallest key behind it */
+    }
+    if (item == NULL) {
+        tt_buf_reset(&work->listed);
+    }
+}
+
+/* False: there may be more. */
+static bool follow_step(struct states_work *work, struct tt_version *version,
+                        struct tt_history_cursor *cursor, struct tt_arena *scratch)
+{
+    struct tt_change change;
+    for (size_t i = 0; i < FOLLOW_STEP; i++) {
+        if (!tt_history_next(version, cursor, &change)) {
+            work->revision = tt_version_revision(version);
+            return true;
+        }
+        const struct tt_item *item = change.item != NULL ? change.item : change.prev;
+        if (tt_str_starts(item->key, TT_STR(TASKS))) {
+            look_at(work, item, change.item == NULL, scratch);
+        }
+        work->revision = change.revision;
+    }
+    return false;
+}
+
+bool states_work_follow(struct states_work *work, struct tt_version *version,
+                        struct tt_arena *scratch)
+{
+    struct tt_history_cursor cursor;
+    bool is_behind = false;
+    if (!work->is_new && tt_version_revision(version) < work->revision) {
+        return true; /* somebody else asked later, and was told more */
+    }
+    if (work->is_new || tt_history_seek(version, work->revision, &cursor, NULL) != TT_OK) {
+        begin_listing(work, version);
+    } else {
+        is_behind = !follow_step(work, version, &cursor, scratch);
+    }
+    if (work->listed.len > 0) {
+        list_step(work, version, scratch);
+    }
+    return work->listed.len == 0 && !is_behind;
+}
+
+struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,
+                               size_t choices)
+{
+    TT_AUTO_BUF struct tt_buf term;
+    struct tt_str found = TT_STR(""), name;
+    void *value;
+    tt_buf_init(&term, 64 << 10);
+    tt_buf_str(&term, ns);
+    tt_buf_char(&term, '/');
+    tt_buf_str(&term, resource);
+    const struct tt_map *names = tt_map_get(work->by_resource, tt_buf_view(&term));
+    for (size_t i = 0; names != NULL && choices > 0 && tt_map_next(names, &i, &name, &value);) {
+        found = name;
+        choices--;
+    }
+    work->is_new = work->is_new || (found.len == 0 && work->is_short);
+    return found;
+}

@@ -1,0 +1,182 @@
+/* A field becomes a set of bits; a search goes from day to day, and through the minutes of the
+ * first that fits. */
+#include "base/cron.h"
+
+enum { MINUTES_A_DAY = 1440, DAYS_MAX = 8 * 366 };
+
+struct range {
+    unsigned low, high;       /* values that the field may have */
+    const char *const *names; /* of them, from low on; NULL: numbers only */
+};
+static const char *const month_names[] = {"jan", "feb", "mar", "apr", "may", "jun",
+                                          "jul", "aug", "sep", "oct", "nov", "dec"};
+static const char *const day_names[] = {"sun", "mon", "tue", "wed", "thu", "fri", "sat"};
+
+static bool is_name(struct tt_str text, const char *name)
+{
+    bool same = text.len == 3;
+    for (size_t i = 0; same && i < 3; i++) {
+        same = (text.ptr[i] | 0x20) == name[i];
+    }
+    return same;
+}
+
+static bool read_value(struct tt_str text, const struct range *range, unsigned *ret)
+{
+    uint64_t number;
+    for (unsigned i = range->low; range->names != NULL && i <= range->high && i < 13; i++) {
+        if (i - range->low < (range->low == 1 ? 12u : 7u) &&
+            is_name(text, range->names[i - range->low])) {
+            *ret = i;
+            return true;
+        }
+    }
+    if (!tt_str_to_u64(text, &number) || number < range->low || number > range->high) {
+        return false;
+    }
+    *ret = (unsigned)number;
+    return true;
+}
+
+/* "5", "1-5", "*", each with "/2" behind it. */
+static bool read_part(struct tt_str part, const struct range *range, uint64_t *bits)
+{
+    uint64_t step = 1;
+    unsigned low = range->low;
+    unsigned high = range->high;
+    ptrdiff_t slash = tt_str_find(part, '/');
+    if (slash >= 0) {
+        if (!tt_str_to_u64(tt_str_skip(part, (size_t)slash + 1), &step) || step == 0) {
+            return false;
+        }
+        part = tt_str_head(part, (size_t)slash);
+    }
+    ptrdiff_t dash = tt_str_find(part, '-');
+    bool is_star = tt_str_eq_c(part, "*") || tt_str_eq_c(part, "?");
+    if (!is_star && dash >= 0) {
+        if (!read_value(tt_str_head(part, (size_t)dash), range, &low) ||
+            !read_value(tt_str_skip(part, (size_t)dash + 1), range, &high) || low > high) {
+            return false;
+        }
+    } else if (!is_star) {
+        if (!read_value(part, range, &low)) {
+            return false;
+        }
+        high = slash >= 0 ? range->high : low;
+    }
+    for (uint64_t i = low; i <= high; i += step) {
+        *bits |= UINT64_C(1) << i;
+    }
+    return true;
+}
+
+static bool read_field(struct tt_str text, const struct range *range, uint64_t *ret_bits)
+{
+    struct tt_str part;
+    *ret_bits = 0;
+    while (tt_str_cut(&text, ',', &part)) {
+        if (!read_part(part, range, ret_bits)) {
+            return false;
+        }
+    }
+    return *ret_bits != 0;
+}
+
+static struct tt_str expand(struct tt_str text)
+{
+    static const char *const macros[][2] = {{"@hourly", "0 * * * *"},   {"@daily", "0 0 * * *"},
+                                            {"@midnight", "0 0 * * *"}, {"@weekly", "0 0 * * 0"},
+                                            {"@monthly", "0 0 1 * *"},  {"@yearly", "0 0 1 1 *"},
+                                            {"@annually", "0 0 1 1 *"}};
+    for (size_t i = 0; i < sizeof macros / sizeof macros[0]; i++) {
+        if (tt_str_eq_c(text, macros[i][0])) {
+            return tt_str_c(macros[i][1]);
+        }
+    }
+    return text;
+}
+
+bool tt_cron_parse(struct tt_str text, struct tt_cron *ret)
+{
+    static const struct range ranges[] = {
+        {0, 59, NULL}, {0, 23, NULL}, {1, 31, NULL}, {1, 12, month_names}, {0, 7, day_names}};
+    struct tt_str rest = expand(tt_str_trim(text));
+    struct tt_str field;
+    struct tt_cron cron = {.minutes = 0};
+    uint64_t bits[5];
+    size_t count = 0;
+    while (tt_str_cut(&rest, ' ', &field)) {
+        if (field.len == 0) {
+            continue;
+        }
+        if (count == 5 || !read_field(field, &ranges[count], &bits[count])) {
+            return false;
+        }
+        cron.is_any_day |= count == 2 && (field.ptr[0] == '*' || field.ptr[0] == '?');
+        cron.is_any_weekday |= count == 4 && (field.ptr[0] == '*' || field.ptr[0] == '?');
+        count++;
+    }
+    if (count != 5) {
+        return false;
+    }
+    cron.minutes = bits[0];
+    cron.hours = (uint32_t)bits[1];
+    cron.days = (uint32_t)bits[2];
+    cron.months = (uint32_t)bits[3];
+    cron.weekdays = (uint32_t)((bits[4] | bits[4] >> 7) & 0x7f); /* 7 is Sunday, too */
+    *ret = cron;
+    return true;
+}
+
+/* Day of the month and month of a day since 1970 (Howard Hinnant, "chrono-Compatible Low-Level Date
+ * Algorithms"). */
+static void civil(int64_t days, unsigned *ret_day, unsigned *ret_month)
+{
+    int64_t shifted = days + 719468;
+    int64_t era = (shifted >= 0 ? shifted : shifted - 146096) / 146097;
+    unsigned of_era = (unsigned)(shifted - era * 146097);
+    unsigned year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
+    unsigned of_year = of_era - (365 * year + year / 4 - year / 100);
+    unsigned from_march = (5 * of_year + 2) / 153;
+    *ret_day = of_year - (153 * from_march + 2) / 5 + 1;
+    *ret_month = from_march < 10 ? from_march + 3 : from_march - 9;
+}
+
+static bool is_day(const struct tt_cron *cron, int64_t days)
+{
+    unsigned day;
+    unsigned month;
+    unsigned weekday = (unsigned)(((days + 4) % 7 + 7) % 7); /* 1970 began with a Thursday */
+    civil(days, &day, &month);
+    bool has_day = (cron->days >> day & 1) != 0;
+    bool has_weekday = (cron->weekdays >> weekday & 1) != 0;
+    return (cron->months >> month & 1) != 0 &&
+           (cron->is_any_day || cron->is_any_weekday ? has_day && has_weekday
+                                                     : has_day || has_weekday);
+}
+
+/* From this minute since 1970 on, forwards or backwards. */
+static int64_t seek(const struct tt_cron *cron, int64_t minute, int64_t step)
+{
+    int64_t day = minute >= 0 ? minute / MINUTES_A_DAY : -1;
+    int64_t of_day = minute - day * MINUTES_A_DAY;
+    for (int i = 0; i < DAYS_MAX && day >= 0; i++, day += step) {
+        for (; of_day >= 0 && of_day < MINUTES_A_DAY && is_day(cron, day); of_day += step) {
+            if ((cron->hours >> of_day / 60 & 1) != 0 && (cron->minutes >> of_day % 60 & 1) != 0) {
+                return (day * MINUTES_A_DAY + of_day) * 60;
+            }
+        }
+        of_day = step > 0 ? 0 : MINUTES_A_DAY - 1;
+    }
+    return INT64_MIN;
+}
+
+int64_t tt_cron_next(const struct tt_cron *cron, int64_t after)
+{
+    return seek(cron, after / 60 + 1, 1);
+}
+
+int64_t tt_cron_last(const struct tt_cron *cron, int64_t until)
+{
+    return seek(cron, until / 60, -1);
+}

@@ -1,0 +1,188 @@
+/* tuttictl cluster check: one exit code for "every server is in order", or for "this one may stop
+ * now". What upgrades wait for between two servers.
+ *
+ * Happy path: ask the leader who is there, then each voter's API whether it is ready. A server may
+ * stop when all others are in order and a majority by themselves: at most one is ever away. With
+ * --wait it looks again until it is so. Failure: TT_EUNAVAILABLE with all that is missing. */
+#include <inttypes.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "ctl/cluster/leader.h"
+#include "ctl/common/output.h"
+#include "lib/json/json.h"
+
+enum {
+    /* A voter this far behind is on its way: what is sent between two looks at full load. */
+    LAG_MAX = 5000,
+    ASK_S = 3,
+    PAUSE_MS = 250,
+    TEXT_MAX = 1500,
+};
+
+struct check {
+    struct ctl_common common; /* options of the connection */
+    const char *without;      /* the server that is to stop; NULL: none */
+    uint64_t wait_s;          /* look again for so long */
+};
+/* One look at the cluster. */
+struct look {
+    const struct check *check; /* what was asked */
+    yyjson_val *status;        /* the leader's */
+    uint64_t voters;           /* all of them */
+    uint64_t fine;             /* voters in order, without the one that is to stop */
+    bool is_there;             /* that one is a member */
+    struct tt_buf faults;      /* texts, "; " between them */
+};
+
+static void TT_PRINTF(2, 3)
+add_fault(struct look *look, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    tt_buf_c(&look->faults, look->faults.len > 0 ? "; " : "");
+    tt_buf_vprintf(&look->faults, fmt, args);
+    va_end(args);
+}
+
+static bool is_api_ready(const struct check *check, struct tt_str address)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    struct ctl_common quick = check->common;
+    quick.timeout_s = ASK_S;
+    const struct ctl_request request = {.method = "GET", .path = TT_STR("/readyz")};
+    return ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
+           ctl_send(session, &request, &answer, NULL) == TT_OK;
+}
+
+static void judge(struct look *look, yyjson_val *member)
+{
+    struct tt_str name = tt_json_get_str(member, "name");
+    struct tt_str address = tt_json_get_str(member, "apiAddress");
+    int64_t behind =
+        tt_json_get_i64(look->status, "commitIndex", 0) - tt_json_get_i64(member, "lastIndex", 0);
+    if (!yyjson_get_bool(yyjson_obj_get(member, "reachable"))) {
+        add_fault(look, "%.*s is not reachable from the leader", TT_STR_ARG(name));
+    } else if (behind > LAG_MAX) {
+        add_fault(look, "%.*s is %" PRId64 " entries behind", TT_STR_ARG(name), behind);
+    } else if (!is_api_ready(look->check, address)) {
+        add_fault(look, "the API of %.*s (%.*s) is not ready, or not reachable from here",
+                  TT_STR_ARG(name), TT_STR_ARG(address));
+    } else {
+        look->fine++;
+    }
+}
+
+static void judge_all(struct look *look)
+{
+    yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(look->status, "members"));
+    yyjson_val *member;
+    while ((member = yyjson_arr_iter_next(&iter)) != NULL) {
+        bool is_voter = tt_str_eq_c(tt_json_get_str(member, "role"), "voter");
+        bool is_leaving = look->check->without != NULL &&
+                          tt_str_eq_c(tt_json_get_str(member, "name"), look->check->without);
+        look->is_there = look->is_there || is_leaving;
+        look->voters += is_voter;
+        if (is_voter && !is_leaving) {
+            judge(look, member);
+        }
+    }
+}
+
+static int conclude(struct look *look, struct tt_err *err)
+{
+    const char *without = look->check->without;
+    if (without != NULL && !look->is_there) {
+        return TT_FAIL(err, TT_ENOTFOUND, "no member is called %s", without);
+    }
+    if (without != NULL && look->faults.len == 0 && look->fine < look->voters / 2 + 1) {
+        add_fault(look, "without %s the cluster stops: it has %" PRIu64 " voters", without,
+                  look->voters);
+    }
+    if (look->faults.len > 0) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s", TT_STR_ARG(tt_buf_view(&look->faults)));
+    }
+    struct tt_str leader = tt_json_get_str(look->status, "leader");
+    if (without != NULL) {
+        ctl_print("%s may stop now: all others are in order; %.*s leads\n", without,
+                  TT_STR_ARG(leader));
+    } else {
+        ctl_print("all %" PRIu64 " voters are in order; %.*s leads\n", look->voters,
+                  TT_STR_ARG(leader));
+    }
+    return TT_OK;
+}
+
+static int look_once(const struct check *check, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    int r = ctl_leader_open(&check->common, &session, &answer, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct look look = {.check = check, .status = yyjson_doc_get_root(answer.doc)};
+    struct tt_str leader = tt_json_get_str(look.status, "leader");
+    if (leader.len == 0) {
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "no server leads: a majority must run and reach each other");
+    }
+    if (!tt_str_eq(leader, tt_json_get_str(look.status, "self"))) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s leads, but does not answer here",
+                       TT_STR_ARG(leader));
+    }
+    tt_buf_init(&look.faults, TEXT_MAX);
+    judge_all(&look);
+    r = conclude(&look, err);
+    tt_buf_fini(&look.faults);
+    return r;
+}
+
+/* What may be better at the next look: not a wrong name, nor a refused certificate. */
+static bool may_pass(int code)
+{
+    return code == TT_EUNAVAILABLE || code == TT_ETIMEOUT || code == TT_ECLOSED ||
+           code == TT_ENOTLEADER || code == TT_EBUSY;
+}
+
+static int run_check(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct check check = {.without = NULL};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&check.common),
+        {"without", 0, TT_OPTION_STRING, &check.without, "NAME",
+         "may this server stop now, for a restart or maintenance?"},
+        {"wait", 0, TT_OPTION_U64, &check.wait_s, "SECONDS", "look again for so long [0]"},
+    };
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count > 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": options only", args.words[0]);
+    }
+    uint64_t end_ms = tt_clock_ms(tt_clock_real()) + check.wait_s * 1000;
+    for (;;) {
+        const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
+        tt_err_init(err);
+        r = look_once(&check, err);
+        if (!may_pass(r) || tt_clock_ms(tt_clock_real()) >= end_ms) {
+            return r;
+        }
+        (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+    }
+}
+
+const struct ctl_command ctl_check_commands[] = {
+    {"cluster check", "[--without NAME] [--wait SECONDS]",
+     "Tells by its exit code whether every server is in order, or one may stop now.",
+     "0: yes; 7: not now, and what is missing; 5: no such member.\n\n"
+     "Examples:\n"
+     "  tuttictl cluster check --without s2 && ssh s2 systemctl restart tuttid-server\n"
+     "  tuttictl cluster check --wait 60",
+     run_check},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,163 @@
+/* tuttictl doctor: looks at every server and node, and names the next command for what is wrong.
+ * tuttictl cluster raise: lets the cluster write what only its present release reads.
+ *
+ * Happy path of the first: the leader's status, each member's metrics, the nodes; ctl/doctor judges
+ * them. Failure: only when no server answers at all, and then its reason is the finding. */
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "ctl/cluster/doctor.h"
+#include "ctl/cluster/leader.h"
+#include "ctl/common/output.h"
+#include "lib/json/json.h"
+
+enum { ASK_S = 3, TEXT_MAX = 1 << 20 };
+
+/* What the members said, in their order. */
+struct said {
+    struct ctl_answer *answers; /* owned; what metrics lie in */
+    struct tt_str *metrics;     /* owned */
+    size_t count;               /* of both */
+};
+
+static void said_free(struct said *said)
+{
+    for (size_t i = 0; i < said->count; i++) {
+        ctl_answer_fini(&said->answers[i]);
+    }
+    tt_free(said->answers);
+    tt_free(said->metrics);
+}
+
+static void ask_members(const struct ctl_common *common, yyjson_val *members, struct said *said)
+{
+    struct ctl_common quick = *common;
+    yyjson_val *member;
+    size_t i, n;
+    quick.timeout_s = ASK_S;
+    said->count = yyjson_arr_size(members);
+    said->answers = tt_xcalloc(said->count + 1, sizeof *said->answers);
+    said->metrics = tt_xcalloc(said->count + 1, sizeof *said->metrics);
+    yyjson_arr_foreach(members, i, n, member)
+    {
+        TT_AUTO(ctl_session) session = NULL;
+        const struct ctl_request request = {
+            .method = "GET", .path = TT_STR("/metrics"), .accept = "text/plain"};
+        struct tt_str address = tt_json_get_str(member, "apiAddress");
+        if (address.len > 0 && ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
+            ctl_send(session, &request, &said->answers[i], NULL) == TT_OK) {
+            said->metrics[i] = tt_buf_view(&said->answers[i].body);
+        }
+    }
+}
+
+/* Prints the findings; above 0: there are some. */
+static int judge(struct ctl_session *session, struct ctl_doctor_facts *facts, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer nodes = {0};
+    TT_AUTO_BUF struct tt_buf text;
+    int r = TT_OK;
+    tt_buf_init(&text, TEXT_MAX);
+    if (tt_json_get_str(facts->status, "leader").len > 0) {
+        r = ctl_get(session, TT_STR("/api/v1/nodes"), &nodes, err);
+        facts->nodes = yyjson_obj_get(yyjson_doc_get_root(nodes.doc), "items");
+    }
+    uint32_t count = ctl_doctor_write(facts, &text);
+    ctl_print_buf(&text);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "the nodes could not be looked at");
+    }
+    if (count == 0) {
+        ctl_print("nothing is wrong with the servers and nodes\n");
+    }
+    return count == 0 ? TT_OK : CTL_CHANGES;
+}
+
+static int examine(const struct ctl_common *common, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    CTL_AUTO_ANSWER struct ctl_answer status = {0};
+    struct said said = {0};
+    int r = ctl_leader_open(common, &session, &status, err);
+    if (r == TT_EUNAVAILABLE || r == TT_ECLOSED || r == TT_ETIMEOUT) {
+        return TT_WRAP(err, r,
+                       "no server of the kubeconfig answers; on one of their machines: "
+                       "journalctl -u tuttid-server -n 50");
+    }
+    if (r != TT_OK) {
+        return r; /* no kubeconfig, or one that does not count: it says what to do */
+    }
+    struct ctl_doctor_facts facts = {.status = yyjson_doc_get_root(status.doc),
+                                     .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000};
+    ask_members(common, yyjson_obj_get(facts.status, "members"), &said);
+    facts.metrics = said.metrics;
+    r = judge(session, &facts, err);
+    said_free(&said);
+    return r;
+}
+
+static int parse(const struct ctl_command *self, int argc, char **argv, struct ctl_common *common,
+                 bool *ret_help, struct tt_err *err)
+{
+    const struct tt_option options[] = {CTL_COMMON_OPTIONS(common)};
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
+    int r = ctl_parse(&args, err);
+    *ret_help = args.help;
+    if (r == TT_OK && args.word_count > 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": options only", args.words[0]);
+    }
+    return r;
+}
+
+static int run_doctor(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_common common = {.kubeconfig = NULL};
+    bool help = false;
+    int r = parse(self, argc, argv, &common, &help, err);
+    return r != TT_OK || help ? r : examine(&common, err);
+}
+
+static int run_raise(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_common common = {.kubeconfig = NULL};
+    bool help = false;
+    TT_AUTO(ctl_session) session = NULL;
+    CTL_AUTO_ANSWER struct ctl_answer status = {0};
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    const struct ctl_request request = {.method = "POST",
+                                        .path = TT_STR("/tutti/v1/cluster/raise")};
+    int r = parse(self, argc, argv, &common, &help, err);
+    if (r != TT_OK || help) {
+        return r;
+    }
+    r = ctl_leader_open(&common, &session, &status, err);
+    if (r == TT_OK) {
+        r = ctl_ask(session, &request, &answer, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    int64_t before = tt_json_get_i64(yyjson_doc_get_root(answer.doc), "before", 0);
+    int64_t level = tt_json_get_i64(yyjson_doc_get_root(answer.doc), "featureLevel", 0);
+    ctl_print(level > before ? "the cluster uses level %" PRId64
+                               " now: versions that do not know it can neither join nor come back\n"
+                             : "the cluster uses level %" PRId64
+                               " already, the newest that all its servers understand\n",
+              level);
+    return TT_OK;
+}
+
+const struct ctl_command ctl_doctor_commands[] = {
+    {"doctor", "", "Looks for what is wrong with servers and nodes, and names the next command.",
+     "0: nothing is wrong; 2: there are findings. What it knows is in docs/ops/monitoring.md.\n\n"
+     "Examples:\n"
+     "  tuttictl doctor",
+     run_doctor},
+    {"cluster raise", "", "Lets the cluster use what came with its present version.",
+     "After an upgrade the servers go on writing what the version before can read, so that one\n"
+     "can go back. This ends that: going back then takes a backup.\n\n"
+     "Examples:\n"
+     "  tuttictl cluster raise",
+     run_raise},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,182 @@
+/* tuttictl site invite: lets another cluster report to this one, and get work from it. site
+ * confirm: lets a change through that would replace or remove much of what a site runs.
+ *
+ * Inviting makes the Site, unless it is there, and a token that is good for one certificate of that
+ * name. The other side of it is `tuttictl site join` (cmd_join.c). */
+#include <stdio.h>
+
+#include "base/json.h"
+#include "ctl/common/output.h"
+#include "ctl/common/session.h"
+#include "lib/http/uri.h"
+#include "lib/json/json.h"
+
+enum { BODY_SIZE_MAX = 64 << 10, TTL_S_DEFAULT = 3600 };
+
+static int write_labels(struct tt_json_writer *w, const char *labels, struct tt_err *err)
+{
+    struct tt_str rest = tt_str_c(labels);
+    struct tt_str pair;
+    tt_json_object(w, "labels");
+    while (rest.len > 0 && tt_str_cut(&rest, ',', &pair)) {
+        struct tt_str key;
+        if (!tt_str_cut(&pair, '=', &key) || key.len == 0 || pair.ptr == NULL) {
+            return TT_FAIL(err, TT_EBADREQUEST, "--labels: give NAME=VALUE,…");
+        }
+        TT_AUTO_FREE char *name = tt_str_xdup(key);
+        tt_json_str(w, name, pair);
+    }
+    tt_json_object_end(w);
+    return TT_OK;
+}
+
+static int write_site(struct tt_buf *body, const char *name, const char *labels, struct tt_err *err)
+{
+    struct tt_json_writer w;
+    tt_json_begin(&w, body);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "apiVersion", "site.tutti.dev/v1");
+    tt_json_c(&w, "kind", "Site");
+    tt_json_object(&w, "metadata");
+    tt_json_c(&w, "name", name);
+    int r = labels != NULL ? write_labels(&w, labels, err) : TT_OK;
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    return r;
+}
+
+/* Labels count for a new one only: those that are there say where work goes already. */
+static int make_site(struct ctl_session *session, const char *name, const char *labels,
+                     struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_err own;
+    tt_err_init(&own);
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    int r = write_site(&body, name, labels, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct ctl_request request = {.method = "POST",
+                                        .path = TT_STR("/apis/site.tutti.dev/v1/sites"),
+                                        .body = tt_buf_view(&body)};
+    r = ctl_ask(session, &request, &answer, &own);
+    if (answer.status == 409 && labels == NULL) {
+        return TT_OK;
+    }
+    if (r != TT_OK && err != NULL) {
+        *err = own;
+    }
+    return answer.status == 409 ? TT_WRAP(err, r, "--labels are for a new site") : r;
+}
+
+static int make_token(struct ctl_session *session, const char *name, uint64_t ttl_s,
+                      struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer w;
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "role", "site");
+    tt_json_c(&w, "name", name);
+    tt_json_u64(&w, "ttlSeconds", ttl_s);
+    tt_json_object_end(&w);
+    const struct ctl_request request = {
+        .method = "POST", .path = TT_STR("/tutti/v1/tokens"), .body = tt_buf_view(&body)};
+    int r = ctl_ask(session, &request, &answer, err);
+    if (r == TT_OK) {
+        yyjson_val *root = yyjson_doc_get_root(answer.doc);
+        ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
+        (void)fprintf(stderr, "counts once, until %.*s: tuttictl site join --name %s\n",
+                      TT_STR_ARG(tt_json_get_str(root, "expires")), name);
+    }
+    return r;
+}
+
+static int run_invite(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_common common = {.kubeconfig = NULL};
+    const char *labels = NULL;
+    uint64_t ttl_s = TTL_S_DEFAULT;
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&common),
+        {"labels", 'l', TT_OPTION_STRING, &labels, "A=B,…", "labels of a new Site"},
+        {"ttl", 0, TT_OPTION_U64, &ttl_s, "SECONDS", "how long the token counts [3600]"},
+    };
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "give the name of one site");
+    }
+    TT_AUTO(ctl_session) session = NULL;
+    r = ctl_session_open(&common, &session, err);
+    if (r == TT_OK) {
+        r = make_site(session, args.words[0], labels, err);
+    }
+    return r == TT_OK ? make_token(session, args.words[0], ttl_s, err) : r;
+}
+
+static int run_confirm(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_common common = {.kubeconfig = NULL};
+    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&common)};
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    struct tt_str sign = tt_str_c(args.word_count == 2 ? args.words[1] : "");
+    struct tt_str ns;
+    if (!tt_str_cut(&sign, '=', &ns) || ns.len == 0 || sign.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "give a site, and NAMESPACE=SIGN as the Placement says it");
+    }
+    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    TT_AUTO(ctl_session) session = NULL;
+    TT_AUTO_BUF struct tt_buf path;
+    TT_AUTO_BUF struct tt_buf body;
+    TT_AUTO_FREE char *mark = tt_xasprintf("confirm.site.tutti.dev/%.*s", TT_STR_ARG(ns));
+    struct tt_json_writer w;
+    tt_buf_init(&path, BODY_SIZE_MAX);
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_buf_c(&path, "/apis/site.tutti.dev/v1/sites/");
+    tt_uri_encode(&path, tt_str_c(args.words[0]));
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "metadata");
+    tt_json_object(&w, "annotations");
+    tt_json_str(&w, mark, sign);
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    const struct ctl_request request = {.method = "PATCH",
+                                        .path = tt_buf_view(&path),
+                                        .body = tt_buf_view(&body),
+                                        .content_type = "application/merge-patch+json"};
+    r = ctl_session_open(&common, &session, err);
+    return r == TT_OK ? ctl_ask(session, &request, &answer, err) : r;
+}
+
+const struct ctl_command ctl_site_commands[] = {
+    {"site invite", "NAME [--labels A=B,…]",
+     "Lets another cluster report to this one: prints a token for it.",
+     "The token is good for one certificate of that name. To end what it gave:\n"
+     "tuttictl pki revoke site/NAME.\n\n"
+     "Examples:\n"
+     "  tuttictl site invite shop-7 --labels region=north,kind=shop >token",
+     run_invite},
+    {"site confirm", "NAME NAMESPACE=SIGN", "Lets a change through that is held.",
+     "Over 10 Deployments and a quarter of what a namespace has at a site do not go or have their\n"
+     "pods replaced unasked: the Placement's condition Ready says what waits, and this command.\n\n"
+     "Examples:\n"
+     "  tuttictl site confirm shop-7 shop=5be1c0d9",
+     run_confirm},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,244 @@
+/* The runbook (docs/ops/monitoring.md) as rules over one look at the cluster.
+ *
+ * Happy path: the cluster as a whole is judged first, then each server, then the nodes; a rule that
+ * fits writes what is wrong and the next command. A server that does not answer has no further
+ * findings: they would all be the same one. */
+#include "ctl/cluster/doctor.h"
+
+#include <inttypes.h>
+
+#include "lib/json/json.h"
+
+enum {
+    BEHIND_MAX = 10000, /* entries; as TuttiServerBehind */
+    CERTIFICATE_LEFT_S = 6 * 3600,
+    AUTHORITY_LEFT_S = 30 * 24 * 3600,
+};
+#define DISK_FREE_MIN (UINT64_C(2) << 30)
+
+struct findings {
+    const struct ctl_doctor_facts *facts; /* borrowed */
+    struct tt_buf *text;                  /* borrowed */
+    uint32_t count;                       /* of findings so far */
+};
+
+static void TT_PRINTF(2, 3)
+found(struct findings *findings, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    tt_buf_vprintf(findings->text, fmt, args);
+    va_end(args);
+    tt_buf_c(findings->text, "\n");
+    findings->count++;
+}
+
+static void TT_PRINTF(2, 3)
+next(struct findings *findings, const char *fmt, ...)
+{
+    va_list args;
+    tt_buf_c(findings->text, "  next: ");
+    va_start(args, fmt);
+    tt_buf_vprintf(findings->text, fmt, args);
+    va_end(args);
+    tt_buf_c(findings->text, "\n");
+}
+
+/* The value of a sample without labels; 0: it is not there. */
+static uint64_t sample(struct tt_str metrics, const char *name)
+{
+    struct tt_str line;
+    uint64_t value = 0;
+    while (tt_str_cut(&metrics, '\n', &line)) {
+        struct tt_str word = TT_STR_NONE;
+        if (tt_str_cut(&line, ' ', &word) && tt_str_eq_c(word, name)) {
+            return tt_str_to_u64(line, &value) ? value : 0;
+        }
+    }
+    return 0;
+}
+
+static struct tt_str version_of(struct tt_str metrics)
+{
+    const struct tt_str head = TT_STR("tutti_build_info{version=\"");
+    struct tt_str line;
+    while (tt_str_cut(&metrics, '\n', &line)) {
+        if (tt_str_starts(line, head)) {
+            struct tt_str rest = tt_str_skip(line, head.len);
+            struct tt_str version = TT_STR_NONE;
+            (void)tt_str_cut(&rest, '"', &version);
+            return version;
+        }
+    }
+    return TT_STR_NONE;
+}
+
+/* ---- servers ---- */
+
+static void judge_disk(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    uint64_t free_bytes = sample(metrics, "tutti_disk_free_bytes");
+    if (sample(metrics, "tutti_disk_short") == 1) {
+        found(findings, "%.*s takes no new objects: its disk is nearly full", TT_STR_ARG(name));
+    } else if (free_bytes > 0 && free_bytes < DISK_FREE_MIN) {
+        found(findings, "%.*s has %" PRIu64 " MiB of disk left", TT_STR_ARG(name),
+              free_bytes >> 20);
+    } else {
+        return;
+    }
+    next(findings, "make room there, never below its data directory: du -xsh /var/* | sort -h");
+}
+
+static void judge_authority(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    uint64_t end_s = sample(metrics, "tutti_authority_end_seconds");
+    uint64_t now_s = findings->facts->now_s;
+    if (end_s == 0 || end_s > now_s + AUTHORITY_LEFT_S) {
+        return;
+    }
+    found(findings, "the authority that %.*s has its certificate from ends in %" PRIu64 " days",
+          TT_STR_ARG(name), end_s > now_s ? (end_s - now_s) / (24 * 3600) : 0);
+    next(findings, "docs/ops/joining.md, \"A new authority\"");
+}
+
+static void judge_certificate(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    uint64_t end_s = sample(metrics, "tutti_certificate_end_seconds");
+    uint64_t now_s = findings->facts->now_s;
+    if (end_s == 0 || end_s > now_s + CERTIFICATE_LEFT_S) {
+        return;
+    }
+    found(findings, "the certificate of %.*s ends in %" PRIu64 " minutes and was not renewed",
+          TT_STR_ARG(name), end_s > now_s ? (end_s - now_s) / 60 : 0);
+    next(findings, "docs/ops/joining.md, \"When a certificate has ended\"");
+}
+
+static void judge_server(struct findings *findings, yyjson_val *member, struct tt_str metrics)
+{
+    struct tt_str name = tt_json_get_str(member, "name");
+    bool is_reachable = yyjson_get_bool(yyjson_obj_get(member, "reachable"));
+    if (metrics.len == 0) {
+        found(findings,
+              is_reachable ? "the API of %.*s does not answer here, though the others reach it"
+                           : "%.*s does not answer, and the others do not reach it either",
+              TT_STR_ARG(name));
+        next(findings,
+             is_reachable ? "is %.*s open from here? Else its log says why"
+                          : "on the machine of %.*s: journalctl -u tuttid-server -n 50",
+             TT_STR_ARG(is_reachable ? tt_json_get_str(member, "apiAddress") : name));
+        return;
+    }
+    uint64_t commit = (uint64_t)tt_json_get_i64(findings->facts->status, "commitIndex", 0);
+    uint64_t applied = sample(metrics, "tutti_raft_applied_index");
+    if (!is_reachable) {
+        found(findings, "%.*s runs, but the leader does not reach its peer port", TT_STR_ARG(name));
+        next(findings, "is %.*s open between the servers?",
+             TT_STR_ARG(tt_json_get_str(member, "peerAddress")));
+    } else if (commit > applied + BEHIND_MAX) {
+        found(findings, "%.*s is %" PRIu64 " entries behind", TT_STR_ARG(name), commit - applied);
+        next(findings, "on its machine: iostat -x 1; journalctl -u tuttid-server | grep room");
+    }
+    judge_disk(findings, name, metrics);
+    judge_certificate(findings, name, metrics);
+    judge_authority(findings, name, metrics);
+}
+
+/* ---- the cluster ---- */
+
+struct census {
+    uint32_t voters, fine;  /* fine: answers, and the leader reaches it */
+    uint64_t level;         /* the newest that all understand; 0: one has not said */
+    struct tt_str versions; /* the first one; others differ from it */
+    bool differ;            /* not all are of one version */
+};
+
+static void count(const struct ctl_doctor_facts *facts, struct census *census)
+{
+    yyjson_val *member;
+    size_t i, n;
+    census->level = UINT64_MAX;
+    yyjson_arr_foreach(yyjson_obj_get(facts->status, "members"), i, n, member)
+    {
+        struct tt_str version = version_of(facts->metrics[i]);
+        uint64_t level = (uint64_t)tt_json_get_i64(member, "featureLevel", 0);
+        bool is_voter = tt_str_eq_c(tt_json_get_str(member, "role"), "voter");
+        census->voters += is_voter;
+        census->fine += is_voter && facts->metrics[i].len > 0 &&
+                        yyjson_get_bool(yyjson_obj_get(member, "reachable"));
+        census->level = level < census->level ? level : census->level;
+        if (version.len > 0 && census->versions.len > 0 && !tt_str_eq(version, census->versions)) {
+            census->differ = true;
+        }
+        census->versions = version.len > 0 ? version : census->versions;
+    }
+}
+
+static void judge_cluster(struct findings *findings, const struct census *census)
+{
+    yyjson_val *status = findings->facts->status;
+    uint32_t needed = census->voters / 2 + 1;
+    if (tt_json_get_str(status, "leader").len == 0) {
+        found(findings, "no server leads, so nothing can be written");
+        next(findings,
+             "start servers until %" PRIu32 " of %" PRIu32
+             " run and reach each other; lost for good: docs/ops/recovery.md",
+             needed, census->voters);
+    } else if (census->voters > 1 && census->fine <= needed) {
+        found(findings, "the cluster stops when it loses one more server");
+        next(findings, census->fine < census->voters
+                           ? "bring back what is named below, and restart nothing else"
+                           : "add a third one: docs/ops/joining.md");
+    }
+}
+
+static void judge_versions(struct findings *findings, const struct census *census)
+{
+    uint64_t level = (uint64_t)tt_json_get_i64(findings->facts->status, "featureLevel", 0);
+    if (census->differ) {
+        found(findings, "the servers run different versions: an upgrade was not finished");
+        next(findings, "ansible-playbook -i INVENTORY playbooks/site.yml goes on where it stopped");
+    } else if (census->level > level && census->level != UINT64_MAX && level > 0) {
+        found(findings, "all servers understand level %" PRIu64 ", the cluster uses %" PRIu64,
+              census->level, level);
+        next(findings, "tuttictl cluster raise, once you will not go back to the version before");
+    }
+}
+
+/* ---- nodes ---- */
+
+static void judge_node(struct findings *findings, yyjson_val *node)
+{
+    struct tt_str name = tt_json_get_str(node, "metadata.name");
+    yyjson_val *condition;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(node, "status.conditions"), i, n, condition)
+    {
+        if (tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready") &&
+            !tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
+            found(findings, "node %.*s is not ready: %.*s", TT_STR_ARG(name),
+                  TT_STR_ARG(tt_json_get_str(condition, "message")));
+            next(findings, "tuttictl why node/%.*s; there: journalctl -u tuttid-agent -n 50",
+                 TT_STR_ARG(name));
+        }
+    }
+}
+
+uint32_t ctl_doctor_write(const struct ctl_doctor_facts *facts, struct tt_buf *text)
+{
+    struct findings findings = {facts, text, 0};
+    struct census census = {0};
+    yyjson_val *value;
+    size_t i, n;
+    count(facts, &census);
+    judge_cluster(&findings, &census);
+    yyjson_arr_foreach(yyjson_obj_get(facts->status, "members"), i, n, value)
+    {
+        judge_server(&findings, value, facts->metrics[i]);
+    }
+    judge_versions(&findings, &census);
+    yyjson_arr_foreach(facts->nodes, i, n, value)
+    {
+        judge_node(&findings, value);
+    }
+    return findings.count;
+}

@@ -1,0 +1,209 @@
+/* A watch answers lines of JSON; a line may come in pieces. Following lists the one object by its
+ * name, checks it, then watches from the list's version; when the watch ends without an answer
+ * (server restart, compaction, time slice) it starts over until the deadline. */
+#include "ctl/common/watch.h"
+
+#include <time.h>
+
+#include "base/clock.h"
+#include "lib/http/uri.h"
+#include "lib/json/json.h"
+#include "model/schema/quantity.h"
+
+enum { LINE_SIZE_MAX = 8 << 20, PAUSE_MS = 500 };
+#define NS_PER_MS 1000000
+
+void ctl_events_init(struct ctl_events *events,
+                     bool (*each)(void *ctx, const struct ctl_event *event), void *ctx)
+{
+    *events = (struct ctl_events){.each = each, .ctx = ctx};
+    tt_buf_init(&events->pending, LINE_SIZE_MAX);
+    tt_err_init(&events->err);
+}
+
+void ctl_events_fini(struct ctl_events *events)
+{
+    tt_buf_fini(&events->pending);
+}
+
+/* False: enough. */
+static bool take_line(struct ctl_events *events, struct tt_str line)
+{
+    yyjson_doc *doc = yyjson_read(line.ptr, line.len, YYJSON_READ_NUMBER_AS_RAW);
+    if (doc == NULL) {
+        (void)TT_FAIL(&events->err, TT_EPROTO, "the watch sent a line that is not JSON");
+        return false;
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    const struct ctl_event event = {.type = tt_json_get_str(root, "type"),
+                                    .object = yyjson_obj_get(root, "object")};
+    bool go_on;
+    if (tt_str_eq_c(event.type, "ERROR")) {
+        int64_t code = tt_json_get_i64(event.object, "code", 500);
+        size_t size = 0;
+        char *text = yyjson_val_write(event.object, YYJSON_WRITE_NOFLAG, &size);
+        (void)tt_api_status_error((int)code, tt_str(text, size), &events->err);
+        tt_free(text);
+        go_on = false;
+    } else {
+        go_on = events->each(events->ctx, &event);
+    }
+    yyjson_doc_free(doc);
+    return go_on;
+}
+
+bool ctl_events_take(struct ctl_events *events, struct tt_str bytes)
+{
+    while (bytes.len > 0) {
+        ptrdiff_t end = tt_str_find(bytes, '\n');
+        tt_buf_str(&events->pending, end < 0 ? bytes : tt_str_head(bytes, (size_t)end));
+        if (!tt_buf_ok(&events->pending)) {
+            (void)TT_FAIL(&events->err, TT_ETOOLARGE, "the watch sent a line over 8 MiB");
+            return false;
+        }
+        if (end < 0) {
+            return true;
+        }
+        bytes = tt_str_skip(bytes, (size_t)end + 1);
+        bool go_on = tt_str_trim(tt_buf_view(&events->pending)).len == 0 ||
+                     take_line(events, tt_buf_view(&events->pending));
+        tt_buf_reset(&events->pending);
+        if (!go_on) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool take_bytes(void *ctx, struct tt_str bytes)
+{
+    return ctl_events_take(ctx, bytes);
+}
+
+int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch, struct tt_err *err)
+{
+    struct ctl_events events;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, CTL_PATH_SIZE_MAX);
+    tt_buf_str(&path, watch->path);
+    tt_buf_printf(&path, "watch=true&resourceVersion=%.*s", TT_STR_ARG(watch->resource_version));
+    ctl_events_init(&events, watch->each, watch->ctx);
+    const struct ctl_request request = {.method = "GET",
+                                        .path = tt_buf_view(&path),
+                                        .accept = watch->accept,
+                                        .timeout_ms =
+                                            watch->timeout_ms > 0 ? watch->timeout_ms : UINT64_MAX,
+                                        .data = take_bytes,
+                                        .ctx = &events};
+    int r = ctl_send(session, &request, &answer, err);
+    ctl_events_fini(&events);
+    if (events.err.code != TT_OK && err != NULL) {
+        *err = events.err;
+    }
+    return events.err.code != TT_OK ? events.err.code : r;
+}
+
+/* ---- following ---- */
+
+int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadline_ms,
+                       struct tt_err *err)
+{
+    int64_t ns = 0;
+    if (text != NULL && (!tt_duration_parse(tt_str_c(text), &ns) || ns < 0)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--timeout=%s: give 30s, 5m or 1h", text);
+    }
+    uint64_t ms = text != NULL ? (uint64_t)ns / NS_PER_MS : default_s * 1000;
+    *ret_deadline_ms = tt_clock_ms(tt_clock_real()) + ms;
+    return TT_OK;
+}
+
+struct follower {
+    const struct ctl_follow *follow; /* borrowed */
+    bool satisfied;                  /* what check said of the newest state */
+};
+
+static bool on_event(void *ctx, const struct ctl_event *event)
+{
+    struct follower *follower = ctx;
+    if (tt_str_eq_c(event->type, "BOOKMARK")) {
+        return true;
+    }
+    bool is_gone = tt_str_eq_c(event->type, "DELETED");
+    follower->satisfied =
+        follower->follow->check(follower->follow->ctx, is_gone ? NULL : event->object);
+    return !follower->satisfied;
+}
+
+static bool may_go_on(int code)
+{
+    return code == TT_OK || code == TT_EEXPIRED || code == TT_ETIMEOUT || code == TT_ECLOSED ||
+           code == TT_EUNAVAILABLE;
+}
+
+static uint64_t left_ms(uint64_t deadline_ms)
+{
+    uint64_t now = tt_clock_ms(tt_clock_real());
+    return now < deadline_ms ? deadline_ms - now : 0;
+}
+
+/* Waits a little, so that a watch which ends at once does not become a busy loop. */
+static void pause_before(uint64_t deadline_ms)
+{
+    uint64_t ms = left_ms(deadline_ms);
+    ms = ms < PAUSE_MS ? ms : PAUSE_MS;
+    const struct timespec pause = {.tv_sec = 0, .tv_nsec = (long)ms * 1000000};
+    (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+}
+
+static int follow_once(struct ctl_session *session, const struct ctl_target *target,
+                       struct follower *follower, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, CTL_PATH_SIZE_MAX);
+    ctl_resource_path(target->resource, follower->follow->ns, TT_STR(""), &path);
+    tt_buf_c(&path, "?fieldSelector=metadata.name%3D");
+    tt_uri_encode(&path, target->name);
+    tt_buf_char(&path, '&');
+    int r = ctl_get(session, tt_buf_view(&path), &answer, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *object = yyjson_arr_get_first(yyjson_obj_get(root, "items"));
+    follower->satisfied = follower->follow->check(follower->follow->ctx, object);
+    uint64_t left = left_ms(follower->follow->deadline_ms);
+    if (follower->satisfied || left == 0) {
+        return TT_OK;
+    }
+    const struct ctl_watch watch = {.path = tt_buf_view(&path),
+                                    .resource_version =
+                                        tt_json_get_str(root, "metadata.resourceVersion"),
+                                    .timeout_ms = left,
+                                    .each = on_event,
+                                    .ctx = follower};
+    return ctl_watch(session, &watch, err);
+}
+
+int ctl_follow(struct ctl_session *session, const struct ctl_target *target,
+               const struct ctl_follow *follow, struct tt_err *err)
+{
+    struct follower follower = {.follow = follow};
+    for (;;) {
+        struct tt_err cause;
+        tt_err_init(&cause);
+        int r = follow_once(session, target, &follower, &cause);
+        if (follower.satisfied) {
+            return TT_OK;
+        }
+        if (!may_go_on(r)) {
+            *err = cause;
+            return r;
+        }
+        if (left_ms(follow->deadline_ms) == 0) {
+            return TT_FAIL(err, TT_ETIMEOUT, "timed out");
+        }
+        pause_before(follow->deadline_ms);
+    }
+}

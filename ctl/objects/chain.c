@@ -1,0 +1,253 @@
+/*   Stack default/shop: 2 of 3 resources …
+ *   └ Deployment default/web: 0 of 3 pods are available
+ *     └ ReplicaSet default/web-5d9: 0 of 3 pods are ready
+ *       └ Pod default/web-5d9-x (and 2 more): has no node: …
+ *         last warning: FailedScheduling: …
+ *   It is there for Stack default/shop.
+ *
+ * An object that is not there yet may be a resource of a stack in its namespace: then the stack
+ * says what it waits for. One that is there may say nothing, and its stack does. */
+#include "ctl/objects/chain.h"
+
+#include "ctl/common/output.h"
+#include "ctl/describe/describe.h"
+#include "ctl/describe/events.h"
+#include "lib/http/uri.h"
+#include "lib/json/json.h"
+#include "model/patch/three_way.h"
+
+enum { LINKS_MAX = 16, PATH_MAX_SIZE = 16 << 10 };
+
+struct chain {
+    const struct ctl_chain_reader *reader; /* borrowed */
+    struct tt_buf *text;                   /* borrowed; what is written to */
+    size_t depth;                          /* links written */
+    struct ctl_object_id last; /* the object of the last one; kind "": nothing is wrong */
+};
+
+static void write_object(struct tt_buf *text, const struct ctl_object_id *id)
+{
+    (void)ctl_write_printable(text, id->kind);
+    tt_buf_char(text, ' ');
+    if (id->ns.len > 0) {
+        (void)ctl_write_printable(text, id->ns);
+        tt_buf_char(text, '/');
+    }
+    (void)ctl_write_printable(text, id->name);
+}
+
+static void indent(struct chain *chain, const char *mark)
+{
+    for (size_t i = 1; i < chain->depth; i++) {
+        tt_buf_c(chain->text, "  ");
+    }
+    tt_buf_c(chain->text, chain->depth > 0 ? mark : "");
+}
+
+static void write_link(struct chain *chain, const struct ctl_object_id *id, size_t more,
+                       struct tt_str what)
+{
+    indent(chain, "└ ");
+    write_object(chain->text, id);
+    if (more > 0) {
+        tt_buf_printf(chain->text, " (and %zu more)", more);
+    }
+    tt_buf_c(chain->text, ": ");
+    (void)ctl_write_printable(chain->text, what);
+    tt_buf_char(chain->text, '\n');
+    chain->depth++;
+}
+
+/* ---- what stacks say ---- */
+
+static int ask_own_stack(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
+                         struct ctl_cause *cause, struct tt_err *err)
+{
+    yyjson_val *annotations = tt_json_get(object, "metadata.annotations"), *stack = NULL;
+    struct ctl_object_id owner = {TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""),
+                                  tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_MARK))};
+    if (owner.name.len == 0 || !tt_str_cut(&owner.name, '/', &owner.ns)) {
+        return TT_OK;
+    }
+    int r = chain->reader->get(chain->reader->ctx, &owner, &stack, err);
+    (void)(r == TT_OK && ctl_cause_ask_stack(stack, id, cause)); /* not listed: nothing to add */
+    return r;
+}
+
+/* It is not there: a stack of its namespace may be about to make it. */
+static int ask_stacks(struct chain *chain, const struct ctl_object_id *id, struct ctl_cause *cause,
+                      struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    yyjson_val *stacks = NULL, *stack;
+    size_t i, n;
+    tt_buf_init(&path, PATH_MAX_SIZE);
+    tt_buf_c(&path, "/apis/infra.tutti.dev/v1/");
+    if (id->ns.len > 0) {
+        tt_buf_c(&path, "namespaces/");
+        tt_uri_encode(&path, id->ns);
+        tt_buf_char(&path, '/');
+    }
+    tt_buf_c(&path, "stacks");
+    int r = chain->reader->list(chain->reader->ctx, tt_buf_view(&path), &stacks, err);
+    yyjson_arr_foreach(stacks, i, n, stack)
+    {
+        if (r == TT_OK && ctl_cause_ask_stack(stack, id, cause)) {
+            return TT_OK;
+        }
+    }
+    return r;
+}
+
+/* ---- one link ---- */
+
+static int read_related(struct chain *chain, yyjson_val *object, yyjson_val **ret_items,
+                        struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_MAX_SIZE);
+    bool is_node = tt_str_eq_c(tt_json_get_str(object, "kind"), "Node");
+    if (!is_node) { /* its pods do not hold it up */
+        ctl_describe_related(object, &path);
+    }
+    return path.len > 0
+               ? chain->reader->list(chain->reader->ctx, tt_buf_view(&path), ret_items, err)
+               : TT_OK;
+}
+
+static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
+                      struct ctl_cause *cause, struct tt_err *err)
+{
+    yyjson_val *related = NULL;
+    if (object == NULL) {
+        int r = ask_stacks(chain, id, cause, err);
+        return r != TT_OK || cause->text.len > 0
+                   ? r
+                   : TT_FAIL(err, TT_ENOTFOUND, "there is none, and no stack is about to make it");
+    }
+    int r = read_related(chain, object, &related, err);
+    ctl_cause_find(object, related, cause);
+    return r == TT_OK && cause->text.len == 0 ? ask_own_stack(chain, object, id, cause, err) : r;
+}
+
+/* What the last object complained of: the end of the chain, in its own words. */
+static int write_warning(struct chain *chain, struct tt_err *err)
+{
+    const struct ctl_object_id *id = &chain->last;
+    TT_AUTO_BUF struct tt_buf fields;
+    TT_AUTO_BUF struct tt_buf path;
+    yyjson_val *events = NULL;
+    if (id->kind.len == 0) {
+        return TT_OK;
+    }
+    tt_buf_init(&fields, PATH_MAX_SIZE);
+    tt_buf_init(&path, PATH_MAX_SIZE);
+    tt_buf_printf(&fields, "involvedObject.kind=%.*s,involvedObject.name=%.*s,type=Warning",
+                  TT_STR_ARG(id->kind), TT_STR_ARG(id->name));
+    const struct ctl_event_query query = {.ns = id->ns, .fields = tt_buf_view(&fields)};
+    ctl_events_path(&query, &path);
+    int r = chain->reader->list(chain->reader->ctx, tt_buf_view(&path), &events, err);
+    yyjson_val *event = r == TT_OK ? ctl_events_last(events) : NULL;
+    struct tt_str message = tt_str_trim(tt_json_get_str(event, "message"));
+    bool is_told = tt_str_find_str(tt_buf_view(chain->text), message) >= 0;
+    if (event != NULL && !is_told) {
+        indent(chain, "  ");
+        tt_buf_c(chain->text, "last warning: ");
+        ctl_event_write(event, chain->reader->now_ms, chain->text);
+        tt_buf_char(chain->text, '\n');
+    }
+    return r != TT_OK ? TT_WRAP(err, r, "events") : r;
+}
+
+/* cause->next says where it goes on. */
+static int follow(struct chain *chain, const struct ctl_object_id *id, size_t more,
+                  struct ctl_cause *cause, struct tt_err *err)
+{
+    yyjson_val *object = NULL;
+    int r = chain->reader->get(chain->reader->ctx, id, &object, err);
+    r = r == TT_OK ? find_cause(chain, object, id, cause, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    if (cause->text.len == 0) { /* what hinges on it only has to wait a little */
+        if (chain->depth == 0) {
+            write_link(chain, id, 0, TT_STR("it is there and ready"));
+        }
+        return TT_OK;
+    }
+    write_link(chain, id, more, tt_buf_view(&cause->text));
+    chain->last = *id;
+    return TT_OK;
+}
+
+/* ---- on whose behalf ---- */
+
+static bool find_owner(yyjson_val *object, const struct ctl_object_id *id,
+                       struct ctl_object_id *ret_owner)
+{
+    yyjson_val *owner;
+    size_t i, n;
+    struct tt_str mark =
+        tt_json_str_of(yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_MARK));
+    yyjson_arr_foreach(tt_json_get(object, "metadata.ownerReferences"), i, n, owner)
+    {
+        if (yyjson_is_true(yyjson_obj_get(owner, "controller"))) {
+            *ret_owner = (struct ctl_object_id){tt_json_get_str(owner, "apiVersion"),
+                                                tt_json_get_str(owner, "kind"), id->ns,
+                                                tt_json_get_str(owner, "name")};
+            return true;
+        }
+    }
+    *ret_owner =
+        (struct ctl_object_id){TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""), mark};
+    return mark.len > 0 && tt_str_cut(&ret_owner->name, '/', &ret_owner->ns);
+}
+
+static void write_owners(struct chain *chain, const struct ctl_object_id *id)
+{
+    struct ctl_object_id at = *id, owner;
+    yyjson_val *object = NULL;
+    size_t count = 0;
+    /* What cannot be read is left out: it explains nothing that went wrong. */
+    while (count < LINKS_MAX &&
+           chain->reader->get(chain->reader->ctx, &at, &object, NULL) == TT_OK &&
+           find_owner(object, &at, &owner)) {
+        tt_buf_c(chain->text, count == 0 ? "It is there for " : ", for ");
+        write_object(chain->text, &owner);
+        at = owner;
+        count++;
+    }
+    tt_buf_c(chain->text, count > 0 ? ".\n" : "");
+}
+
+int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_object_id *id,
+                    struct tt_buf *text, struct tt_err *err)
+{
+    struct chain chain = {.reader = reader, .text = text};
+    struct ctl_object_id at = *id;
+    size_t more = 0;
+    int r = TT_OK;
+    while (r == TT_OK && at.kind.len > 0 && chain.depth < LINKS_MAX) {
+        struct ctl_cause cause;
+        struct tt_err unread;
+        bool is_first = chain.depth == 0;
+        ctl_cause_init(&cause);
+        tt_err_init(&unread);
+        r = follow(&chain, &at, more, &cause, is_first ? err : &unread);
+        if (r != TT_OK && !is_first) {
+            write_link(&chain, &at, more, tt_str_c(tt_err_cause(&unread)));
+            at.kind = TT_STR("");
+            r = TT_OK;
+        } else {
+            at = cause.next;
+            more = cause.more;
+        }
+        ctl_cause_fini(&cause);
+    }
+    r = r == TT_OK ? write_warning(&chain, err) : r;
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "%.*s %.*s", TT_STR_ARG(id->kind), TT_STR_ARG(id->name));
+    }
+    write_owners(&chain, id);
+    return TT_OK;
+}

@@ -1,0 +1,316 @@
+/* tuttictl why OBJECT: what holds it up (ctl/objects/chain.h).
+ * tuttictl why --can USER VERB KIND: which binding and role allow it, or what would.
+ *
+ * Happy path of the second: one SubjectAccessReview; the server's reason names the rows. When the
+ * answer is no, the commands that would grant exactly that are printed, in the namespace when there
+ * is one. Failure: who may not ask about others is told so by the server. */
+#include "base/clock.h"
+#include "base/json.h"
+#include "ctl/common/output.h"
+#include "ctl/common/targets.h"
+#include "ctl/objects/chain.h"
+#include "lib/json/json.h"
+
+enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, ANSWERS_MAX = 128 };
+#define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
+#define ACCOUNT "system:serviceaccount:"
+
+struct why {
+    struct ctl_common common;            /* options of the connection */
+    bool can;                            /* the one question so far */
+    bool everywhere;                     /* not in a namespace */
+    struct tt_option_values groups;      /* of the user */
+    const char *subresource;             /* NULL: none */
+    const char *user, *verb;             /* words */
+    struct tt_str what, name;            /* KIND/NAME; a path has no name */
+    const struct ctl_resource *resource; /* NULL: what is a path */
+    struct tt_str ns;                    /* "" for the whole cluster */
+};
+
+static void write_groups(const struct why *why, struct tt_json_writer *w)
+{
+    struct tt_str user = tt_str_c(why->user);
+    struct tt_str ns;
+    tt_json_array(w, "groups");
+    for (size_t i = 0; i < why->groups.count; i++) {
+        tt_json_c(w, NULL, why->groups.items[i]);
+    }
+    if (tt_str_starts(user, TT_STR(ACCOUNT))) {
+        user = tt_str_skip(user, sizeof ACCOUNT - 1);
+        TT_AUTO_BUF struct tt_buf group;
+        tt_buf_init(&group, BODY_SIZE_MAX);
+        (void)tt_str_cut(&user, ':', &ns); /* never NULL here */
+        tt_buf_printf(&group, "system:serviceaccounts:%.*s", TT_STR_ARG(ns));
+        tt_json_c(w, NULL, "system:serviceaccounts");
+        tt_json_str(w, NULL, tt_buf_view(&group));
+    }
+    tt_json_c(w, NULL, "system:authenticated");
+    tt_json_array_end(w);
+}
+
+static void write_review(const struct why *why, struct tt_buf *body)
+{
+    struct tt_json_writer w;
+    tt_json_begin(&w, body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "spec");
+    tt_json_c(&w, "user", why->user);
+    write_groups(why, &w);
+    tt_json_object(&w, why->resource ? "resourceAttributes" : "nonResourceAttributes");
+    tt_json_c(&w, "verb", why->verb);
+    if (why->resource) {
+        tt_json_str(&w, "group", why->resource->group);
+        tt_json_str(&w, "resource", why->resource->plural);
+        tt_json_c(&w, "subresource", why->subresource ? why->subresource : "");
+        tt_json_str(&w, "namespace", why->ns);
+        tt_json_str(&w, "name", why->name);
+    } else {
+        tt_json_str(&w, "path", why->what);
+    }
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+}
+
+/* "alice may delete deployments.apps in namespace shop". */
+static void print_question(const struct why *why, bool allowed)
+{
+    ctl_print("%s: %s %s %s ", allowed ? "yes" : "no", why->user, allowed ? "may" : "may not",
+              why->verb);
+    if (!why->resource) {
+        ctl_print("%.*s\n", TT_STR_ARG(why->what));
+        return;
+    }
+    ctl_print("%.*s%s%.*s%s%s%s%.*s", TT_STR_ARG(why->resource->plural),
+              why->resource->group.len > 0 ? "." : "", TT_STR_ARG(why->resource->group),
+              why->subresource ? "/" : "", why->subresource ? why->subresource : "",
+              why->name.len > 0 ? " " : "", TT_STR_ARG(why->name));
+    if (why->ns.len > 0) {
+        ctl_print(" in namespace %.*s\n", TT_STR_ARG(why->ns));
+    } else {
+        ctl_print(" in the whole cluster\n");
+    }
+}
+
+/* A subject as kubectl takes it. */
+static void print_subject(const struct why *why)
+{
+    struct tt_str user = tt_str_c(why->user);
+    if (tt_str_starts(user, TT_STR(ACCOUNT))) {
+        ctl_print(" --serviceaccount=%.*s", TT_STR_ARG(tt_str_skip(user, sizeof ACCOUNT - 1)));
+    } else {
+        ctl_print(" --user=%s", why->user);
+    }
+}
+
+static void print_remedy(const struct why *why)
+{
+    const char *scope = why->ns.len > 0 ? "" : "cluster";
+    ctl_print("To grant it:\n  kubectl create %srole NAME --verb=%s", scope, why->verb);
+    if (why->resource) {
+        ctl_print(" --resource=%.*s%s%.*s%s%s", TT_STR_ARG(why->resource->plural),
+                  why->resource->group.len > 0 ? "." : "", TT_STR_ARG(why->resource->group),
+                  why->subresource ? "/" : "", why->subresource ? why->subresource : "");
+    } else {
+        ctl_print(" --non-resource-url=%.*s", TT_STR_ARG(why->what));
+    }
+    if (why->name.len > 0) {
+        ctl_print(" --resource-name=%.*s", TT_STR_ARG(why->name));
+    }
+    if (why->ns.len > 0) {
+        ctl_print(" -n %.*s", TT_STR_ARG(why->ns));
+    }
+    ctl_print("\n  kubectl create %srolebinding NAME --%srole=NAME", scope, scope);
+    print_subject(why);
+    if (why->ns.len > 0) {
+        ctl_print(" -n %.*s", TT_STR_ARG(why->ns));
+    }
+    ctl_print("\nor bind a role that has it already: kubectl get clusterroles\n");
+}
+
+static int ask(struct why *why, struct ctl_session *session, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf body;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    write_review(why, &body);
+    const struct ctl_request request = {
+        .method = "POST", .path = TT_STR(REVIEWS), .body = tt_buf_view(&body)};
+    int r = ctl_ask(session, &request, &answer, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *status = yyjson_obj_get(yyjson_doc_get_root(answer.doc), "status");
+    bool allowed = yyjson_get_bool(yyjson_obj_get(status, "allowed"));
+    print_question(why, allowed);
+    ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(status, "reason")));
+    if (!allowed) {
+        print_remedy(why);
+    }
+    return TT_OK;
+}
+
+/* ---- why an object is as it is ---- */
+
+struct reading {
+    struct ctl_session *session;            /* borrowed */
+    const struct ctl_resources *resources;  /* borrowed */
+    struct ctl_answer answers[ANSWERS_MAX]; /* owned; objects that were handed out live here */
+    size_t count;                           /* of answers in use */
+};
+
+static int read_path(struct reading *reading, struct tt_str path, yyjson_val **ret_root,
+                     struct tt_err *err)
+{
+    if (reading->count == ANSWERS_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the chain is longer than %d requests", ANSWERS_MAX);
+    }
+    struct ctl_answer *answer = &reading->answers[reading->count++];
+    int r = ctl_get(reading->session, path, answer, err);
+    *ret_root = r == TT_OK ? yyjson_doc_get_root(answer->doc) : NULL;
+    return r;
+}
+
+static int read_object(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_object,
+                       struct tt_err *err)
+{
+    struct reading *reading = ctx;
+    const struct ctl_resource *resource = NULL;
+    struct tt_err cause;
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, CTL_PATH_SIZE_MAX);
+    tt_err_init(&cause);
+    int r = id->api_version.len > 0
+                ? ctl_resources_kind(reading->resources, id->api_version, id->kind, &resource, err)
+                : ctl_resources_find(reading->resources, id->kind, &resource, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    ctl_resource_path(resource, resource->namespaced ? id->ns : TT_STR(""), id->name, &path);
+    r = read_path(reading, tt_buf_view(&path), ret_object, &cause);
+    if (r != TT_OK && r != TT_ENOTFOUND && err != NULL) {
+        *err = cause;
+    }
+    return r == TT_ENOTFOUND ? TT_OK : r;
+}
+
+static int read_list(void *ctx, struct tt_str path, yyjson_val **ret_items, struct tt_err *err)
+{
+    yyjson_val *root = NULL;
+    int r = read_path(ctx, path, &root, err);
+    *ret_items = yyjson_obj_get(root, "items");
+    return r;
+}
+
+static int explain(const struct ctl_common *common, const struct ctl_args *args, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    TT_AUTO(ctl_resources) resources = NULL;
+    TT_AUTO_BUF struct tt_buf text;
+    struct ctl_targets targets = {.count = 0};
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    int r = ctl_session_open(common, &session, err);
+    r = r == TT_OK ? ctl_resources_load(session, &resources, err) : r;
+    r = r == TT_OK ? ctl_targets_parse(resources, args->words, args->word_count, &targets, err) : r;
+    struct reading *reading = TT_NEW(struct reading);
+    *reading = (struct reading){.session = session, .resources = resources};
+    const struct ctl_chain_reader reader = {read_object, read_list, reading,
+                                            tt_clock_wall_ms(tt_clock_real())};
+    for (size_t i = 0; r == TT_OK && i < targets.count; i++) {
+        const struct ctl_resource *resource = targets.items[i].resource;
+        const struct ctl_object_id id = {.kind = resource->kind,
+                                         .ns = resource->namespaced ? ctl_session_namespace(session)
+                                                                    : TT_STR(""),
+                                         .name = targets.items[i].name};
+        r = id.name.len > 0 ? ctl_chain_write(&reader, &id, &text, err)
+                            : TT_FAIL(err, TT_EBADREQUEST, "say which %.*s: why %.*s NAME",
+                                      TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
+    }
+    ctl_print_buf(&text);
+    for (size_t i = 0; i < reading->count; i++) {
+        ctl_answer_fini(&reading->answers[i]);
+    }
+    tt_free(reading);
+    return r;
+}
+
+/* ---- the command ---- */
+
+static int ask_right(struct why *why, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    TT_AUTO(ctl_resources) resources = NULL;
+    int r = ctl_session_open(&why->common, &session, err);
+    if (r != TT_OK || tt_str_starts(why->what, TT_STR("/"))) {
+        return r ? r : ask(why, session, err);
+    }
+    struct tt_str name = why->what;
+    struct tt_str kind;
+    (void)tt_str_cut(&name, '/', &kind); /* never NULL here */
+    why->name = name.ptr ? name : TT_STR("");
+    r = ctl_resources_load(session, &resources, err);
+    if (r == TT_OK) {
+        r = ctl_resources_find(resources, kind, &why->resource, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (why->resource->namespaced && !why->everywhere) {
+        why->ns = ctl_session_namespace(session);
+    }
+    return ask(why, session, err);
+}
+
+static int run_why(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct why why = {.name = TT_STR(""), .ns = TT_STR("")};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&why.common),
+        {"can", 0, TT_OPTION_FLAG, &why.can, NULL, "may USER do VERB with KIND?"},
+        {"group", 0, TT_OPTION_LIST, &why.groups, "GROUP",
+         "with --can: a group of the user; again for more"},
+        {"subresource", 0, TT_OPTION_STRING, &why.subresource, "NAME",
+         "with --can: log, scale, status …"},
+        {"all-namespaces", 'A', TT_OPTION_FLAG, &why.everywhere, NULL,
+         "with --can: in the whole cluster"},
+    };
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 4, argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (!why.can && (why.groups.count > 0 || why.subresource != NULL || why.everywhere)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--group, --subresource and -A go with --can only");
+    }
+    if (!why.can) {
+        return explain(&why.common, &args, err);
+    }
+    if (args.word_count != 3) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "ask as in: why --can alice delete deployments -n shop");
+    }
+    why.user = args.words[0];
+    why.verb = args.words[1];
+    why.what = tt_str_c(args.words[2]);
+    return ask_right(&why, err);
+}
+
+const struct ctl_command ctl_why_commands[] = {
+    {"why", "TYPE NAME | --can USER VERB KIND[/NAME] [OPTIONS]",
+     "Says what holds an object up, or who gave a right.",
+     "Follows what the object waits for, down to the last cause, and says for whom it is there; "
+     "an\n"
+     "object that is not there yet is looked for in stacks.\n"
+     "--can names the binding and the role that allow it, or prints the commands that would. A\n"
+     "KIND that begins with / is a path.\n\n"
+     "Examples:\n"
+     "  tuttictl why stack shop\n"
+     "  tuttictl why deployment web -n shop\n"
+     "  tuttictl why --can alice delete deployments -n shop\n"
+     "  tuttictl why --can alice --group=devs get secrets/db -n shop\n"
+     "  tuttictl why --can system:serviceaccount:ci:deploy patch deployments --subresource=scale\n"
+     "  tuttictl why --can prometheus get /metrics",
+     run_why},
+    {NULL, NULL, NULL, NULL, NULL},
+};

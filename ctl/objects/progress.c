@@ -1,0 +1,159 @@
+/* Whether something is ready is decided by the rule that stacks go by (model/object/ready.h). A large
+ * stack tells only how many of its resources are. */
+#include "ctl/objects/progress.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "ctl/common/output.h"
+#include "lib/json/json.h"
+#include "model/object/ready.h"
+
+enum { RESOURCES_TOLD_MAX = 100, LINE_SIZE_MAX = 4096, DEPTH_MAX = 16 };
+
+struct following {
+    const struct ctl_progress *progress; /* borrowed */
+    const struct ctl_target *target;     /* borrowed */
+    struct tt_str label;                 /* "stack.infra.tutti.dev/shop" */
+    yyjson_doc *told;                    /* owned; the state that was told last; NULL: none */
+    char missing[TT_MISSING_SIZE];       /* what it is not ready for */
+    bool is_gone;                        /* somebody deleted it */
+    bool is_back;                        /* it has failed, and is as it was before */
+};
+
+/* depth: how many others stand between it and what is being done. */
+static void print_line(const struct following *following, unsigned depth, struct tt_str what,
+                       struct tt_str step, struct tt_str message)
+{
+    TT_AUTO_BUF struct tt_buf line;
+    uint64_t ms = tt_clock_ms(tt_clock_real()) - following->progress->began_ms;
+    tt_buf_init(&line, LINE_SIZE_MAX);
+    tt_buf_printf(&line, "%6.1f s  %*s%s", (double)ms / 1000, depth > 0 ? 2 * (int)depth - 2 : 0,
+                  "", depth > 0 ? "└ " : "");
+    (void)ctl_write_printable(&line, what);
+    tt_buf_c(&line, ": ");
+    (void)ctl_write_printable(&line, step);
+    tt_buf_c(&line, message.len > 0 && step.len > 0 ? ", " : "");
+    (void)ctl_write_printable(&line, message);
+    tt_buf_char(&line, '\n');
+    ctl_print_buf(&line);
+}
+
+/* NULL: none. */
+static yyjson_val *find(yyjson_val *resources, struct tt_str name)
+{
+    yyjson_val *entry;
+    size_t i, n;
+    yyjson_arr_foreach(resources, i, n, entry)
+    {
+        if (tt_str_eq(tt_json_get_str(entry, "name"), name)) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+/* A resource stands below the one that it waits for. */
+static unsigned depth_of(yyjson_val *resources, yyjson_val *entry)
+{
+    unsigned depth = 0;
+    while (entry != NULL && depth < DEPTH_MAX && tt_json_get_str(entry, "waitsFor").len > 0) {
+        entry = find(resources, tt_json_get_str(entry, "waitsFor"));
+        depth++;
+    }
+    return depth;
+}
+
+static void tell_resources(const struct following *following, yyjson_val *resources)
+{
+    static const char *const parts[] = {"step", "message"};
+    yyjson_val *entry,
+        *told = tt_json_get(yyjson_doc_get_root(following->told), "status.resources");
+    size_t i, n;
+    yyjson_arr_foreach(resources, i, n, entry)
+    {
+        yyjson_val *before = find(told, tt_json_get_str(entry, "name"));
+        bool is_same = before != NULL;
+        for (size_t p = 0; p < sizeof parts / sizeof parts[0]; p++) {
+            is_same = is_same && tt_str_eq(tt_json_get_str(before, parts[p]),
+                                           tt_json_get_str(entry, parts[p]));
+        }
+        if (!is_same) {
+            print_line(following, depth_of(resources, entry), tt_json_get_str(entry, "name"),
+                       tt_json_get_str(entry, "step"), tt_json_get_str(entry, "message"));
+        }
+    }
+}
+
+/* Steps of the spec that was applied, not of the one before. */
+static void tell(struct following *following, yyjson_val *object)
+{
+    yyjson_val *resources = tt_json_get(object, "status.resources");
+    yyjson_val *before = yyjson_doc_get_root(following->told);
+    struct tt_str progress = tt_json_get_str(object, "status.progress");
+    bool is_seen = tt_json_get_i64(object, "status.observedGeneration", 0) >=
+                   tt_json_get_i64(object, "metadata.generation", 0);
+    if (!is_seen) {
+        return;
+    }
+    if (yyjson_arr_size(resources) > RESOURCES_TOLD_MAX) {
+        if (!tt_str_eq(progress, tt_json_get_str(before, "status.progress"))) {
+            print_line(following, 0, following->label, progress, TT_STR("resources are ready"));
+        }
+    } else {
+        tell_resources(following, resources);
+    }
+    yyjson_doc_free(following->told);
+    yyjson_mut_doc *copy = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc_set_root(copy, yyjson_val_mut_copy(copy, object));
+    following->told = yyjson_mut_doc_imut_copy(copy, NULL);
+    yyjson_mut_doc_free(copy);
+}
+
+static bool has_gone_back(yyjson_val *object)
+{
+    return tt_json_get_i64(object, "status.failedGeneration", 0) ==
+           tt_json_get_i64(object, "metadata.generation", -1);
+}
+
+static bool check(void *ctx, yyjson_val *object)
+{
+    struct following *following = ctx;
+    const struct ctl_resource *resource = following->target->resource;
+    following->is_gone = object == NULL;
+    if (object == NULL) {
+        return true;
+    }
+    tell(following, object);
+    following->is_back = has_gone_back(object);
+    return tt_object_is_ready(resource->group, resource->kind, object, following->missing) ||
+           following->is_back;
+}
+
+int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_target *target,
+                        struct tt_str ns, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf label;
+    struct following following = {.progress = progress, .target = target};
+    const struct ctl_follow follow = {
+        .ns = ns, .deadline_ms = progress->deadline_ms, .check = check, .ctx = &following};
+    tt_buf_init(&label, LINE_SIZE_MAX);
+    ctl_resource_label(target->resource, target->name, &label);
+    following.label = tt_buf_view(&label);
+    int r = ctl_follow(progress->session, target, &follow, err);
+    if (r == TT_OK && following.is_gone) {
+        r = TT_FAIL(err, TT_ENOTFOUND, "%s was deleted", label.ptr);
+    } else if (r == TT_OK && following.is_back) {
+        struct tt_str why = tt_json_get_str(yyjson_doc_get_root(following.told), "status.failure");
+        r = TT_FAIL(err, TT_EINVALID, "%s has failed and is as it was before: %.*s", label.ptr,
+                    TT_STR_ARG(why));
+    } else if (r == TT_OK) {
+        print_line(&following, 0, following.label, TT_STR("ready"), TT_STR(""));
+    } else if (r == TT_ETIMEOUT) {
+        tt_err_init(err);
+        r = TT_FAIL(err, TT_ETIMEOUT, "%s: timed out, %s (next: tuttictl why %s)", label.ptr,
+                    following.missing, label.ptr);
+    }
+    yyjson_doc_free(following.told);
+    return r;
+}

@@ -1,0 +1,328 @@
+/* tuttictl kubeconfig and version: what concerns this tool itself.
+ *
+ * A kubeconfig names all servers (kubectl uses the first, tuttictl any that answers) and either
+ * points to the credentials' files or embeds them. Its user is called what the certificate says.
+ * With --site it leads through this cluster into another one, with the credentials at hand. */
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/file.h"
+#include "base/json.h"
+#include "base/version.h"
+#include "ctl/common/output.h"
+#include "ctl/common/session.h"
+#include "lib/tls/pki.h"
+
+enum { FILE_MODE = 0600, CONFIG_SIZE_MAX = 1 << 20 };
+
+struct kubeconfig {
+    struct tt_option_values servers; /* one https URL each, once normalised; at least one */
+    const char *ca, *cert, *key;     /* files; with `present` their contents */
+    const char *site;                /* NULL: of the cluster itself */
+    const char *from, *context;    /* with site: the kubeconfig in use, and its context; or NULL */
+    struct tt_kubeconfig *present; /* owned; whose credentials these are; NULL: files are given */
+    const char *namespace;         /* of the context; "default" unless given */
+    const char *out;               /* NULL: standard output */
+    bool embed;                    /* contents of the files instead of their paths */
+};
+
+static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
+{
+    size_t size = tt_base64_encoded_size(pem.len);
+    tt_buf_printf(buf, "    %s-data: ", field);
+    char *at = tt_buf_reserve(buf, size + 1);
+    if (at != NULL) {
+        buf->len += tt_base64_encode(pem.ptr, pem.len, at);
+    }
+    tt_buf_char(buf, '\n');
+}
+
+/* A credential: `field: path`, or `field-data: base64` of the file. */
+static int write_material(struct tt_buf *buf, const struct kubeconfig *config, const char *field,
+                          const char *path, struct tt_err *err)
+{
+    if (config->present != NULL) {
+        write_data(buf, field, tt_str_c(path));
+        return TT_OK;
+    }
+    if (!config->embed) {
+        char full[PATH_MAX];
+        if (realpath(path, full) == NULL) {
+            return TT_FAIL(err, TT_ENOTFOUND, "%s: no such file", path);
+        }
+        tt_buf_printf(buf, "    %s: ", field);
+        tt_json_quote(buf, tt_str_c(full));
+        tt_buf_char(buf, '\n');
+        return TT_OK;
+    }
+    struct tt_buf pem;
+    int r = tt_file_read(path, TT_PKI_PEM_SIZE_MAX, &pem, err);
+    if (r == TT_OK) {
+        write_data(buf, field, tt_buf_view(&pem));
+    }
+    tt_pki_buf_wipe(&pem);
+    return r;
+}
+
+static int write_cluster(struct tt_buf *buf, const struct kubeconfig *config, struct tt_err *err)
+{
+    const struct tt_option_values *servers = &config->servers;
+    tt_buf_printf(buf, "    server: %s\n", servers->items[0]);
+    int r = write_material(buf, config, "certificate-authority", config->ca, err);
+    if (servers->count > 1) {
+        tt_buf_c(buf, "    extensions:\n    - name: tutti\n      extension:\n        servers:\n");
+        for (size_t i = 0; i < servers->count; i++) {
+            tt_buf_printf(buf, "        - %s\n", servers->items[i]);
+        }
+    }
+    return r;
+}
+
+static int write_config(struct tt_buf *buf, const struct kubeconfig *config, struct tt_err *err)
+{
+    struct tt_buf pem = {.ptr = NULL};
+    struct tt_pki_info info;
+    int r = config->present != NULL ? TT_OK
+                                    : tt_file_read(config->cert, TT_PKI_PEM_SIZE_MAX, &pem, err);
+    if (r == TT_OK) {
+        struct tt_str cert = config->present != NULL ? tt_str_c(config->cert) : tt_buf_view(&pem);
+        r = tt_pki_cert_info(cert, &info, err);
+    }
+    tt_buf_fini(&pem);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "--cert");
+    }
+    const char *cluster = config->site != NULL ? config->site : info.identity.cluster;
+    const char *user = info.identity.name;
+    tt_buf_printf(buf, "apiVersion: v1\nkind: Config\nclusters:\n- name: \"%s\"\n  cluster:\n",
+                  cluster);
+    r = write_cluster(buf, config, err);
+    tt_buf_printf(buf, "users:\n- name: \"%s\"\n  user:\n", user);
+    if (r == TT_OK) {
+        r = write_material(buf, config, "client-certificate", config->cert, err);
+    }
+    if (r == TT_OK) {
+        r = write_material(buf, config, "client-key", config->key, err);
+    }
+    tt_buf_printf(buf,
+                  "contexts:\n- name: \"%s\"\n  context:\n    cluster: \"%s\"\n    user: \"%s\"\n"
+                  "    namespace: \"%s\"\ncurrent-context: \"%s\"\n",
+                  cluster, cluster, user, config->namespace, cluster);
+    if (r == TT_OK && !tt_buf_ok(buf)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the kubeconfig");
+    }
+    return r;
+}
+
+/* "host:port" or "https://host:port", a list with commas: one URL each. */
+static int normalise_servers(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
+{
+    struct tt_option_values given = config->servers;
+    config->servers.count = 0;
+    for (size_t i = 0; i < given.count; i++) {
+        struct tt_str rest = tt_str_c(given.items[i]);
+        struct tt_str part;
+        while (tt_str_cut(&rest, ',', &part)) {
+            const char *scheme = tt_str_starts(part, TT_STR("https://")) ? "" : "https://";
+            char *url = tt_arena_printf(arena, "%s%.*s", scheme, TT_STR_ARG(part));
+            struct tt_endpoint endpoint;
+            if (url == NULL || config->servers.count == TT_ENDPOINTS_MAX) {
+                return TT_FAIL(err, TT_EBADREQUEST, "--server: at most %d", TT_ENDPOINTS_MAX);
+            }
+            int r = tt_endpoint_parse(tt_str_c(url), &endpoint, err);
+            if (r != TT_OK) {
+                return r;
+            }
+            config->servers.items[config->servers.count++] = url;
+        }
+    }
+    return TT_OK;
+}
+
+static int name_servers(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
+{
+    const struct tt_kubeconfig *present = config->present;
+    _Static_assert((int)TT_ENDPOINTS_MAX <= (int)TT_OPTION_VALUES_MAX, "all have room");
+    for (uint32_t i = 0; i < present->endpoint_count; i++) {
+        const struct tt_endpoint *server = &present->endpoint[i];
+        bool is_v6 = strchr(server->host, ':') != NULL;
+        char *url = tt_arena_printf(
+            arena, "https://%s%s%s:%u/apis/site.tutti.dev/v1/sites/%s/proxy", is_v6 ? "[" : "",
+            server->host, is_v6 ? "]" : "", server->port, config->site);
+        if (url == NULL) {
+            return TT_FAIL(err, TT_ETOOLARGE, "the names of the servers");
+        }
+        config->servers.items[config->servers.count++] = url;
+    }
+    return TT_OK;
+}
+
+/* Into a site: the servers at hand, which lead there, and the credentials for them. */
+static int lead_to_site(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
+{
+    if (config->servers.count > 0 || config->ca != NULL || config->cert != NULL ||
+        config->key != NULL || config->embed) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--site takes servers and credentials from the kubeconfig in use: give only "
+                       "--kubeconfig, --context, --namespace and --output beside it");
+    }
+    if (strspn(config->site, "abcdefghijklmnopqrstuvwxyz0123456789-") != strlen(config->site)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--site: no site has such a name");
+    }
+    int r = tt_kubeconfig_load(config->from, config->context, &config->present, err);
+    const struct tt_kubeconfig *present = config->present;
+    if (r != TT_OK) {
+        return r;
+    }
+    if (present->path != NULL || present->ca_pem == NULL || present->cert_pem == NULL ||
+        present->key_pem == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the kubeconfig in use has to be one of the cluster that the site reports "
+                       "to, with a certificate and a key");
+    }
+    config->ca = present->ca_pem;
+    config->cert = present->cert_pem;
+    config->key = present->key_pem;
+    return name_servers(config, arena, err);
+}
+
+static int run_kubeconfig(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct kubeconfig config = {.namespace = "default"};
+    const struct tt_option options[] = {
+        {"server", 's', TT_OPTION_LIST, &config.servers, "URL",
+         "a server's https://HOST:PORT; again for each further one"},
+        {"ca", 0, TT_OPTION_STRING, &config.ca, "FILE", "the cluster's authority (ca.crt)"},
+        {"cert", 0, TT_OPTION_STRING, &config.cert, "FILE", "your certificate"},
+        {"key", 0, TT_OPTION_STRING, &config.key, "FILE", "your private key"},
+        {"namespace", 'n', TT_OPTION_STRING, &config.namespace, "NAME", "default namespace"},
+        {"embed", 0, TT_OPTION_FLAG, &config.embed, NULL,
+         "put the files' contents in, so that it can be moved"},
+        {"site", 0, TT_OPTION_STRING, &config.site, "NAME",
+         "for a site, by way of the cluster in use, with the credentials in use"},
+        {"kubeconfig", 0, TT_OPTION_STRING, &config.from, "FILE",
+         "with --site: the one in use [$KUBECONFIG, ~/.kube/config]"},
+        {"context", 0, TT_OPTION_STRING, &config.context, "NAME",
+         "with --site: context of that kubeconfig [its current-context]"},
+        {"output", 'o', TT_OPTION_STRING, &config.out, "FILE",
+         "where to write, mode 0600 [standard output]"},
+    };
+    struct ctl_args args = {self, options, sizeof options / sizeof options[0], argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    if (args.word_count > 0) {
+        r = TT_FAIL(err, TT_EBADREQUEST, "%s: all is said by options", args.words[0]);
+    } else if (config.site != NULL) {
+        r = lead_to_site(&config, arena, err);
+    } else if (config.from != NULL || config.context != NULL) {
+        r = TT_FAIL(err, TT_EBADREQUEST, "--kubeconfig and --context go with --site");
+    } else if (config.servers.count == 0 || config.ca == NULL || config.cert == NULL ||
+               config.key == NULL) {
+        r = TT_FAIL(err, TT_EBADREQUEST, "--server, --ca, --cert and --key are needed");
+    } else {
+        r = normalise_servers(&config, arena, err);
+    }
+    struct tt_buf text;
+    tt_buf_init(&text, CONFIG_SIZE_MAX);
+    if (r == TT_OK) {
+        r = write_config(&text, &config, err);
+    }
+    if (r == TT_OK && config.out != NULL) {
+        r = tt_file_write_atomic(config.out, tt_buf_view(&text), FILE_MODE, err);
+    } else if (r == TT_OK) {
+        ctl_print_buf(&text);
+    }
+    tt_pki_buf_wipe(&text);
+    tt_kubeconfig_free(config.present);
+    return r;
+}
+
+/* ---- version ---- */
+
+static int ask_version(const struct ctl_common *common, struct ctl_answer *answer,
+                       struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    int r = ctl_session_open(common, &session, err);
+    return r != TT_OK ? r : ctl_get(session, TT_STR("/version"), answer, err);
+}
+
+static void write_version_json(struct tt_buf *buf, const struct ctl_answer *answer)
+{
+    struct tt_json_writer w;
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "client");
+    tt_json_c(&w, "gitVersion", TT_VERSION_TEXT);
+    tt_json_object_end(&w);
+    if (answer->doc != NULL) {
+        tt_json_raw(&w, "server", tt_buf_view(&answer->body));
+    }
+    tt_json_object_end(&w);
+}
+
+static int run_version(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_common common = {.kubeconfig = NULL};
+    bool client_only = false;
+    const char *output = NULL;
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&common),
+        {"client", 0, TT_OPTION_FLAG, &client_only, NULL, "ask no server"},
+        {"output", 'o', TT_OPTION_STRING, &output, "FORMAT", "json or yaml"},
+    };
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    enum ctl_format format;
+    r = ctl_format_parse(output, &format, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    int asked = client_only ? TT_OK : ask_version(&common, &answer, err);
+    if (format == CTL_FORMAT_TABLE) {
+        ctl_print("client: %s\n", TT_VERSION_TEXT);
+        yyjson_val *root = answer.doc != NULL ? yyjson_doc_get_root(answer.doc) : NULL;
+        const char *server = yyjson_get_str(yyjson_obj_get(root, "gitVersion"));
+        if (server != NULL) {
+            ctl_print("server: %s\n", server);
+        }
+        return asked;
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 64 << 10);
+    write_version_json(&text, &answer);
+    yyjson_doc *doc = yyjson_read(text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW);
+    TT_ASSERT(doc != NULL);
+    ctl_print_value(format, yyjson_doc_get_root(doc));
+    yyjson_doc_free(doc);
+    return asked;
+}
+
+const struct ctl_command ctl_kubeconfig_commands[] = {
+    {"kubeconfig", "--server URL --ca FILE --cert FILE --key FILE | --site NAME [OPTIONS]",
+     "Makes a kubeconfig for this tool and for kubectl.",
+     "With --site it leads into another cluster that reports to this one; what you may do there, "
+     "that\n"
+     "cluster decides.\n\n"
+     "Examples:\n"
+     "  tuttictl kubeconfig -s 10.0.0.1:6443 -s 10.0.0.2:6443 --ca pki/ca.crt \\\n"
+     "    --cert pki/alice.crt --key pki/alice.key --embed -o alice.kubeconfig\n"
+     "  tuttictl kubeconfig --site shop-7 -o shop-7.kubeconfig",
+     run_kubeconfig},
+    {"version", "[--client] [-o json|yaml]", "Prints the versions of this tool and of the server.",
+     "Examples:\n"
+     "  tuttictl version\n"
+     "  tuttictl version --client -o json",
+     run_version},
+    {NULL, NULL, NULL, NULL, NULL},
+};

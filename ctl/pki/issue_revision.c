@@ -1,0 +1,75 @@
+/* Happy path: the kubeconfig trusts the authority, so it leads to its cluster → one linearizable
+ * read of the revocations, whose head says store, revision and time. Failure: told to the caller;
+ * a certificate issued without it still counts for whoever was never revoked. */
+#include "ctl/pki/issue_revision.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "lib/json/json.h"
+
+enum { ASK_S = 5 };
+
+/* Is the authority among those of the kubeconfig? Both are written anew, so spelling is no matter.
+ */
+static bool trusts(const struct tt_kubeconfig *config, const struct tt_pki_ca *ca)
+{
+    TT_AUTO_BUF struct tt_buf own = {0};
+    TT_AUTO_BUF struct tt_buf theirs = {0};
+    TT_AUTO_BUF struct tt_buf both = {0};
+    if (config->ca_pem == NULL || tt_pki_ca_cert_pem(ca, &own, NULL) != TT_OK) {
+        return false;
+    }
+    struct tt_str bundle = tt_str_c(config->ca_pem);
+    return tt_pki_bundle(bundle, bundle, &theirs, NULL) == TT_OK &&
+           tt_pki_bundle(bundle, tt_buf_view(&own), &both, NULL) == TT_OK &&
+           tt_str_eq(tt_buf_view(&theirs), tt_buf_view(&both));
+}
+
+int ctl_moment_get(struct ctl_session *session, struct ctl_moment *ret, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    int r = ctl_get(session, TT_STR("/tutti/v1/certificates/revoked"), &answer, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    struct tt_str store_id = tt_json_get_str(root, "storeId");
+    int64_t revision = tt_json_get_i64(root, "revision", 0);
+    int64_t wall_ms = tt_json_get_i64(root, "timeMs", 0);
+    if (store_id.len == 0 || store_id.len >= sizeof ret->store_id || revision <= 0 ||
+        wall_ms <= 0) {
+        return TT_FAIL(err, TT_EPROTO, "the server does not say as of when it answers");
+    }
+    *ret = (struct ctl_moment){.revision = (uint64_t)revision, .wall_ms = (uint64_t)wall_ms};
+    memcpy(ret->store_id, store_id.ptr, store_id.len);
+    return TT_OK;
+}
+
+int ctl_moment_ask(const char *kubeconfig, const struct tt_pki_ca *ca, struct ctl_moment *ret,
+                   struct tt_err *err)
+{
+    const struct ctl_common common = {.kubeconfig = kubeconfig, .timeout_s = ASK_S};
+    TT_AUTO(tt_kubeconfig) config = NULL;
+    TT_AUTO(ctl_session) session = NULL;
+    *ret = (struct ctl_moment){.wall_ms = tt_clock_wall_ms(tt_clock_real())};
+    if (kubeconfig == NULL &&
+        (tt_kubeconfig_load(NULL, NULL, &config, NULL) != TT_OK || !trusts(config, ca))) {
+        return TT_OK; /* the first certificates of a cluster, or a kubeconfig of another one */
+    }
+    int r = ctl_session_open(&common, &session, err);
+    return r == TT_OK ? ctl_moment_get(session, ret, err) : r;
+}
+
+int ctl_moment_parse(struct tt_str text, struct ctl_moment *ret, struct tt_err *err)
+{
+    struct tt_str store_id = TT_STR_NONE;
+    uint64_t revision = 0;
+    if (!tt_str_cut(&text, '/', &store_id) || store_id.len == 0 ||
+        store_id.len >= sizeof ret->store_id || !tt_str_to_u64(text, &revision) || revision == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--as-of: give what `tuttictl pki revoke` printed");
+    }
+    *ret = (struct ctl_moment){.revision = revision, .wall_ms = tt_clock_wall_ms(tt_clock_real())};
+    memcpy(ret->store_id, store_id.ptr, store_id.len);
+    return TT_OK;
+}

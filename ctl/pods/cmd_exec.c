@@ -1,0 +1,512 @@
+/* tuttictl exec, attach, cp, debug and port-forward: into pods, named as with logs. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/json.h"
+#include "base/rng.h"
+#include "ctl/common/watch.h"
+#include "ctl/pods/companion.h"
+#include "ctl/pods/forward.h"
+#include "ctl/pods/log_stream.h"
+#include "ctl/pods/remote.h"
+#include "lib/http/uri.h"
+#include "lib/json/json.h"
+
+enum { QUERY_SIZE_MAX = 24 << 10, DEBUG_S = 60 /* until the container has begun */ };
+
+struct options {
+    struct ctl_common common; /* options of the connection */
+    struct ctl_log_wish wish; /* which container */
+    bool has_input;           /* -i */
+    bool has_terminal;        /* -t */
+    const char *address;      /* of port-forward */
+};
+
+/* The one container that was meant. */
+static int find(struct options *options, struct ctl_session *session,
+                struct ctl_log_sources *sources, struct tt_err *err)
+{
+    int r = ctl_log_sources_find(session, &options->wish, sources, err);
+    TT_ASSERT(r != TT_OK || sources->count == 1); /* by name, and of a workload the first */
+    return r;
+}
+
+/* ---- exec and attach ---- */
+
+static int run_remote(struct options *options, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_log_sources sources = {.items = NULL};
+    int r = ctl_session_open(&options->common, &session, err);
+    r = r != TT_OK ? r : find(options, session, &sources, err);
+    if (r == TT_OK) {
+        const struct ctl_remote remote = {.kubeconfig = ctl_session_kubeconfig(session),
+                                          .path = tt_str_c(sources.items[0].path),
+                                          .has_input = options->has_input,
+                                          .has_terminal = options->has_terminal};
+        r = ctl_remote_run(&remote, err);
+    }
+    ctl_log_sources_fini(&sources);
+    return r;
+}
+
+static void write_streams(const struct options *options, struct tt_buf *query)
+{
+    tt_buf_printf(query, "stdin=%s&stdout=true&stderr=%s&tty=%s",
+                  options->has_input ? "true" : "false", options->has_terminal ? "false" : "true",
+                  options->has_terminal ? "true" : "false");
+}
+
+static int run(const struct ctl_command *self, int argc, char **argv, const char *subresource,
+               struct tt_err *err)
+{
+    struct options options = {.wish = {.subresource = subresource}};
+    const struct tt_option list[] = {
+        CTL_COMMON_OPTIONS(&options.common),
+        {"container", 'c', TT_OPTION_STRING, &options.wish.container, "NAME",
+         "which one [the pod's default, else the first]"},
+        {"stdin", 'i', TT_OPTION_FLAG, &options.has_input, NULL, "pass standard input on"},
+        {"tty", 't', TT_OPTION_FLAG, &options.has_terminal, NULL, "standard input is a terminal"},
+    };
+    bool has_command = strcmp(subresource, "exec") == 0;
+    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 3, argc, argv, {NULL}, 0, false};
+    TT_AUTO_BUF struct tt_buf query;
+    tt_buf_init(&query, QUERY_SIZE_MAX);
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (has_command ? args.word_count < 2 : args.word_count != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
+    }
+    write_streams(&options, &query);
+    for (size_t i = 1; i < args.word_count; i++) {
+        tt_buf_c(&query, "&command=");
+        tt_uri_encode(&query, tt_str_c(args.words[i]));
+    }
+    if (!tt_buf_ok(&query)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the command is longer than a request may be");
+    }
+    options.wish.word = args.words[0];
+    options.wish.query = tt_buf_view(&query);
+    return run_remote(&options, err);
+}
+
+static int run_exec(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    return run(self, argc, argv, "exec", err);
+}
+
+static int run_attach(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    return run(self, argc, argv, "attach", err);
+}
+
+/* ---- cp ---- */
+
+/* One end packs what is copied, the other puts it in its place when all of it is there: what was
+ * there before stays whole until then, and a directory takes it in. */
+#define RECEIVER(unpack)                                                                           \
+    "if [ -d \"$1\" ]; then in=$1; else in=$(dirname -- \"$1\"); fi\n"                             \
+    "new=$(mktemp -d \"$in/.copy.XXXXXX\") || exit 1\n" unpack " && mv -- \"$new/$2\" \"$1\"\n"    \
+    "code=$?; rm -rf -- \"$new\"; exit $code\n"
+static const char receiver_there[] = RECEIVER("tar -xmf - -C \"$new\"");
+/* What comes out of a container may want more than to be read: no links, which would lead the next
+ * copy elsewhere, no devices, nothing that runs as another user. */
+static const char receiver_here[] =
+    RECEIVER("tar -xmof - --no-same-permissions -C \"$new\" &&\n"
+             "find \"$new\" ! -type d ! -type f -printf 'left out, as it is no file: %P\\n' "
+             "-delete >&2 &&\n"
+             "chmod -R u-s,g-s,o-t \"$new\"");
+static const char *const receivers[] = {receiver_here, receiver_there}; /* by is_up */
+enum { COPY_WORDS = 8 };
+
+struct copy {
+    char *pod;                        /* owned: POD or TYPE/NAME */
+    char *from;                       /* owned: directory of what is copied */
+    char *name;                       /* owned: what it is called there */
+    const char *to;                   /* borrowed */
+    bool is_up;                       /* into the container */
+    const char *sender[COPY_WORDS];   /* NULL-terminated; borrowed */
+    const char *receiver[COPY_WORDS]; /* likewise */
+};
+
+static void copy_fini(struct copy *copy)
+{
+    tt_free(copy->pod);
+    tt_free(copy->from);
+    tt_free(copy->name);
+}
+
+/* "POD:PATH"; a path here that has a colon begins with "./" or "/". */
+static bool is_remote(const char *word)
+{
+    return word[0] != '.' && word[0] != '/' && strchr(word, ':') != NULL;
+}
+
+static int read_copy(const char *source, const char *target, struct copy *copy, struct tt_err *err)
+{
+    copy->is_up = is_remote(target);
+    if (is_remote(source) == copy->is_up) {
+        return TT_FAIL(err, TT_EBADREQUEST, "one of the two is here, the other POD:PATH");
+    }
+    struct tt_str path = tt_str_c(copy->is_up ? target : source);
+    struct tt_str pod;
+    (void)tt_str_cut(&path, ':', &pod); /* there is one */
+    copy->pod = tt_str_xdup(pod);
+    copy->to = copy->is_up ? path.ptr : target;
+    struct tt_str from = copy->is_up ? tt_str_c(source) : path;
+    while (from.len > 1 && from.ptr[from.len - 1] == '/') {
+        from.len--;
+    }
+    size_t begin = from.len;
+    while (begin > 0 && from.ptr[begin - 1] != '/') {
+        begin--;
+    }
+    struct tt_str name = tt_str_skip(from, begin);
+    copy->from = tt_str_xdup(begin > 0 ? tt_str_head(from, begin) : TT_STR("."));
+    copy->name = tt_str_xdup(name);
+    if (name.len == 0 || tt_str_eq_c(name, ".") || tt_str_eq_c(name, "..") || copy->to[0] == '\0' ||
+        pod.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "name a file or directory, and where it goes");
+    }
+    const char *const sends[COPY_WORDS] = {"tar", "-C", copy->from, "-cf", "-", "--", copy->name};
+    const char *const takes[COPY_WORDS] = {"sh", "-c",     receivers[copy->is_up],
+                                           "cp", copy->to, copy->name};
+    memcpy(copy->sender, sends, sizeof sends);
+    memcpy(copy->receiver, takes, sizeof takes);
+    return TT_OK;
+}
+
+static int run_both(struct options *options, const struct copy *copy, struct tt_err *err)
+{
+    struct ctl_companion here;
+    struct tt_err own;
+    tt_err_init(&own);
+    int r = ctl_companion_start(&here, copy->is_up ? copy->sender : copy->receiver,
+                                copy->is_up ? STDIN_FILENO : STDOUT_FILENO, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = run_remote(options, err);
+    int ended = ctl_companion_finish(&here, &own);
+    if (r > 0) {
+        return TT_FAIL(err, TT_EIO, "the container's %s ended with %d",
+                       copy->is_up ? copy->receiver[0] : copy->sender[0], r);
+    }
+    if (r == TT_OK && ended != TT_OK) {
+        *err = own;
+        r = ended;
+    }
+    return r;
+}
+
+static int run_copy(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct options options = {.wish = {.subresource = "exec"}};
+    struct copy copy = {.pod = NULL};
+    const struct tt_option list[] = {
+        CTL_COMMON_OPTIONS(&options.common),
+        {"container", 'c', TT_OPTION_STRING, &options.wish.container, "NAME",
+         "which one [the pod's default, else the first]"},
+    };
+    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL}, 0, false};
+    TT_AUTO_BUF struct tt_buf query;
+    tt_buf_init(&query, QUERY_SIZE_MAX);
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count != 2) {
+        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
+    }
+    r = read_copy(args.words[0], args.words[1], &copy, err);
+    if (r == TT_OK) {
+        const char *const *words = copy.is_up ? copy.receiver : copy.sender;
+        options.has_input = copy.is_up;
+        write_streams(&options, &query);
+        for (size_t i = 0; words[i] != NULL; i++) {
+            tt_buf_c(&query, "&command=");
+            tt_uri_encode(&query, tt_str_c(words[i]));
+        }
+        options.wish.word = copy.pod;
+        options.wish.query = tt_buf_view(&query);
+        r = tt_buf_ok(&query) ? run_both(&options, &copy, err)
+                              : TT_FAIL(err, TT_ETOOLARGE, "the paths are too long");
+    }
+    copy_fini(&copy);
+    return r;
+}
+
+/* ---- debug ---- */
+
+struct debug {
+    const char *image;  /* what it is made of */
+    const char *target; /* container whose processes it sees; NULL: none */
+    const char *name;   /* of the new container */
+    bool has_begun;     /* it runs, or it has ended */
+    bool has_ended;     /* nobody can be attached to it any more */
+    char trouble[256];  /* why it does not; "" */
+};
+
+static bool look_at_start(void *ctx, yyjson_val *pod)
+{
+    struct debug *debug = ctx;
+    yyjson_arr_iter iter =
+        yyjson_arr_iter_with(tt_json_get(pod, "status.ephemeralContainerStatuses"));
+    yyjson_val *status;
+    while ((status = yyjson_arr_iter_next(&iter)) != NULL) {
+        if (tt_str_eq_c(tt_json_get_str(status, "name"), debug->name)) {
+            struct tt_str why = tt_json_get_str(status, "state.waiting.message");
+            (void)snprintf(debug->trouble, sizeof debug->trouble, "%.*s", TT_STR_ARG(why));
+            debug->has_ended = tt_json_get(status, "state.terminated") != NULL;
+            debug->has_begun = debug->has_ended || tt_json_get(status, "state.running") != NULL;
+            return debug->has_begun || why.len > 0;
+        }
+    }
+    return false;
+}
+
+static void write_debug(const struct debug *debug, const struct options *options,
+                        const struct ctl_args *args, struct tt_buf *body)
+{
+    struct tt_json_writer json;
+    tt_json_begin(&json, body);
+    tt_json_object(&json, NULL);
+    tt_json_object(&json, "spec");
+    tt_json_array(&json, "ephemeralContainers");
+    tt_json_object(&json, NULL);
+    tt_json_c(&json, "name", debug->name);
+    tt_json_c(&json, "image", debug->image);
+    if (debug->target != NULL) {
+        tt_json_c(&json, "targetContainerName", debug->target);
+    }
+    if (args->word_count > 1) {
+        tt_json_array(&json, "command");
+        for (size_t i = 1; i < args->word_count; i++) {
+            tt_json_c(&json, NULL, args->words[i]);
+        }
+        tt_json_array_end(&json);
+    }
+    tt_json_bool(&json, "stdin", options->has_input);
+    tt_json_bool(&json, "stdinOnce", options->has_input); /* else its end cuts the output off */
+    tt_json_bool(&json, "tty", options->has_terminal);
+    tt_json_object_end(&json);
+    tt_json_array_end(&json);
+    tt_json_object_end(&json);
+    tt_json_object_end(&json);
+}
+
+/* Adds the container and waits until it has begun. */
+static int add_debug(struct options *options, struct debug *debug, struct tt_str body,
+                     struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    TT_AUTO_BUF struct tt_buf path;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    const struct ctl_resource pods = {
+        .version = TT_STR("v1"), .plural = TT_STR("pods"), .namespaced = true};
+    const struct ctl_target target = {&pods, tt_str_c(options->wish.word)};
+    tt_buf_init(&path, CTL_PATH_SIZE_MAX);
+    int r = ctl_session_open(&options->common, &session, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    ctl_resource_path(&pods, ctl_session_namespace(session), target.name, &path);
+    tt_buf_c(&path, "/ephemeralcontainers");
+    const struct ctl_request request = {.method = "PATCH",
+                                        .path = tt_buf_view(&path),
+                                        .body = body,
+                                        .content_type = "application/strategic-merge-patch+json"};
+    struct ctl_follow follow = {
+        .ns = ctl_session_namespace(session), .check = look_at_start, .ctx = debug};
+    r = ctl_ask(session, &request, &answer, err);
+    r = r != TT_OK ? r : ctl_deadline_parse(NULL, DEBUG_S, &follow.deadline_ms, err);
+    r = r != TT_OK ? r : ctl_follow(session, &target, &follow, err);
+    return r != TT_OK || debug->has_begun
+               ? r
+               : TT_FAIL(err, TT_EUNAVAILABLE, "the container does not start: %s", debug->trouble);
+}
+
+/* What a container wrote that had ended before anybody was attached. */
+static int show_log(struct options *options, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_log_sources sources = {.items = NULL};
+    options->wish.subresource = NULL;
+    options->wish.query = TT_STR("follow=false");
+    int r = ctl_session_open(&options->common, &session, err);
+    r = r != TT_OK ? r : find(options, session, &sources, err);
+    if (r == TT_OK) {
+        const struct ctl_log_show show = {.kubeconfig = ctl_session_kubeconfig(session),
+                                          .sources = &sources,
+                                          .at_once = 1,
+                                          .timeout_ms = options->common.timeout_s * 1000};
+        r = ctl_log_show(&show, err);
+    }
+    ctl_log_sources_fini(&sources);
+    return r;
+}
+
+/* It may end before anybody is there: then its words are in its log. */
+static int attach(struct options *options, struct tt_err *err)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = run_remote(options, &cause);
+    if (r >= 0) {
+        return r;
+    }
+    if (cause.code == TT_EFORBIDDEN || cause.code == TT_EUNAUTHORIZED) {
+        *err = cause;
+        return r;
+    }
+    (void)fprintf(stderr, "not attached (%s): this is what it wrote\n", tt_err_cause(&cause));
+    return show_log(options, err);
+}
+
+static int run_debug(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct options options = {.wish = {.subresource = "attach"}};
+    struct debug debug = {.has_begun = false};
+    char name[32];
+    const struct tt_option list[] = {
+        CTL_COMMON_OPTIONS(&options.common),
+        {"image", 0, TT_OPTION_STRING, &debug.image, "IMAGE", "what the new container is made of"},
+        {"target", 0, TT_OPTION_STRING, &debug.target, "CONTAINER",
+         "whose processes it sees [its own only]"},
+        {"container", 'c', TT_OPTION_STRING, &debug.name, "NAME", "its name [debug-…]"},
+        {"stdin", 'i', TT_OPTION_FLAG, &options.has_input, NULL, "pass standard input on"},
+        {"tty", 't', TT_OPTION_FLAG, &options.has_terminal, NULL, "standard input is a terminal"},
+    };
+    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 5, argc, argv, {NULL}, 0, false};
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, QUERY_SIZE_MAX);
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count == 0 || debug.image == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
+    }
+    (void)snprintf(name, sizeof name, "debug-%05x", (unsigned)(tt_random_u64() & 0xfffff));
+    debug.name = debug.name != NULL ? debug.name : name;
+    options.wish.word = args.words[0];
+    options.wish.container = debug.name;
+    write_debug(&debug, &options, &args, &text);
+    r = tt_buf_ok(&text) ? add_debug(&options, &debug, tt_buf_view(&text), err)
+                         : TT_FAIL(err, TT_ETOOLARGE, "the command is too long");
+    if (r != TT_OK || !options.has_input) {
+        if (r == TT_OK) {
+            ctl_print("container %s runs in pod/%s\n", debug.name, args.words[0]);
+        }
+        return r;
+    }
+    if (debug.has_ended) {
+        return show_log(&options, err);
+    }
+    tt_buf_reset(&text);
+    write_streams(&options, &text);
+    options.wish.query = tt_buf_view(&text);
+    return attach(&options, err);
+}
+
+/* ---- port-forward ---- */
+
+/* "8080:80", "80" (the same on both sides), ":80" (any local one). */
+static int parse_port(const char *word, struct ctl_forward_port *ret_port, struct tt_err *err)
+{
+    struct tt_str remote = tt_str_c(word);
+    struct tt_str local;
+    uint64_t from = 0;
+    uint64_t to = 0;
+    bool has_both = tt_str_find(remote, ':') >= 0;
+    bool ok = tt_str_cut(&remote, ':', &local);
+    remote = has_both ? remote : local;
+    ok = ok && tt_str_to_u64(remote, &to) && to > 0 && to <= UINT16_MAX &&
+         (local.len == 0 || (tt_str_to_u64(local, &from) && from <= UINT16_MAX));
+    if (!ok) {
+        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": give LOCAL:REMOTE, REMOTE or :REMOTE", word);
+    }
+    *ret_port = (struct ctl_forward_port){(uint16_t)from, (uint16_t)to};
+    return TT_OK;
+}
+
+static int forward_to(struct options *options, struct ctl_forward *forward, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_log_sources sources = {.items = NULL};
+    int r = ctl_session_open(&options->common, &session, err);
+    r = r != TT_OK ? r : find(options, session, &sources, err);
+    if (r == TT_OK) {
+        forward->kubeconfig = ctl_session_kubeconfig(session);
+        forward->path = tt_str_c(sources.items[0].path);
+        r = ctl_forward_run(forward, err);
+    }
+    ctl_log_sources_fini(&sources);
+    return r;
+}
+
+static int run_forward(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct options options = {.wish = {.subresource = "portforward", .container = ""},
+                              .address = "127.0.0.1"};
+    struct ctl_forward forward = {.port_count = 0};
+    const struct tt_option list[] = {
+        CTL_COMMON_OPTIONS(&options.common),
+        {"address", 0, TT_OPTION_STRING, &options.address, "ADDRESS",
+         "where to listen [127.0.0.1]"},
+    };
+    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL}, 0, false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count < 2 || args.word_count > CTL_FORWARD_PORTS_MAX + 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
+    }
+    for (size_t i = 1; i < args.word_count && r == TT_OK; i++) {
+        r = parse_port(args.words[i], &forward.ports[forward.port_count++], err);
+    }
+    options.wish.word = args.words[0];
+    options.wish.query = TT_STR("");
+    forward.address = options.address;
+    return r == TT_OK ? forward_to(&options, &forward, err) : r;
+}
+
+const struct ctl_command ctl_session_commands[] = {
+    {"exec", "POD | TYPE/NAME [OPTIONS] -- COMMAND [WORDS]", "Runs a command in a container.",
+     "Ends with the command's exit code.\n\n"
+     "Examples:\n"
+     "  tuttictl exec web-1 -- ls /data\n"
+     "  tuttictl exec -it deploy/web -c app -- sh\n"
+     "  tuttictl exec -i db-0 -- psql < dump.sql",
+     run_exec},
+    {"attach", "POD | TYPE/NAME [OPTIONS]", "Shows and feeds a container's own process.",
+     "With -t the container must have a terminal (tty: true). Ctrl-C goes to the process.\n\n"
+     "Example:\n"
+     "  tuttictl attach -i reader",
+     run_attach},
+    {"cp", "SOURCE TARGET [OPTIONS]", "Copies files into a container, or out of it.",
+     "One of the two is POD:PATH or TYPE/NAME:PATH. A directory comes with all that is in it; a\n"
+     "TARGET that is a directory takes SOURCE in. The container needs tar and, to copy into it, "
+     "sh.\n\n"
+     "Examples:\n"
+     "  tuttictl cp settings.json web-1:/etc/app/settings.json\n"
+     "  tuttictl cp deploy/web:/var/log/app ./logs -c app",
+     run_copy},
+    {"debug", "POD --image IMAGE [OPTIONS] [-- COMMAND [WORDS]]",
+     "Adds a container to a running pod, to look into it.",
+     "It stays in the pod's list until the pod ends. With -i this terminal is attached to it.\n\n"
+     "Examples:\n"
+     "  tuttictl debug -it web-1 --image busybox --target app -- sh\n"
+     "  tuttictl debug web-1 --image tools -- tcpdump -w /tmp/packets",
+     run_debug},
+    {"port-forward", "POD | TYPE/NAME [LOCAL:]REMOTE …", "Makes ports of a pod local ones.",
+     "Goes on until it is interrupted or the pod ends.\n\n"
+     "Examples:\n"
+     "  tuttictl port-forward web-1 8080:80\n"
+     "  tuttictl port-forward deploy/db :5432",
+     run_forward},
+    {NULL, NULL, NULL, NULL, NULL},
+};

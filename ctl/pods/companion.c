@@ -1,0 +1,60 @@
+#include "ctl/pods/companion.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+
+static int spawn(struct ctl_companion *companion, const char *const *words, const int ends[2])
+{
+    posix_spawn_file_actions_t actions;
+    int theirs = companion->end == STDIN_FILENO ? STDOUT_FILENO : STDIN_FILENO;
+    int r = posix_spawn_file_actions_init(&actions);
+    if (r != 0) {
+        return r;
+    }
+    r = posix_spawn_file_actions_adddup2(&actions, ends[theirs], theirs);
+    if (r == 0) {
+        r = posix_spawnp(&companion->pid, words[0], &actions, NULL, (char **)(uintptr_t)words,
+                         environ);
+    }
+    (void)posix_spawn_file_actions_destroy(&actions); /* always 0 */
+    return r;
+}
+
+int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int end,
+                        struct tt_err *err)
+{
+    int ends[2]; /* to read from and to write to, as 0 and 1 */
+    TT_ASSERT(end == STDIN_FILENO || end == STDOUT_FILENO);
+    *companion = (struct ctl_companion){.name = words[0], .end = end};
+    companion->saved = fcntl(end, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    if (companion->saved < 0 || pipe2(ends, O_CLOEXEC) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "make room for %s", words[0]);
+    }
+    int r = spawn(companion, words, ends);
+    r = r == 0 && dup2(ends[end], end) < 0 ? errno : r;
+    (void)close(ends[0]); /* nothing was written by us */
+    (void)close(ends[1]);
+    return r == 0 ? TT_OK : TT_FAIL_ERRNO(err, r, "run %s", words[0]);
+}
+
+int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err)
+{
+    int status = 0;
+    pid_t pid;
+    (void)fflush(stdout); /* who reads it tells how it went */
+    int r = dup2(companion->saved, companion->end);
+    TT_ASSERT(r >= 0); /* both are open */
+    (void)close(companion->saved);
+    do {
+        pid = waitpid(companion->pid, &status, 0);
+    } while (pid < 0 && errno == EINTR);
+    return pid == companion->pid && WIFEXITED(status) && WEXITSTATUS(status) == 0
+               ? TT_OK
+               : TT_FAIL(err, TT_EIO, "%s did not end well here", companion->name);
+}

@@ -1,0 +1,140 @@
+/* One tunnel at a time; the next endpoint is tried only while none was open. */
+#include "ctl/pods/link.h"
+
+#include "lib/tls/context.h"
+
+enum { OUT_MAX = 128 << 10 /* a frame of the largest read, and small ones */ };
+
+static int connect_next(struct ctl_link *link, struct tt_err *err);
+
+/* Writes what was put into out. */
+static void flush(struct ctl_link *link)
+{
+    TT_ASSERT(tt_buf_ok(&link->out));
+    if (link->tunnel != NULL && link->out.len > 0 &&
+        tt_http_tunnel_write(link->tunnel, tt_buf_view(&link->out)) != TT_OK) {
+        tt_http_tunnel_close(link->tunnel); /* who heeds is_full does not come here */
+    }
+    tt_buf_reset(&link->out);
+}
+
+static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
+{
+    struct ctl_link *link = ctx;
+    (void)headers; /* we offered one protocol */
+    (void)header_count;
+    link->is_open = true;
+    link->opened(link);
+}
+
+static void tunnel_data(void *ctx, struct tt_str bytes)
+{
+    struct ctl_link *link = ctx;
+    struct tt_spdy_event event;
+    int code = TT_OK;
+    while (link->tunnel != NULL && tt_spdy_next(&link->spdy, &bytes, &event, &code)) {
+        if (event.kind == TT_SPDY_PING) {
+            tt_spdy_pong(event.id, &link->out);
+            flush(link);
+        } else {
+            link->event(link, &event);
+        }
+    }
+    if (code != TT_OK && link->tunnel != NULL) {
+        tt_http_tunnel_close(link->tunnel);
+    }
+}
+
+static void tunnel_writable(void *ctx)
+{
+    struct ctl_link *link = ctx;
+    if (!ctl_link_is_full(link)) {
+        link->writable(link);
+    }
+}
+
+static void tunnel_closed(void *ctx, const struct tt_err *cause)
+{
+    struct ctl_link *link = ctx;
+    struct tt_str body;
+    struct tt_err err;
+    tt_err_init(&err);
+    int status = tt_http_tunnel_refusal(link->tunnel, &body);
+    link->tunnel = NULL;
+    if (status >= 300) {
+        (void)tt_api_status_error(status, body, &err);
+        cause = &err;
+    } else if (!link->is_open && cause != NULL &&
+               link->endpoint + 1 < link->kubeconfig->endpoint_count) {
+        link->endpoint++;
+        if (connect_next(link, &err) == TT_OK) {
+            return;
+        }
+        cause = &err;
+    }
+    link->closed(link, cause);
+}
+
+static int connect_next(struct ctl_link *link, struct tt_err *err)
+{
+    const struct tt_endpoint *endpoint = &link->kubeconfig->endpoint[link->endpoint];
+    const char *name = link->kubeconfig->server_name;
+    const char *before = link->kubeconfig->path;
+    TT_AUTO_FREE char *path =
+        tt_xasprintf("%s%.*s", before != NULL ? before : "", TT_STR_ARG(link->path));
+    const struct tt_http_repeated protocol = {
+        {TT_STR("x-stream-protocol-version"), tt_str_c(link->protocol)}, NULL};
+    const struct tt_http_tunnel_config config = {
+        .loop = link->loop,
+        .tls = link->tls,
+        .host = endpoint->host,
+        .port = endpoint->port,
+        .server_name = name != NULL ? name : endpoint->host,
+        .method = "POST",
+        .path = tt_str_c(path),
+        .upgrade = TT_STR("SPDY/3.1"),
+        .handshake = &protocol,
+        .events = {tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed},
+        .ctx = link};
+    return tt_http_tunnel_open(&config, &link->tunnel, err);
+}
+
+int ctl_link_open(struct ctl_link *link, struct tt_err *err)
+{
+    tt_spdy_init(&link->spdy);
+    tt_buf_init(&link->out, OUT_MAX);
+    int r = tt_api_client_tls(link->kubeconfig, &link->tls, err);
+    return r == TT_OK ? connect_next(link, err) : r;
+}
+
+void ctl_link_fini(struct ctl_link *link)
+{
+    tt_spdy_fini(&link->spdy);
+    tt_buf_fini(&link->out);
+    tt_tls_context_unref(link->tls);
+}
+
+void ctl_link_stream(struct ctl_link *link, uint32_t id, const struct tt_http_header *headers,
+                     size_t header_count)
+{
+    tt_spdy_open(&link->spdy, id, headers, header_count, &link->out);
+    flush(link);
+}
+
+void ctl_link_send(struct ctl_link *link, uint32_t id, struct tt_str bytes, bool is_end)
+{
+    tt_spdy_data(id, bytes, is_end, &link->out);
+    flush(link);
+}
+
+bool ctl_link_is_full(const struct ctl_link *link)
+{
+    return link->tunnel != NULL && tt_http_tunnel_is_full(link->tunnel);
+}
+
+void ctl_link_close(struct ctl_link *link)
+{
+    if (link->tunnel != NULL) {
+        tt_http_tunnel_close(link->tunnel);
+    }
+}

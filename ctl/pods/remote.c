@@ -1,0 +1,277 @@
+/* Streams of the protocol v4.channel.k8s.io: one each for errors, input, outputs and the terminal's
+ * size. When the server has taken all of them, input begins. The error stream ends the session: a
+ * Status with the exit code.
+ *
+ * Input is read when there is some and the connection takes more. Files are always ready, and epoll
+ * does not know them: they are read whenever the connection takes more. */
+#include "ctl/pods/remote.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "ctl/pods/link.h"
+#include "ctl/pods/terminal.h"
+#include "lib/json/json.h"
+
+enum {
+    MAILBOX_MAX = 16,
+    READ_SIZE = 32 << 10,
+    STATUS_MAX = 64 << 10,
+    FAILED = 1,
+    PATIENCE_MS = 3600 * 1000
+};
+enum stream_id {
+    STREAM_STATUS = 1,
+    STREAM_IN = 3,
+    STREAM_OUT = 5,
+    STREAM_ERR = 7,
+    STREAM_SIZE = 9
+};
+
+struct session {
+    struct ctl_link link;            /* the connection */
+    const struct ctl_remote *remote; /* borrowed */
+    struct tt_loop *loop;            /* owned; runs on the caller's thread */
+    struct ctl_terminal terminal;    /* raw while the session runs */
+    uv_poll_t input;                 /* standard input, unless it is a file */
+    uv_signal_t resized;             /* SIGWINCH */
+    uint32_t asked;                  /* streams that were opened */
+    uint32_t taken;                  /* of them, that the server took */
+    struct tt_buf status;            /* what the error stream says */
+    struct tt_err err;               /* code 0: none */
+    bool is_file;                    /* input is not polled */
+    bool is_polled;                  /* the handle of input is open */
+    bool has_ended;                  /* the link is closed */
+};
+
+/* ---- input ---- */
+
+static void input_end(struct session *session)
+{
+    if (session->is_polled) {
+        session->is_polled = false;
+        uv_close((uv_handle_t *)&session->input, NULL);
+    }
+    session->is_file = false;
+}
+
+/* One read; false when there is nothing more to come. */
+static bool input_read(struct session *session)
+{
+    char bytes[READ_SIZE / 4];
+    ssize_t size = read(STDIN_FILENO, bytes, sizeof bytes);
+    if (size < 0 && (errno == EINTR || errno == EAGAIN)) {
+        return true;
+    }
+    ctl_link_send(&session->link, STREAM_IN, tt_str(bytes, size > 0 ? (size_t)size : 0), size <= 0);
+    return size > 0;
+}
+
+static void on_input(uv_poll_t *poll, int status, int events)
+{
+    struct session *session = poll->data;
+    (void)status; /* read says what is wrong */
+    (void)events;
+    if (ctl_link_is_full(&session->link)) {
+        (void)uv_poll_stop(poll); /* always 0 */
+    } else if (!input_read(session)) {
+        input_end(session);
+    }
+}
+
+/* The connection takes more. */
+static void input_go_on(struct session *session)
+{
+    while (session->is_file && !ctl_link_is_full(&session->link)) {
+        if (!input_read(session)) {
+            input_end(session);
+        }
+    }
+    if (session->is_polled) {
+        (void)uv_poll_start(&session->input, UV_READABLE | UV_DISCONNECT, on_input);
+    }
+}
+
+static void input_begin(struct session *session)
+{
+    int flags = fcntl(STDIN_FILENO, F_GETFL);
+    int r = uv_poll_init(tt_loop_uv(session->loop), &session->input, STDIN_FILENO);
+    if (flags >= 0) { /* libuv made it non-blocking, also for the shell, and for our own output */
+        (void)fcntl(STDIN_FILENO, F_SETFL, flags);
+    }
+    session->input.data = session;
+    session->is_polled = r == 0;
+    session->is_file = r != 0;
+    input_go_on(session);
+}
+
+static void send_size(struct session *session)
+{
+    char text[64];
+    size_t size = ctl_terminal_size(text, sizeof text);
+    if (size > 0 && session->link.tunnel != NULL) {
+        ctl_link_send(&session->link, STREAM_SIZE, tt_str(text, size), false);
+    }
+}
+
+static void on_resized(uv_signal_t *handle, int signum)
+{
+    (void)signum;
+    send_size(handle->data);
+}
+
+/* ---- the connection ---- */
+
+static void open_stream(struct session *session, enum stream_id id, const char *type)
+{
+    const struct tt_http_header header = {TT_STR("streamtype"), tt_str_c(type)};
+    ctl_link_stream(&session->link, id, &header, 1);
+    session->asked++;
+}
+
+static void link_opened(struct ctl_link *link)
+{
+    struct session *session = TT_CONTAINER_OF(link, struct session, link);
+    bool has_terminal = session->remote->has_terminal;
+    open_stream(session, STREAM_STATUS, "error");
+    if (session->remote->has_input) {
+        open_stream(session, STREAM_IN, "stdin");
+    }
+    open_stream(session, STREAM_OUT, "stdout");
+    open_stream(session, has_terminal ? STREAM_SIZE : STREAM_ERR,
+                has_terminal ? "resize" : "stderr");
+}
+
+static void begin(struct session *session)
+{
+    if (session->remote->has_terminal) {
+        send_size(session);
+        (void)uv_signal_start(&session->resized, on_resized, SIGWINCH); /* a number that exists */
+    }
+    if (session->remote->has_input) {
+        input_begin(session);
+    }
+}
+
+static void write_out(struct session *session, FILE *out, struct tt_str bytes)
+{
+    if (fwrite(bytes.ptr, 1, bytes.len, out) != bytes.len || fflush(out) != 0) {
+        ctl_link_close(&session->link); /* nobody reads any more */
+    }
+}
+
+static void link_event(struct ctl_link *link, const struct tt_spdy_event *event)
+{
+    struct session *session = TT_CONTAINER_OF(link, struct session, link);
+    if (event->kind == TT_SPDY_REPLY) {
+        if (++session->taken == session->asked) {
+            begin(session);
+        }
+    } else if (event->kind == TT_SPDY_DATA && event->id == STREAM_OUT) {
+        write_out(session, stdout, event->bytes);
+    } else if (event->kind == TT_SPDY_DATA && event->id == STREAM_ERR) {
+        write_out(session, stderr, event->bytes);
+    } else if (event->kind == TT_SPDY_DATA && event->id == STREAM_STATUS) {
+        tt_buf_str(&session->status, event->bytes);
+    }
+}
+
+static void link_writable(struct ctl_link *link)
+{
+    input_go_on(TT_CONTAINER_OF(link, struct session, link));
+}
+
+static void link_closed(struct ctl_link *link, const struct tt_err *err)
+{
+    struct session *session = TT_CONTAINER_OF(link, struct session, link);
+    session->has_ended = true;
+    if (err != NULL) {
+        session->err = *err;
+    }
+    tt_loop_stop(session->loop);
+}
+
+/* ---- the loop ---- */
+
+static void on_start(void *ctx)
+{
+    struct session *session = ctx;
+    (void)uv_signal_init(tt_loop_uv(session->loop), &session->resized); /* always 0 on a new loop */
+    session->resized.data = session;
+    session->link = (struct ctl_link){.loop = session->loop,
+                                      .kubeconfig = session->remote->kubeconfig,
+                                      .path = session->remote->path,
+                                      .protocol = "v4.channel.k8s.io",
+                                      .opened = link_opened,
+                                      .event = link_event,
+                                      .writable = link_writable,
+                                      .closed = link_closed};
+    if (ctl_link_open(&session->link, &session->err) != TT_OK) {
+        session->has_ended = true;
+        tt_loop_stop(session->loop);
+    }
+}
+
+static void on_stop(void *ctx)
+{
+    struct session *session = ctx;
+    input_end(session);
+    uv_close((uv_handle_t *)&session->resized, NULL);
+    TT_ASSERT(session->has_ended);
+}
+
+/* What the Status says: the exit code, or why there is none. */
+static int result(const struct session *session, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 4 * STATUS_MAX);
+    yyjson_doc *doc = NULL;
+    int64_t code = 0;
+    if (session->status.len == 0 ||
+        tt_json_read(arena, tt_buf_view(&session->status), &doc, NULL) != TT_OK) {
+        return TT_FAIL(err, TT_ECLOSED, "the session was cut off");
+    }
+    yyjson_val *status = yyjson_doc_get_root(doc);
+    if (tt_str_eq_c(tt_json_get_str(status, "status"), "Success")) {
+        return TT_OK;
+    }
+    yyjson_val *cause = yyjson_arr_get_first(tt_json_get(status, "details.causes"));
+    if (tt_str_eq_c(tt_json_get_str(cause, "reason"), "ExitCode") &&
+        tt_str_to_i64(tt_json_get_str(cause, "message"), &code) && code > 0) {
+        return (int)(code <= UINT8_MAX ? code : FAILED);
+    }
+    /* The runtime's words are long, and the cause stands at their end. */
+    (void)fprintf(stderr, "%.*s\n", TT_STR_ARG(tt_json_get_str(status, "message")));
+    return TT_FAIL(err, TT_EBADREQUEST, "the session did not begin");
+}
+
+int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err)
+{
+    struct session session = {.remote = remote};
+    const struct tt_loop_config config = {.name = "session",
+                                          .mailbox_max = MAILBOX_MAX,
+                                          .on_start = on_start,
+                                          .on_stop = on_stop,
+                                          .ctx = &session,
+                                          .stall_ms_max = PATIENCE_MS}; /* it waits for people */
+    tt_err_init(&session.err);
+    tt_buf_init(&session.status, STATUS_MAX);
+    int r = remote->has_terminal ? ctl_terminal_raw(&session.terminal, err) : TT_OK;
+    if (r == TT_OK) {
+        session.loop = tt_loop_new(&config, err);
+        r = session.loop != NULL ? TT_OK : TT_EINTERNAL;
+    }
+    if (r == TT_OK) {
+        tt_loop_run_here(session.loop);
+        r = session.err.code;
+        *err = session.err;
+    }
+    ctl_terminal_restore(&session.terminal);
+    tt_loop_free(session.loop);
+    ctl_link_fini(&session.link);
+    r = r == TT_OK ? result(&session, err) : r;
+    tt_buf_fini(&session.status);
+    return r;
+}

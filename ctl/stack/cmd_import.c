@@ -1,0 +1,533 @@
+/* tuttictl import: what Terraform has made becomes a Stack that takes it over.
+ *
+ * Nothing is changed: a file comes out, and `tuttictl plan` says what applying it would do.
+ *   a type of a Provider (docs/guides/infrastructure/clouds.md)  → an object with its arguments, and a Secret with what
+ *                                            Terraform knew of it
+ *   an object of this very cluster         → itself, adopted
+ *   anything else                          → why not, and what to do
+ * Failure: what cannot be asked (no rights, no such kind) is told for the resource it is about. */
+#include <stdio.h>
+
+#include "base/file.h"
+#include "ctl/common/output.h"
+#include "ctl/common/resources.h"
+#include "ctl/stack/terraform_state.h"
+#include "lib/json/build.h"
+
+enum {
+    STATE_SIZE_MAX = 64 << 20,
+    ARENA_CHUNK = 1 << 20,
+    ARENA_MAX = 1 << 30,
+    PATH_SIZE_MAX = 4096,
+    FILE_MODE = 0600, /* it may hold secrets */
+};
+#define CLOUD_GROUP "terraform.tutti.dev"
+#define KUBERNETES  "kubernetes_"
+
+struct import {
+    struct ctl_common common;     /* options of the connection */
+    const char *path;             /* of the state; "-": standard input */
+    const char *name;             /* of the stack; NULL: that of the file */
+    const char *out;              /* NULL: standard output */
+    struct ctl_session *session;  /* owned */
+    struct ctl_resources *kinds;  /* owned */
+    struct ctl_answer providers;  /* owned; the cluster's */
+    struct ctl_answer definition; /* owned; of the kind that was looked at last */
+    struct tt_arena *arena;       /* owned; of the state and the stack */
+    struct ctl_tf_state state;    /* what the file says */
+    yyjson_mut_doc *doc;          /* in arena; the stack */
+    yyjson_mut_val **objects;     /* of state.resources: what becomes of each; NULL: nothing */
+    yyjson_mut_val *parts;        /* resources of the stack */
+    size_t adopted_count;         /* of objects that are there */
+    struct tt_buf report;         /* for standard error */
+};
+
+static int no_memory(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
+}
+
+/* One line for a resource that is left out. */
+static int leave_out(struct import *import, const struct ctl_tf_resource *resource, const char *why)
+{
+    tt_buf_printf(&import->report, "  %.*s: %s\n", TT_STR_ARG(resource->address), why);
+    return TT_OK;
+}
+
+/* ---- resources of a provider ---- */
+
+/* aws_instance is AwsInstance, config_map is ConfigMap. */
+static bool is_same_kind(struct tt_str kind, struct tt_str type)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < type.len; i++) {
+        if (type.ptr[i] == '_') {
+            continue;
+        }
+        char c = at < kind.len ? kind.ptr[at++] : '\0';
+        if ((c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c) != type.ptr[i]) {
+            return false;
+        }
+    }
+    return at == kind.len;
+}
+
+static const struct ctl_resource *find_kind(const struct import *import, struct tt_str type,
+                                            bool is_cloud)
+{
+    for (size_t i = 0; i < ctl_resources_count(import->kinds); i++) {
+        const struct ctl_resource *kind = ctl_resources_at(import->kinds, i);
+        if (tt_str_eq_c(kind->group, CLOUD_GROUP) == is_cloud && is_same_kind(kind->kind, type)) {
+            return kind;
+        }
+    }
+    return NULL;
+}
+
+/* The Provider that has the type; of several the one that is called as the configuration's alias.
+ */
+static struct tt_str find_provider(const struct import *import,
+                                   const struct ctl_tf_resource *resource, size_t *ret_count)
+{
+    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(import->providers.doc), "items");
+    struct tt_str found = TT_STR("");
+    size_t i, n, j, m;
+    yyjson_val *provider, *type;
+    *ret_count = 0;
+    yyjson_arr_foreach(items, i, n, provider)
+    {
+        struct tt_str name = tt_json_get_str(provider, "metadata.name");
+        yyjson_arr_foreach(tt_json_get(provider, "spec.resources"), j, m, type)
+        {
+            if (!tt_str_eq(tt_json_str_of(type), resource->type)) {
+                continue;
+            }
+            if (tt_str_eq(name, resource->alias)) {
+                *ret_count = 1;
+                return name;
+            }
+            found = name;
+            ++*ret_count;
+        }
+    }
+    return found;
+}
+
+/* What a user may set, from the kind's definition. */
+static int load_arguments_schema(struct import *import, const struct ctl_resource *kind,
+                                 yyjson_val **ret_schema, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    struct tt_str present =
+        tt_json_get_str(yyjson_doc_get_root(import->definition.doc), "spec.names.plural");
+    if (!tt_str_eq(present, kind->plural)) {
+        ctl_answer_fini(&import->definition);
+        import->definition = (struct ctl_answer){0};
+        tt_buf_printf(&path,
+                      "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%.*s." CLOUD_GROUP,
+                      TT_STR_ARG(kind->plural));
+        int r = ctl_get(import->session, tt_buf_view(&path), &import->definition, err);
+        if (r) {
+            return r;
+        }
+    }
+    yyjson_val *versions =
+        tt_json_get(yyjson_doc_get_root(import->definition.doc), "spec.versions");
+    *ret_schema = tt_json_get(yyjson_arr_get_first(versions),
+                              "schema.openAPIV3Schema.properties.spec.properties.arguments");
+    return TT_OK;
+}
+
+static bool add_part(struct import *import, struct tt_str name, yyjson_mut_val *object,
+                     bool is_adopted, yyjson_mut_val *needs)
+{
+    yyjson_mut_val *part = TT_JSON_BUILD(import->doc, "{name: %, adopt: %?, object: %}",
+                                         TT_IN(name), TT_IN(is_adopted), TT_IN(object));
+    return (yyjson_mut_arr_size(needs) == 0 ||
+            tt_json_put(import->doc, part, TT_STR("dependsOn"), needs)) &&
+           yyjson_mut_arr_append(import->parts, part);
+}
+
+static bool put_base64(yyjson_mut_doc *doc, yyjson_mut_val *data, struct tt_str name,
+                       struct tt_str value)
+{
+    TT_AUTO_FREE char *text = tt_xmalloc(tt_base64_encoded_size(value.len) + 1);
+    size_t size = tt_base64_encode(value.ptr, value.len, text);
+    return tt_json_put_str(doc, data, name, tt_str(text, size));
+}
+
+/* What Terraform knew of it: with that the provider takes it over as it is. */
+static bool put_knowledge(yyjson_mut_doc *doc, yyjson_mut_val *data,
+                          const struct ctl_tf_resource *resource)
+{
+    static const char *const parts[] = {"attributes", "schema_version", "private"};
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, STATE_SIZE_MAX);
+    bool ok = data != NULL;
+    for (size_t i = 0; ok && i < sizeof parts / sizeof parts[0]; i++) {
+        yyjson_val *part = yyjson_obj_get(resource->instance, parts[i]);
+        tt_buf_reset(&text);
+        if (part && !yyjson_is_str(part)) {
+            tt_json_write(&text, part);
+        }
+        struct tt_str value = yyjson_is_str(part) ? tt_json_str_of(part) : tt_buf_view(&text);
+        ok = tt_buf_ok(&text) &&
+             (value.len == 0 || put_base64(doc, data, tt_str_c(parts[i]), value));
+    }
+    return ok;
+}
+
+/* It and what is secret go into a Secret of the stack, which the object names. False: no memory. */
+static bool add_secret(struct import *import, const struct ctl_tf_resource *resource,
+                       yyjson_val *schema, yyjson_mut_val *spec)
+{
+    yyjson_mut_doc *doc = import->doc;
+    yyjson_mut_val *data = yyjson_mut_obj(doc), *names = yyjson_mut_arr(doc);
+    struct tt_str label = tt_json_mut_get_str(spec, "importSecret");
+    yyjson_val *properties = yyjson_obj_get(schema, "properties"), *path;
+    bool ok = names && put_knowledge(doc, data, resource);
+    size_t i, n;
+    yyjson_arr_foreach(resource->sensitive, i, n, path)
+    {
+        struct tt_str name = ctl_tf_sensitive_name(path);
+        struct tt_str value =
+            tt_json_str_of(yyjson_obj_getn(resource->attributes, name.ptr, name.len));
+        if (!ok || value.len == 0 || !yyjson_obj_getn(properties, name.ptr, name.len)) {
+            continue; /* computed, or nothing */
+        }
+        const char *entry = tt_arena_printf(import->arena, "argument.%.*s", TT_STR_ARG(name));
+        ok = entry && put_base64(doc, data, tt_str_c(entry), value) &&
+             yyjson_mut_arr_append(names, TT_JSON_BUILD(doc, "{argument: %, secret: %, entry: %}",
+                                                        TT_IN(name), TT_IN(label), TT_IN(entry)));
+    }
+    if (ok && yyjson_mut_arr_size(names) > 0) {
+        ok = tt_json_put(doc, spec, TT_STR("argumentSecrets"), names);
+    }
+    yyjson_mut_val *secret = TT_JSON_BUILD(doc, "{apiVersion: %, kind: %, data: %}", TT_IN("v1"),
+                                           TT_IN("Secret"), TT_IN(data));
+    return ok && add_part(import, label, secret, false, NULL);
+}
+
+static bool has_deep_secrets(const struct ctl_tf_resource *resource)
+{
+    size_t i, n;
+    yyjson_val *path;
+    yyjson_arr_foreach(resource->sensitive, i, n, path)
+    {
+        if (ctl_tf_sensitive_name(path).len == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int adopt_cloud(struct import *import, const struct ctl_tf_resource *resource,
+                       const struct ctl_resource *kind, yyjson_mut_val **ret_object,
+                       struct tt_err *err)
+{
+    yyjson_val *schema = NULL;
+    size_t provider_count = 0;
+    struct tt_str provider = find_provider(import, resource, &provider_count);
+    if (provider_count != 1) {
+        return leave_out(import, resource,
+                         provider_count == 0
+                             ? "its kind is there, but no Provider lists its type: add it to "
+                               "spec.resources of one"
+                             : "several Providers have its type: call the right one as the "
+                               "configuration's alias, or write this resource by hand");
+    }
+    if (has_deep_secrets(resource)) {
+        return leave_out(import, resource,
+                         "a part of one of its blocks is secret: write it by hand, with "
+                         "spec.argumentSecrets");
+    }
+    int r = load_arguments_schema(import, kind, &schema, err);
+    if (r) {
+        return r;
+    }
+    const char *secret =
+        tt_arena_printf(import->arena, "from-%.*s", TT_STR_ARG(tt_str_head(resource->label, 50)));
+    yyjson_mut_val *spec = TT_JSON_BUILD(
+        import->doc, "{provider: %, importSecret: %, arguments: %}", TT_IN(provider),
+        TT_IN(secret ? secret : ""), TT_IN(ctl_tf_arguments(import->doc, resource, schema)));
+    if (!secret || !spec || !add_secret(import, resource, schema, spec)) {
+        return no_memory(err);
+    }
+    *ret_object = TT_JSON_BUILD(import->doc, "{apiVersion: %, kind: %, spec: %}",
+                                TT_IN(CLOUD_GROUP "/v1"), TT_IN(kind->kind), TT_IN(spec));
+    return *ret_object ? TT_OK : no_memory(err);
+}
+
+/* ---- objects of this cluster ---- */
+
+/* kubernetes_config_map_v1 → config_map */
+static struct tt_str object_type(struct tt_str type)
+{
+    type = tt_str_skip(type, strlen(KUBERNETES));
+    ptrdiff_t at = (ptrdiff_t)type.len - 1;
+    while (at > 0 && type.ptr[at] >= '0' && type.ptr[at] <= '9') {
+        at--;
+    }
+    bool has_version =
+        at > 1 && (size_t)at + 1 < type.len && type.ptr[at] == 'v' && type.ptr[at - 1] == '_';
+    return has_version ? tt_str_head(type, (size_t)at - 1) : type;
+}
+
+/* The object as it is, without what the server says of it. What a Secret holds stays where it is.
+ */
+static yyjson_mut_val *without_status(struct import *import, yyjson_val *live)
+{
+    static const char *const servers[] = {"uid",        "resourceVersion", "creationTimestamp",
+                                          "generation", "managedFields",   "selfLink"};
+    yyjson_mut_val *copy = ctl_tf_literal(import->doc, live);
+    yyjson_mut_val *metadata = yyjson_mut_obj_get(copy, "metadata");
+    for (size_t i = 0; i < sizeof servers / sizeof servers[0]; i++) {
+        (void)tt_json_remove(metadata, tt_str_c(servers[i])); /* absent is fine */
+    }
+    (void)tt_json_remove(copy, TT_STR("status")); /* likewise */
+    if (tt_str_eq_c(tt_json_get_str(live, "kind"), "Secret")) {
+        (void)tt_json_remove(copy, TT_STR("data")); /* likewise */
+    }
+    return copy;
+}
+
+static int adopt_object(struct import *import, const struct ctl_tf_resource *resource,
+                        yyjson_mut_val **ret_object, struct tt_err *err)
+{
+    const struct ctl_resource *kind = find_kind(import, object_type(resource->type), false);
+    yyjson_val *metadata = yyjson_arr_get_first(yyjson_obj_get(resource->attributes, "metadata"));
+    struct tt_str uid = tt_json_get_str(metadata, "uid");
+    CTL_AUTO_ANSWER struct ctl_answer live = {0};
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    if (!kind || uid.len == 0) {
+        return leave_out(import, resource,
+                         "it is no object that this cluster knows: write it by hand, with adopt: "
+                         "true if it is here");
+    }
+    ctl_resource_path(kind, tt_json_get_str(metadata, "namespace"),
+                      tt_json_get_str(metadata, "name"), &path);
+    int r = ctl_get(import->session, tt_buf_view(&path), &live, err);
+    yyjson_val *root = yyjson_doc_get_root(live.doc);
+    if (r == TT_ENOTFOUND ||
+        (r == TT_OK && !tt_str_eq(tt_json_get_str(root, "metadata.uid"), uid))) {
+        tt_err_init(err);
+        return leave_out(import, resource,
+                         "it lies in another Kubernetes cluster: what is there stays with "
+                         "Terraform");
+    }
+    if (r) {
+        return r;
+    }
+    *ret_object = without_status(import, root);
+    return *ret_object ? TT_OK : no_memory(err);
+}
+
+/* ---- the stack ---- */
+
+static int decide(struct import *import, const struct ctl_tf_resource *resource,
+                  yyjson_mut_val **ret_object, struct tt_err *err)
+{
+    if (resource->unfit) {
+        return leave_out(import, resource, resource->unfit);
+    }
+    if (tt_str_eq_c(resource->type, "terraform_data") ||
+        tt_str_eq_c(resource->type, "null_resource")) {
+        return leave_out(import, resource,
+                         "it stands for nothing outside of Terraform: put what it holds into "
+                         "spec.parameters of the stack");
+    }
+    const struct ctl_resource *kind = find_kind(import, resource->type, true);
+    if (kind) {
+        return adopt_cloud(import, resource, kind, ret_object, err);
+    }
+    if (tt_str_starts(resource->type, TT_STR(KUBERNETES))) {
+        return adopt_object(import, resource, ret_object, err);
+    }
+    TT_AUTO_FREE char *why = tt_xasprintf("no Provider has %.*s: add one that lists it "
+                                          "(docs/guides/infrastructure/clouds.md), and import "
+                                          "again",
+                                          TT_STR_ARG(resource->type));
+    return leave_out(import, resource, why);
+}
+
+/* Labels of what it needs, of those that come along. */
+static yyjson_mut_val *find_needs(const struct import *import,
+                                  const struct ctl_tf_resource *resource)
+{
+    yyjson_mut_val *needs = yyjson_mut_arr(import->doc), *secret;
+    size_t i, n;
+    yyjson_val *address;
+    secret =
+        tt_json_mut_get(import->objects[resource - import->state.resources], "spec.importSecret");
+    if (secret && !yyjson_mut_arr_append(needs, tt_json_copy(import->doc, secret))) {
+        return NULL;
+    }
+    yyjson_arr_foreach(resource->depends_on, i, n, address)
+    {
+        for (size_t j = 0; j < import->state.count; j++) {
+            const struct ctl_tf_resource *other = &import->state.resources[j];
+            if (import->objects[j] && other != resource &&
+                tt_str_eq(other->whole, tt_json_str_of(address)) &&
+                !yyjson_mut_arr_add_strncpy(import->doc, needs, other->label.ptr,
+                                            other->label.len)) {
+                return NULL;
+            }
+        }
+    }
+    return needs;
+}
+
+static int make_parts(struct import *import, struct tt_err *err)
+{
+    const struct ctl_tf_state *state = &import->state;
+    import->doc = tt_json_new(import->arena);
+    import->parts = yyjson_mut_arr(import->doc);
+    import->objects = tt_arena_alloc(import->arena, (state->count + 1) * sizeof *import->objects);
+    int r = import->parts && import->objects ? TT_OK : no_memory(err);
+    for (size_t i = 0; r == TT_OK && i < state->count; i++) {
+        import->objects[i] = NULL;
+        r = decide(import, &state->resources[i], &import->objects[i], err);
+        r = r ? TT_WRAP(err, r, "%.*s", TT_STR_ARG(state->resources[i].address)) : r;
+    }
+    for (size_t i = 0; r == TT_OK && i < state->count; i++) {
+        const struct ctl_tf_resource *resource = &state->resources[i];
+        bool is_object = tt_str_starts(resource->type, TT_STR(KUBERNETES));
+        if (!import->objects[i]) {
+            continue;
+        }
+        yyjson_mut_val *needs = find_needs(import, resource);
+        import->adopted_count++;
+        r = needs && add_part(import, resource->label, import->objects[i], is_object, needs)
+                ? TT_OK
+                : no_memory(err);
+    }
+    return r;
+}
+
+static int write_stack(struct import *import, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    const char *slash = strrchr(import->path, '/');
+    struct tt_str name = tt_str_c(slash ? slash + 1 : import->path);
+    ptrdiff_t dot = tt_str_find(name, '.');
+    name = dot > 0 ? tt_str_head(name, (size_t)dot) : TT_STR("imported");
+    name = import->name ? tt_str_c(import->name) : name;
+    yyjson_mut_val *stack = TT_JSON_BUILD(
+        import->doc, "{apiVersion: %, kind: %, metadata: {name: %}, spec: {resources: %}}",
+        TT_IN("infra.tutti.dev/v1"), TT_IN("Stack"), TT_IN(name), TT_IN(import->parts));
+    yyjson_doc *doc = stack ? yyjson_mut_val_imut_copy(stack, NULL) : NULL;
+    tt_buf_init(&text, STATE_SIZE_MAX);
+    if (doc) {
+        ctl_write_yaml(&text, yyjson_doc_get_root(doc));
+    }
+    yyjson_doc_free(doc);
+    if (!doc || !tt_buf_ok(&text)) {
+        return no_memory(err);
+    }
+    if (import->out) {
+        return tt_file_write_atomic(import->out, tt_buf_view(&text), FILE_MODE, err);
+    }
+    ctl_print_buf(&text);
+    return TT_OK;
+}
+
+/* What is in the file, what is not, and what comes next. */
+static void tell(const struct import *import)
+{
+    const char *file = import->out ? import->out : "FILE";
+    size_t left_out = import->state.count - import->adopted_count;
+    (void)fprintf(stderr, "%zu of %zu resources can be taken over", import->adopted_count,
+                  import->state.count);
+    (void)fprintf(stderr, left_out > 0 ? "; these not:\n%.*s" : ".\n%.*s",
+                  TT_STR_ARG(tt_buf_view(&import->report)));
+    if (import->state.data_count + import->state.output_count > 0) {
+        (void)fprintf(stderr,
+                      "Not in the file: %zu data sources, %zu outputs (write those into "
+                      "spec.outputs, as references).\n",
+                      import->state.data_count, import->state.output_count);
+    }
+    if (import->adopted_count > 0) {
+        (void)fprintf(stderr,
+                      "Nothing was changed. The file may hold secrets: keep it like one. Next:\n"
+                      "  tuttictl plan -f %s           what it would do\n"
+                      "  tuttictl apply -f %s --wait   takes over\n"
+                      "  terraform state rm ADDRESS…          so that Terraform leaves it alone\n",
+                      file, file);
+    }
+}
+
+static int load_state(struct import *import, struct tt_err *err)
+{
+    const char *path = strcmp(import->path, "-") == 0 ? "/dev/stdin" : import->path;
+    struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    int r = tt_file_read(path, STATE_SIZE_MAX, &text, err);
+    r = r ? r : tt_json_read_large(import->arena, tt_buf_view(&text), STATE_SIZE_MAX, &doc, err);
+    tt_buf_fini(&text);
+    r = r ? r : ctl_tf_read(import->arena, yyjson_doc_get_root(doc), &import->state, err);
+    return r ? TT_WRAP(err, r, "%s", import->path) : r;
+}
+
+static int import_state(struct import *import, struct tt_err *err)
+{
+    int r = load_state(import, err);
+    r = r ? r : ctl_session_open(&import->common, &import->session, err);
+    r = r ? r : ctl_resources_load(import->session, &import->kinds, err);
+    if (r == TT_OK && find_kind(import, TT_STR("provider"), false)) {
+        r = ctl_get(import->session, TT_STR("/apis/infra.tutti.dev/v1/providers"),
+                    &import->providers, err);
+    }
+    r = r ? r : make_parts(import, err);
+    r = r || import->adopted_count == 0 ? r : write_stack(import, err);
+    if (r == TT_OK) {
+        tell(import);
+    }
+    return r;
+}
+
+static int run_import(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct import import = {.path = NULL};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&import.common),
+        {"name", 0, TT_OPTION_STRING, &import.name, "NAME", "of the stack [that of the file]"},
+        {"out", 'o', TT_OPTION_STRING, &import.out, "FILE", "write there [standard output]"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 2,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_parse(&args, err);
+    if (r || args.help) {
+        return r;
+    }
+    if (args.word_count != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "say which state: tuttictl import terraform.tfstate");
+    }
+    import.path = args.words[0];
+    import.arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    tt_arena_hold_secret(import.arena);
+    tt_buf_init(&import.report, STATE_SIZE_MAX);
+    r = import_state(&import, err);
+    tt_buf_fini(&import.report);
+    ctl_answer_fini(&import.definition);
+    ctl_answer_fini(&import.providers);
+    ctl_resources_free(import.kinds);
+    ctl_session_free(import.session);
+    tt_arena_free(import.arena);
+    return r;
+}
+
+const struct ctl_command ctl_import_commands[] = {
+    {"import", "FILE [-o FILE] [OPTIONS]", "Makes a stack of what Terraform has made.",
+     "Reads a state and writes a Stack that takes over what is in it, without a change to it; says "
+     "of the\nrest why it does not and what to do. The cluster is only asked.\n\n"
+     "Examples:\n"
+     "  tuttictl import terraform.tfstate -o shop.yaml\n"
+     "  tuttictl terraform pull shop | tuttictl import - --name shop -o shop.yaml",
+     run_import},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,210 @@
+/* tuttictl plan, drift: what would be done, before it is done.
+ *
+ * The server works it out (model/stack/plan.h); this shows it, or saves it for apply. The exit code
+ * says whether there is anything to do, so that a pipeline can ask. */
+#include "ctl/common/output.h"
+#include "ctl/stack/drift.h"
+#include "ctl/stack/plan.h"
+#include "lib/json/json.h"
+
+enum { TEXT_SIZE_MAX = 64 << 20, ARENA_CHUNK = 64 << 10, ARENA_MAX = 1 << 30 };
+
+struct planning {
+    struct ctl_common common;        /* options of the connection */
+    struct ctl_plan_sources sources; /* of what is wished */
+    const char *output_text;         /* -o as given; NULL: text */
+    const char *out;                 /* --out as given; NULL: it is not saved */
+    enum ctl_format format;          /* of output_text */
+};
+
+static int show(const struct planning *planning, yyjson_val *plan)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    if (planning->format != CTL_FORMAT_TABLE) {
+        ctl_print_value(planning->format, plan);
+    } else {
+        tt_buf_init(&text, TEXT_SIZE_MAX);
+        ctl_plan_show(plan, &text);
+        ctl_print_buf(&text);
+    }
+    return ctl_plan_exit_code(plan);
+}
+
+static int parse_format(struct planning *planning, struct tt_err *err)
+{
+    int r = ctl_format_parse(planning->output_text, &planning->format, err);
+    bool is_known = planning->format == CTL_FORMAT_TABLE || planning->format == CTL_FORMAT_JSON ||
+                    planning->format == CTL_FORMAT_YAML;
+    return r != TT_OK || is_known ? r : TT_FAIL(err, TT_EBADREQUEST, "-o takes json or yaml");
+}
+
+static int plan(struct planning *planning, struct tt_err *err)
+{
+    struct ctl_manifest manifest;
+    TT_AUTO(ctl_session) session = NULL;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    const struct ctl_plan_request request = {.manifest = &manifest};
+    ctl_manifest_init(&manifest);
+    int r =
+        ctl_manifest_read(&manifest, &planning->sources.files, planning->sources.recursive, err);
+    r = r == TT_OK ? ctl_session_open(&planning->common, &session, err) : r;
+    r = r == TT_OK ? ctl_plan_ask(session, &request, &answer, err) : r;
+    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL;
+    if (r == TT_OK && planning->out != NULL) {
+        r = ctl_plan_save(planning->out, &planning->sources, &manifest, root, err);
+    }
+    ctl_manifest_fini(&manifest);
+    return r == TT_OK ? show(planning, root) : r;
+}
+
+/* Whatever went wrong, the exit code is 1: 2 says that there are changes. */
+static int finish(int r)
+{
+    return r < 0 ? TT_EINTERNAL : r;
+}
+
+static int run_plan(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct planning planning = {.out = NULL};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&planning.common),
+        {"filename", 'f', TT_OPTION_LIST, &planning.sources.files, "PATH",
+         "file, directory or - (standard input); may be repeated"},
+        {"recursive", 'R', TT_OPTION_FLAG, &planning.sources.recursive, NULL,
+         "directories below too"},
+        {"output", 'o', TT_OPTION_STRING, &planning.output_text, "FORMAT", "json or yaml"},
+        {"out", 0, TT_OPTION_STRING, &planning.out, "FILE", "saves the plan for apply FILE"},
+    };
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 4, argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return finish(r);
+    }
+    if (planning.sources.files.count == 0 || args.word_count > 0) {
+        return TT_FAIL(err, TT_EINTERNAL, "say what: -f FILE, -f DIRECTORY or -f -");
+    }
+    r = parse_format(&planning, err);
+    return finish(r == TT_OK ? plan(&planning, err) : r);
+}
+
+/* What stacks say of the objects that they have made, and what objects say of the world. plan: NULL
+ * when the stacks could not be asked. */
+static int show_drift(const struct planning *planning, yyjson_val *plan,
+                      const struct ctl_drift *drift)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    bool has_plan = plan != NULL && drift->stack_count > 0;
+    bool has_drift = yyjson_mut_arr_size(drift->list) > 0;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    if (planning->format != CTL_FORMAT_TABLE) {
+        yyjson_mut_val *root =
+            plan != NULL ? yyjson_val_mut_copy(drift->doc, plan) : yyjson_mut_obj(drift->doc);
+        (void)yyjson_mut_obj_add_val(drift->doc, root, "outside", drift->list);
+        yyjson_mut_doc_set_root(drift->doc, root);
+        yyjson_doc *whole = yyjson_mut_doc_imut_copy(drift->doc, NULL);
+        ctl_print_value(planning->format, yyjson_doc_get_root(whole));
+        yyjson_doc_free(whole);
+    } else {
+        if (has_plan) {
+            ctl_plan_show(plan, &text);
+        }
+        tt_buf_c(&text, has_plan && has_drift ? "\n" : "");
+        ctl_drift_show(drift->list, &text);
+        tt_buf_c(&text, has_plan || has_drift ? ""
+                        : plan != NULL && drift->unread.len == 0
+                            ? "All is as wanted.\n"
+                            : "What could be looked at is as wanted.\n");
+        ctl_print_buf(&text);
+    }
+    return ctl_plan_has_changes(plan) || has_drift ? CTL_CHANGES : TT_OK;
+}
+
+/* Beside what is found, which may not be all. */
+static void tell_unread(const struct ctl_drift *drift)
+{
+    if (drift->places.len > 0) {
+        (void)fprintf(stderr, "looked only into these namespaces, as you may not list all: %.*s\n",
+                      TT_STR_ARG(tt_buf_view(&drift->places)));
+    }
+    if (drift->unread.len > 0) {
+        (void)fprintf(stderr, "not looked at, as you may not list them: %.*s\n",
+                      TT_STR_ARG(tt_buf_view(&drift->unread)));
+    }
+}
+
+/* stack: "" for everything. What could not be read is an error, behind what could; but not what the
+ * user may not read. */
+static int find_drift(struct planning *planning, struct tt_str stack, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    struct ctl_drift drift = {.arena = arena, .doc = tt_json_new(arena)};
+    int r = ctl_session_open(&planning->common, &session, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    int found = ctl_drift_find(session, stack, &drift, err);
+    const struct ctl_plan_request request = {.stacks = drift.stacks,
+                                             .stack_count = drift.stack_count};
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int planned = ctl_plan_ask(session, &request, &answer, &cause);
+    r = show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL, &drift);
+    tell_unread(&drift);
+    ctl_drift_fini(&drift);
+    if (planned == TT_EFORBIDDEN && stack.len == 0) {
+        (void)fprintf(stderr, "not compared with its stacks: %s\n", tt_err_cause(&cause));
+    } else if (planned != TT_OK && found == TT_OK) {
+        *err = cause;
+        return planned;
+    }
+    return found == TT_OK ? r : found;
+}
+
+static int run_drift(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct planning planning = {.out = NULL};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&planning.common),
+        {"output", 'o', TT_OPTION_STRING, &planning.output_text, "FORMAT", "json or yaml"},
+    };
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return finish(r);
+    }
+    if (args.word_count > 1) {
+        return TT_FAIL(err, TT_EINTERNAL, "one stack at a time: tuttictl drift NAME");
+    }
+    r = parse_format(&planning, err);
+    struct tt_str stack = args.word_count == 1 ? tt_str_c(args.words[0]) : TT_STR("");
+    return finish(r == TT_OK ? find_drift(&planning, stack, err) : r);
+}
+
+const struct ctl_command ctl_plan_commands[] = {
+    {"plan", "-f PATH… [OPTIONS]", "Says what apply would do, and does nothing.",
+     "Counts first, then every field; what is only known on the way is marked. A Stack is planned\n"
+     "with all its resources, and with what it would take down. Exit code: 0 nothing to do, 2\n"
+     "changes, 1 error or something that cannot be done.\n\n"
+     "Examples:\n"
+     "  tuttictl plan -f shop.yaml\n"
+     "  tuttictl plan -f shop/ --out shop.plan && tuttictl apply shop.plan\n"
+     "  tuttictl plan -f shop.yaml -o json | jq .summary",
+     run_plan},
+    {"drift", "[STACK] [OPTIONS]", "Says what somebody else has changed.",
+     "Objects of stacks that are not as their stack wants them, and what is not as wanted "
+     "outside:\n"
+     "machines, firewalls, load balancers, records, clouds; with what differs and since when. It "
+     "is\n"
+     "about to be put back, or stays, as driftPolicy says. Without a name: everything in the\n"
+     "namespace. Kinds that you may not list are named on the error output. Exit code: 0 all is as "
+     "wanted, 2 something is not, 1 error.\n\n"
+     "Examples:\n"
+     "  tuttictl drift -n prod\n"
+     "  tuttictl drift shop -o json | jq .outside",
+     run_drift},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,142 @@
+/* tuttictl undo: a stack goes back to a spec that has once come up as a whole.
+ *
+ * The system keeps such specs (kind StackRevision). The one before the newest is put into the
+ * stack, on the condition that nobody changed it meanwhile; from there on it is a change like any
+ * other. */
+#include "ctl/common/output.h"
+#include "ctl/common/session.h"
+#include "lib/json/json.h"
+
+enum {
+    PATH_SIZE_MAX = 1024,
+    BODY_SIZE_MAX = 8 << 20,
+    ARENA_CHUNK = 64 << 10,
+    ARENA_MAX = 64 << 20
+};
+#define GROUP "/apis/infra.tutti.dev/v1/namespaces/"
+
+struct undoing {
+    struct ctl_common common;    /* options of the connection */
+    uint64_t wanted;             /* generation; 0: the one before */
+    struct tt_str name;          /* of the stack */
+    struct ctl_session *session; /* owned */
+    struct ctl_answer stack;     /* owned; as it is */
+    struct ctl_answer revisions; /* owned; of all stacks of the namespace */
+};
+
+static int get(struct undoing *undoing, const char *what, struct tt_str name,
+               struct ctl_answer *ret, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    tt_buf_printf(&path, GROUP "%.*s/%s%s%.*s", TT_STR_ARG(ctl_session_namespace(undoing->session)),
+                  what, name.len > 0 ? "/" : "", TT_STR_ARG(name));
+    return ctl_get(undoing->session, tt_buf_view(&path), ret, err);
+}
+
+/* The newest before the one in the spec that says something else, or the one that is wanted. */
+static yyjson_val *choose(const struct undoing *undoing)
+{
+    yyjson_val *stack = yyjson_doc_get_root(undoing->stack.doc), *best = NULL, *item;
+    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(undoing->revisions.doc), "items");
+    int64_t now = tt_json_get_i64(stack, "metadata.generation", 0), newest = 0;
+    size_t i, n;
+    yyjson_arr_foreach(items, i, n, item)
+    {
+        int64_t generation = tt_json_get_i64(item, "generation", 0);
+        bool is_ours = tt_str_eq(tt_json_get_str(item, "stack"), undoing->name);
+        bool is_other = generation < now &&
+                        !yyjson_equals(yyjson_obj_get(item, "spec"), yyjson_obj_get(stack, "spec"));
+        bool fits = undoing->wanted > 0 ? generation == (int64_t)undoing->wanted : is_other;
+        if (is_ours && fits && generation > newest) {
+            best = item;
+            newest = generation;
+        }
+    }
+    return best;
+}
+
+static int put(struct undoing *undoing, yyjson_val *revision, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    TT_AUTO_BUF struct tt_buf path = {0};
+    TT_AUTO_BUF struct tt_buf body = {0};
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    yyjson_mut_doc *doc = NULL;
+    int r = tt_json_mutable(arena, yyjson_doc_get_root(undoing->stack.doc), &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(revision, "spec"));
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    if (!tt_json_put(doc, root, TT_STR("spec"), spec)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+    }
+    tt_json_mut_write(&body, root);
+    tt_buf_printf(&path, GROUP "%.*s/stacks/%.*s",
+                  TT_STR_ARG(ctl_session_namespace(undoing->session)), TT_STR_ARG(undoing->name));
+    const struct ctl_request request = {
+        .method = "PUT", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
+    return ctl_ask(undoing->session, &request, &answer, err);
+}
+
+static int undo(struct undoing *undoing, struct tt_err *err)
+{
+    int r = ctl_session_open(&undoing->common, &undoing->session, err);
+    r = r == TT_OK ? get(undoing, "stacks", undoing->name, &undoing->stack, err) : r;
+    r = r == TT_OK ? get(undoing, "stackrevisions", TT_STR(""), &undoing->revisions, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *revision = choose(undoing);
+    if (revision == NULL) {
+        return TT_FAIL(err, TT_ENOTFOUND,
+                       "%.*s has no such revision that was ready (next: tuttictl get "
+                       "stackrevisions)",
+                       TT_STR_ARG(undoing->name));
+    }
+    r = put(undoing, revision, err);
+    if (r == TT_OK) {
+        ctl_print("stack/%.*s goes back to generation %lld\n", TT_STR_ARG(undoing->name),
+                  (long long)tt_json_get_i64(revision, "generation", 0));
+    }
+    return r;
+}
+
+static int run_undo(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct undoing undoing = {.wanted = 0};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&undoing.common),
+        {"to", 0, TT_OPTION_U64, &undoing.wanted, "GENERATION", "which one [the one before]"},
+    };
+    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL},
+                            0,    false};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "say which stack: tuttictl undo NAME");
+    }
+    undoing.name = tt_str_c(args.words[0]);
+    r = undo(&undoing, err);
+    ctl_answer_fini(&undoing.revisions);
+    ctl_answer_fini(&undoing.stack);
+    ctl_session_free(undoing.session);
+    return r;
+}
+
+const struct ctl_command ctl_undo_commands[] = {
+    {"undo", "STACK [OPTIONS]", "Puts a stack back to what it was when it was last fine.",
+     "Goes back to the spec before this one that had come up as a whole; once more is the way "
+     "back.\n"
+     "See first what it would do: tuttictl get stackrevisions, tuttictl plan.\n\n"
+     "Examples:\n"
+     "  tuttictl undo shop\n"
+     "  tuttictl undo shop --to 4",
+     run_undo},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,255 @@
+/* tuttictl terraform: Terraform's backend `http` set up for this cluster, locks taken away, earlier
+ * states brought back.
+ *
+ * The backend is told everything by the environment (TF_HTTP_…), so that no key has to stand in a
+ * project. Failure: it knows one address only, so the first server that answers is named. */
+#include <unistd.h>
+
+#include "base/json.h"
+#include "ctl/common/output.h"
+#include "ctl/common/session.h"
+#include "lib/json/json.h"
+
+enum { PATH_SIZE_MAX = 1024, TEXT_SIZE_MAX = 256 << 10, SOON_S = 2 };
+#define OBJECTS "/apis/infra.tutti.dev/v1/namespaces/"
+#define BACKEND "/tutti/v1/terraform/state/"
+
+struct terraform {
+    struct ctl_common common;    /* options of the connection */
+    const char *name;            /* of the state */
+    const char *lock_id;         /* of unlock; NULL: whatever lock is there */
+    const char *revision;        /* of pull; NULL: the newest */
+    struct ctl_session *session; /* owned */
+};
+
+/* ---- env ---- */
+
+/* In single quotes, as every shell reads them. */
+static void write_setting(struct tt_buf *out, const char *name, struct tt_str value)
+{
+    tt_buf_printf(out, "export TF_HTTP_%s='", name);
+    for (size_t i = 0; i < value.len; i++) {
+        if (value.ptr[i] == '\'') {
+            tt_buf_c(out, "'\\''");
+        } else {
+            tt_buf_char(out, value.ptr[i]);
+        }
+    }
+    tt_buf_c(out, "'\n");
+}
+
+static int ask_server(const struct ctl_common *common, struct tt_str address, struct tt_err *err)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    int r = ctl_session_open_at(common, address, &session, err);
+    return r ? r : ctl_get(session, TT_STR("/version"), &answer, err);
+}
+
+/* The first server that answers: soon, or at all. */
+static int find_server(const struct terraform *terraform, const struct tt_kubeconfig *config,
+                       struct tt_buf *address, struct tt_err *err)
+{
+    struct ctl_common common = terraform->common;
+    uint32_t count = config->endpoint_count;
+    int r = TT_OK;
+    common.timeout_s = SOON_S;
+    for (uint32_t i = 0; i < 2 * count; i++) {
+        const struct tt_endpoint *endpoint = &config->endpoint[i % count];
+        bool is_v6 = strchr(endpoint->host, ':') != NULL;
+        if (i == count) {
+            common.timeout_s = terraform->common.timeout_s;
+        }
+        tt_buf_reset(address);
+        tt_buf_printf(address, "%s%s%s:%u", is_v6 ? "[" : "", endpoint->host, is_v6 ? "]" : "",
+                      endpoint->port);
+        tt_err_init(err);
+        r = ask_server(&common, tt_buf_view(address), err);
+        if (r == TT_OK) {
+            return TT_OK;
+        }
+    }
+    return r;
+}
+
+static int print_env(struct terraform *terraform, struct tt_err *err)
+{
+    static const char *const addresses[] = {"ADDRESS", "LOCK_ADDRESS", "UNLOCK_ADDRESS"};
+    const struct tt_kubeconfig *config = ctl_session_kubeconfig(terraform->session);
+    TT_AUTO_BUF struct tt_buf server = {0};
+    TT_AUTO_BUF struct tt_buf url = {0};
+    TT_AUTO_BUF struct tt_buf out = {0};
+    tt_buf_init(&server, PATH_SIZE_MAX);
+    tt_buf_init(&url, PATH_SIZE_MAX);
+    tt_buf_init(&out, TEXT_SIZE_MAX);
+    int r = find_server(terraform, config, &server, err);
+    if (r) {
+        return r;
+    }
+    tt_buf_printf(&url, "https://%.*s%s" BACKEND "%.*s/%s", TT_STR_ARG(tt_buf_view(&server)),
+                  config->path ? config->path : "",
+                  TT_STR_ARG(ctl_session_namespace(terraform->session)), terraform->name);
+    for (size_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {
+        write_setting(&out, addresses[i], tt_buf_view(&url));
+    }
+    const struct {
+        const char *name, *pem; /* of the setting; its value, or NULL */
+    } files[] = {{"CLIENT_CA_CERTIFICATE_PEM", config->ca_pem},
+                 {"CLIENT_CERTIFICATE_PEM", config->cert_pem},
+                 {"CLIENT_PRIVATE_KEY_PEM", config->key_pem}};
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        if (files[i].pem) {
+            write_setting(&out, files[i].name, tt_str_c(files[i].pem));
+        }
+    }
+    if (!tt_buf_ok(&out)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the certificates are too large");
+    }
+    ctl_print("%.*s", TT_STR_ARG(tt_buf_view(&out)));
+    if (isatty(STDOUT_FILENO)) {
+        (void)fprintf(stderr, "# for a shell: eval \"$(tuttictl terraform env %s)\"\n",
+                      terraform->name);
+    }
+    return TT_OK;
+}
+
+/* ---- unlock ---- */
+
+static int object_path(const struct terraform *terraform, const char *kind, const char *name,
+                       const char *subresource, struct tt_buf *path)
+{
+    tt_buf_init(path, PATH_SIZE_MAX);
+    tt_buf_printf(path, OBJECTS "%.*s/%s/%s%s",
+                  TT_STR_ARG(ctl_session_namespace(terraform->session)), kind, name, subresource);
+    return tt_buf_ok(path) ? TT_OK : TT_ETOOLARGE;
+}
+
+/* The lock that was looked at, and no other one that may be there by now. */
+static int unlock(struct terraform *terraform, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer state = {0};
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    TT_AUTO_BUF struct tt_buf path = {0};
+    TT_AUTO_BUF struct tt_buf lock_path = {0};
+    TT_AUTO_BUF struct tt_buf body = {0};
+    struct tt_json_writer w;
+    if (object_path(terraform, "terraformstates", terraform->name, "", &path) ||
+        object_path(terraform, "terraformstates", terraform->name, "/lock", &lock_path)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the name is too long");
+    }
+    int r = ctl_get(terraform->session, tt_buf_view(&path), &state, err);
+    if (r) {
+        return r;
+    }
+    yyjson_val *lock = tt_json_get(yyjson_doc_get_root(state.doc), "status.lock");
+    struct tt_str held = tt_json_get_str(lock, "id");
+    if (held.len == 0) {
+        ctl_print("%s is not locked\n", terraform->name);
+        return TT_OK;
+    }
+    struct tt_str who = tt_json_get_str(lock, "who");
+    if (terraform->lock_id && !tt_str_eq_c(held, terraform->lock_id)) {
+        return TT_FAIL(err, TT_ECONFLICT, "%s has another lock by now: %.*s of %.*s",
+                       terraform->name, TT_STR_ARG(held), TT_STR_ARG(who));
+    }
+    tt_buf_init(&body, PATH_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "ID", held);
+    tt_json_object_end(&w);
+    const struct ctl_request request = {
+        .method = "DELETE", .path = tt_buf_view(&lock_path), .body = tt_buf_view(&body)};
+    r = ctl_ask(terraform->session, &request, &answer, err);
+    if (r == TT_OK) {
+        ctl_print("%s: the lock of %.*s is gone\n", terraform->name, TT_STR_ARG(who));
+    }
+    return r;
+}
+
+/* ---- pull ---- */
+
+static int pull(struct terraform *terraform, struct tt_err *err)
+{
+    const char *kind = terraform->revision ? "terraformstaterevisions" : "terraformstates";
+    const char *name = terraform->revision ? terraform->revision : terraform->name;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    TT_AUTO_BUF struct tt_buf path = {0};
+    if (object_path(terraform, kind, name, "/content", &path)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the name is too long");
+    }
+    const struct ctl_request request = {.method = "GET", .path = tt_buf_view(&path)};
+    int r = ctl_send(terraform->session, &request, &answer, err);
+    if (r == TT_OK) {
+        (void)fwrite(answer.body.ptr, 1, answer.body.len, stdout); /* main looks for errors */
+    }
+    return r;
+}
+
+/* ---- */
+
+static int run(const struct ctl_command *self, int argc, char **argv,
+               int (*act)(struct terraform *terraform, struct tt_err *err), struct tt_err *err)
+{
+    struct terraform terraform = {.name = NULL};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&terraform.common),
+        {"revision", 0, TT_OPTION_STRING, &terraform.revision, "NAME",
+         "an earlier one: tuttictl get terraformstaterevisions"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + (act == pull),
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_parse(&args, err);
+    if (r || args.help) {
+        return r;
+    }
+    if (args.word_count == 0 || args.word_count > (act == unlock ? 2 : 1)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
+    }
+    terraform.name = args.words[0];
+    terraform.lock_id = args.words[1];
+    r = ctl_session_open(&terraform.common, &terraform.session, err);
+    r = r ? r : act(&terraform, err);
+    ctl_session_free(terraform.session);
+    return r;
+}
+
+static int run_env(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    return run(self, argc, argv, print_env, err);
+}
+
+static int run_unlock(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    return run(self, argc, argv, unlock, err);
+}
+
+static int run_pull(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    return run(self, argc, argv, pull, err);
+}
+
+const struct ctl_command ctl_terraform_commands[] = {
+    {"terraform env", "STATE [OPTIONS]", "Lets Terraform keep a project's state in this cluster.",
+     "Prints what Terraform's backend `http` wants to know, with your certificate and key: for the "
+     "shell, not for a file.\n\n"
+     "Example, in a project with  terraform { backend \"http\" {} }:\n"
+     "  eval \"$(tuttictl terraform env shop)\"\n"
+     "  terraform init",
+     run_env},
+    {"terraform unlock", "STATE [LOCK-ID] [OPTIONS]", "Takes away a lock that somebody left.",
+     "See first whose it is: tuttictl get terraformstates -o wide. With its ID no other lock is "
+     "taken away.\n\n"
+     "Example:\n"
+     "  tuttictl terraform unlock shop",
+     run_unlock},
+    {"terraform pull", "STATE [--revision NAME] [OPTIONS]", "Prints a state, also an earlier one.",
+     "Examples:\n"
+     "  tuttictl get terraformstaterevisions\n"
+     "  tuttictl terraform pull shop --revision shop-1207 > earlier.tfstate\n"
+     "  terraform state push -force earlier.tfstate",
+     run_pull},
+    {NULL, NULL, NULL, NULL, NULL},
+};

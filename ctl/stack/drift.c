@@ -1,0 +1,323 @@
+/* All objects of kinds that keep something outside are listed, for those that differ may belong to
+ * a stack by way of others: Stack → ServerPool → Server. Those of one stack may lie in any
+ * namespace; who may not look into all looks into those that the stack names. */
+#include "ctl/stack/drift.h"
+
+#include "base/map.h"
+#include "ctl/common/listing.h"
+#include "ctl/common/output.h"
+#include "ctl/common/targets.h"
+#include "lib/http/uri.h"
+#include "lib/json/build.h"
+#include "model/patch/three_way.h"
+
+enum { OBJECTS_MAX = 1 << 20, DEPTH_MAX = 16, PLACES_MAX = 64, NAMES_SIZE_MAX = 64 << 10 };
+
+struct seen {
+    struct seen *next;    /* the one before it */
+    struct tt_str owner;  /* uid of its controller; may be empty */
+    struct tt_str stack;  /* "NAMESPACE/NAME" of the Stack that made it; likewise */
+    yyjson_mut_val *line; /* as ctl_drift lists it; NULL: it is as wanted */
+};
+struct search {
+    struct ctl_session *session;         /* borrowed */
+    struct ctl_drift *drift;             /* borrowed */
+    struct tt_str stack;                 /* that is asked about; empty: none */
+    struct tt_str places[PLACES_MAX];    /* namespaces that it names, and its own; in the arena */
+    size_t place_count;                  /* of places; 0: nobody has looked */
+    struct tt_map *known;                /* owned: by uid, and Stacks by "NAMESPACE/NAME" */
+    struct seen *seen;                   /* the last one; all lie in the arena */
+    const struct ctl_resource *resource; /* that is listed; borrowed */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "there are too many objects: look at one stack at a time");
+}
+
+static struct tt_str keep(struct search *search, struct tt_str text)
+{
+    char *copy = tt_arena_strndup(search->drift->arena, text.len > 0 ? text.ptr : "", text.len);
+    return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
+}
+
+static struct tt_str controller_of(yyjson_val *object)
+{
+    yyjson_arr_iter iter = yyjson_arr_iter_with(tt_json_get(object, "metadata.ownerReferences"));
+    yyjson_val *owner;
+    while ((owner = yyjson_arr_iter_next(&iter)) != NULL) {
+        if (yyjson_is_true(yyjson_obj_get(owner, "controller"))) {
+            return tt_json_get_str(owner, "uid");
+        }
+    }
+    return TT_STR("");
+}
+
+static yyjson_mut_val *line_of(const struct search *search, yyjson_val *object)
+{
+    const struct ctl_resource *resource = search->resource;
+    yyjson_val *drift = tt_json_get(object, "status.drift");
+    char *version = tt_arena_printf(search->drift->arena, "%.*s/%.*s", TT_STR_ARG(resource->group),
+                                    TT_STR_ARG(resource->version));
+    if (version == NULL) {
+        return NULL;
+    }
+    return TT_JSON_BUILD(
+        search->drift->doc,
+        "{apiVersion: %, kind: %, namespace: %?, name: %, driftPolicy: %?,"
+        " since: %, differences: %}",
+        TT_IN(version), TT_IN(resource->kind), TT_IN(tt_json_get_str(object, "metadata.namespace")),
+        TT_IN(tt_json_get_str(object, "metadata.name")),
+        TT_IN(tt_json_get_str(object, "spec.driftPolicy")), TT_IN(tt_json_get_str(drift, "since")),
+        TT_IN(yyjson_obj_get(drift, "differences")));
+}
+
+/* A Stack is known by its name, too, which is what its objects say. */
+static int note_stack(struct search *search, yyjson_val *object, struct seen *seen,
+                      struct tt_err *err)
+{
+    struct ctl_drift *drift = search->drift;
+    struct tt_str name = keep(search, tt_json_get_str(object, "metadata.name"));
+    bool is_asked = search->stack.len == 0; /* else one is, whichever there are */
+    char *key = tt_arena_printf(drift->arena, "%.*s/%.*s",
+                                TT_STR_ARG(tt_json_get_str(object, "metadata.namespace")),
+                                TT_STR_ARG(name));
+    if (key == NULL || (is_asked && drift->stack_count == CTL_DRIFT_STACKS_MAX)) {
+        return no_room(err);
+    }
+    if (is_asked) {
+        drift->stacks[drift->stack_count++] = name;
+    }
+    return tt_map_set(search->known, tt_str_c(key), seen, err);
+}
+
+static int see(struct search *search, yyjson_val *object, struct tt_err *err)
+{
+    struct seen *seen = tt_arena_alloc(search->drift->arena, sizeof *seen);
+    yyjson_val *marks = tt_json_get(object, "metadata.annotations");
+    if (seen == NULL) {
+        return no_room(err);
+    }
+    *seen =
+        (struct seen){.next = search->seen,
+                      .owner = keep(search, controller_of(object)),
+                      .stack = keep(search, tt_json_str_of(yyjson_obj_get(marks, TT_STACK_MARK)))};
+    search->seen = seen;
+    if (tt_json_get(object, "status.drift") != NULL) {
+        seen->line = line_of(search, object);
+    }
+    int r = tt_map_set(search->known, tt_json_get_str(object, "metadata.uid"), seen, err);
+    return r == TT_OK && tt_str_eq_c(search->resource->kind, "Stack")
+               ? note_stack(search, object, seen, err)
+               : r;
+}
+
+static int see_page(void *ctx, yyjson_val *root, struct tt_err *err)
+{
+    yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "items"));
+    yyjson_val *item;
+    int r = TT_OK;
+    while (r == TT_OK && (item = yyjson_arr_iter_next(&iter)) != NULL) {
+        r = see(ctx, item, err);
+    }
+    return r;
+}
+
+/* ns: "" for all, and for what lies in none. */
+static int list_in(struct search *search, struct tt_str ns, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, CTL_PATH_SIZE_MAX);
+    ctl_resource_path(search->resource, ns, TT_STR(""), &path);
+    tt_buf_char(&path, '?');
+    const struct ctl_listing listing = {
+        .path = tt_buf_view(&path), .page = see_page, .ctx = search};
+    return ctl_list_pages(search->session, &listing, err);
+}
+
+static void add_name(struct tt_buf *names, struct tt_str name)
+{
+    tt_buf_c(names, names->len > 0 ? ", " : "");
+    (void)ctl_write_printable(names, name);
+}
+
+static void add_place(struct search *search, struct tt_str ns)
+{
+    bool is_known = ns.len == 0 || search->place_count == PLACES_MAX;
+    for (size_t i = 0; !is_known && i < search->place_count; i++) {
+        is_known = tt_str_eq(search->places[i], ns);
+    }
+    if (!is_known) {
+        search->places[search->place_count++] = keep(search, ns);
+        add_name(&search->drift->places, ns);
+    }
+}
+
+/* Its own namespace at least: the Stack itself may be nothing that the user may read. */
+static void find_places(struct search *search)
+{
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    TT_AUTO_BUF struct tt_buf path;
+    struct tt_err ignored;
+    struct tt_str own = ctl_session_namespace(search->session);
+    tt_err_init(&ignored);
+    tt_buf_init(&path, CTL_PATH_SIZE_MAX);
+    tt_buf_c(&path, "/apis/infra.tutti.dev/v1/namespaces/");
+    tt_uri_encode(&path, own);
+    tt_buf_c(&path, "/stacks/");
+    tt_uri_encode(&path, search->stack);
+    add_place(search, own);
+    if (ctl_get(search->session, tt_buf_view(&path), &answer, &ignored) != TT_OK) {
+        return;
+    }
+    yyjson_arr_iter iter =
+        yyjson_arr_iter_with(tt_json_get(yyjson_doc_get_root(answer.doc), "spec.resources"));
+    yyjson_val *item;
+    while ((item = yyjson_arr_iter_next(&iter)) != NULL) {
+        add_place(search, tt_json_get_str(item, "object.metadata.namespace"));
+    }
+}
+
+/* Where all namespaces at once are not allowed. TT_EFORBIDDEN: in one of them it is not, either. */
+static int list_places(struct search *search, struct tt_err *err)
+{
+    bool is_forbidden = false;
+    int r = TT_OK;
+    if (search->place_count == 0) {
+        find_places(search);
+    }
+    for (size_t i = 0; r == TT_OK && i < search->place_count; i++) {
+        r = list_in(search, search->places[i], err);
+        is_forbidden |= r == TT_EFORBIDDEN;
+        r = r == TT_EFORBIDDEN ? TT_OK : r;
+    }
+    return r == TT_OK && is_forbidden ? TT_EFORBIDDEN : r;
+}
+
+/* What the user may not list is told, but for what lies in no namespace when one is asked about. */
+static int list(struct search *search, struct tt_err *err)
+{
+    bool is_everywhere = !search->resource->namespaced || search->stack.len > 0;
+    int r =
+        list_in(search, is_everywhere ? TT_STR("") : ctl_session_namespace(search->session), err);
+    if (r == TT_EFORBIDDEN && search->resource->namespaced && search->stack.len > 0) {
+        r = list_places(search, err);
+    }
+    if (r == TT_EFORBIDDEN && (search->resource->namespaced || search->stack.len > 0)) {
+        add_name(&search->drift->unread, search->resource->plural);
+    }
+    return r == TT_EFORBIDDEN ? TT_OK : r;
+}
+
+/* stack: "NAMESPACE/NAME". */
+static bool is_within(const struct search *search, const struct seen *seen, struct tt_str stack,
+                      int depth)
+{
+    if (seen == NULL || depth == DEPTH_MAX) {
+        return false;
+    }
+    return tt_str_eq(seen->stack, stack) ||
+           (seen->owner.len > 0 &&
+            is_within(search, tt_map_get(search->known, seen->owner), stack, depth + 1)) ||
+           (seen->stack.len > 0 &&
+            is_within(search, tt_map_get(search->known, seen->stack), stack, depth + 1));
+}
+
+int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_drift *drift,
+                   struct tt_err *err)
+{
+    struct search search = {
+        .session = session, .drift = drift, .stack = stack, .known = tt_map_new(OBJECTS_MAX, NULL)};
+    TT_AUTO(ctl_resources) resources = NULL;
+    TT_AUTO_FREE char *wanted =
+        tt_xasprintf("%.*s/%.*s", TT_STR_ARG(ctl_session_namespace(session)), TT_STR_ARG(stack));
+    tt_buf_init(&drift->unread, NAMES_SIZE_MAX);
+    tt_buf_init(&drift->places, NAMES_SIZE_MAX);
+    int r = ctl_resources_load(session, &resources, err);
+    drift->list = yyjson_mut_arr(drift->doc);
+    drift->stacks = tt_arena_alloc(drift->arena, CTL_DRIFT_STACKS_MAX * sizeof drift->stacks[0]);
+    r = r == TT_OK && drift->stacks == NULL ? no_room(err) : r;
+    int first = r;
+    for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
+        struct tt_err cause;
+        tt_err_init(&cause);
+        search.resource = ctl_resources_at(resources, i);
+        bool has_drift = search.resource->has_drift && search.resource->has_list;
+        int listed = has_drift ? list(&search, &cause) : TT_OK;
+        if (listed != TT_OK && first == TT_OK) {
+            first = listed;
+            *err = cause;
+        }
+    }
+    for (const struct seen *seen = search.seen; seen != NULL; seen = seen->next) {
+        if (seen->line != NULL &&
+            (stack.len == 0 || is_within(&search, seen, tt_str_c(wanted), 0))) {
+            (void)yyjson_mut_arr_append(drift->list, seen->line); /* in the same document */
+        }
+    }
+    if (stack.len > 0 && drift->stacks != NULL) {
+        drift->stacks[0] = stack;
+        drift->stack_count = 1;
+    }
+    tt_map_free(search.known);
+    return first;
+}
+
+void ctl_drift_fini(struct ctl_drift *drift)
+{
+    tt_buf_fini(&drift->unread);
+    tt_buf_fini(&drift->places);
+}
+
+/* ---- showing ---- */
+
+static void show_text(yyjson_mut_val *value, const char *member, const char *without,
+                      struct tt_buf *text)
+{
+    struct tt_str said = tt_json_mut_get_str(value, member);
+    (void)ctl_write_printable(text, said.len > 0 ? said : tt_str_c(without));
+}
+
+static void show_object(yyjson_mut_val *object, struct tt_buf *text)
+{
+    size_t i, count;
+    yyjson_mut_val *one;
+    tt_buf_c(text, "  ");
+    show_text(object, "kind", "", text);
+    tt_buf_char(text, ' ');
+    if (tt_json_mut_get_str(object, "namespace").len > 0) {
+        show_text(object, "namespace", "", text);
+        tt_buf_char(text, '/');
+    }
+    show_text(object, "name", "", text);
+    tt_buf_c(text, ", since ");
+    show_text(object, "since", "", text);
+    tt_buf_c(text, ", driftPolicy ");
+    show_text(object, "driftPolicy", "repair", text);
+    tt_buf_char(text, '\n');
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(object, "differences"), i, count, one)
+    {
+        tt_buf_c(text, "      ");
+        show_text(one, "field", "", text);
+        if (tt_json_mut_get(one, "wanted") != NULL || tt_json_mut_get(one, "found") != NULL) {
+            tt_buf_c(text, ": ");
+            show_text(one, "found", "(none)", text);
+            tt_buf_c(text, ", wanted ");
+            show_text(one, "wanted", "(none)", text);
+        }
+        tt_buf_char(text, '\n');
+    }
+}
+
+void ctl_drift_show(yyjson_mut_val *list, struct tt_buf *text)
+{
+    size_t i, count;
+    yyjson_mut_val *object;
+    if (yyjson_mut_arr_size(list) > 0) {
+        tt_buf_c(text, "Changed outside:\n");
+    }
+    yyjson_mut_arr_foreach(list, i, count, object)
+    {
+        show_object(object, text);
+    }
+}

@@ -1,0 +1,228 @@
+#include "ctl/stack/plan.h"
+
+#include "base/json.h"
+#include "ctl/common/output.h"
+#include "lib/json/json.h"
+
+enum { BODY_SIZE_MAX = 8 << 20, VALUE_SHOWN_MAX = 200 };
+#define PATH "/tutti/v1/plan"
+
+int ctl_plan_ask(struct ctl_session *session, const struct ctl_plan_request *request,
+                 struct ctl_answer *ret, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer w;
+    size_t count = request->manifest != NULL ? request->manifest->count : 0;
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "namespace", ctl_session_namespace(session));
+    tt_json_bool(&w, "whole", request->is_whole);
+    tt_json_array(&w, "stacks");
+    for (size_t i = 0; i < request->stack_count; i++) {
+        tt_json_str(&w, NULL, request->stacks[i]);
+    }
+    tt_json_array_end(&w);
+    tt_json_array(&w, "objects");
+    for (size_t i = 0; i < count; i++) {
+        TT_AUTO_BUF struct tt_buf object;
+        tt_buf_init(&object, BODY_SIZE_MAX);
+        tt_json_mut_write(&object, request->manifest->items[i].root);
+        tt_json_raw(&w, NULL, tt_buf_view(&object));
+        body.failed |= object.failed;
+    }
+    tt_json_array_end(&w);
+    tt_json_object_end(&w);
+    if (!tt_buf_ok(&body)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the manifests have more than %d MiB: plan them in parts",
+                       BODY_SIZE_MAX >> 20);
+    }
+    const struct ctl_request post = {
+        .method = "POST", .path = TT_STR(PATH), .body = tt_buf_view(&body)};
+    return ctl_ask(session, &post, ret, err);
+}
+
+/* ---- showing ---- */
+
+/* In the order of the counts. */
+static const struct {
+    const char *action; /* as the server says it */
+    const char *mark;   /* before the line */
+    const char *count;  /* after its number */
+    bool is_loss;       /* told once more at the end */
+} actions[] = {
+    {"create", "+", "to create", false},    {"update", "~", "to change", false},
+    {"replace", "-/+", "to replace", true}, {"delete", "-", "to delete", true},
+    {"release", "  ×", "to let go", false}, {"refuse", "!", "impossible", false},
+    {"unchanged", " ", "unchanged", false},
+};
+enum { ACTION_COUNT = sizeof actions / sizeof actions[0] };
+
+static int64_t count_of(yyjson_val *plan, const char *action)
+{
+    return tt_json_get_i64(yyjson_obj_get(plan, "summary"), action, 0);
+}
+
+bool ctl_plan_has_changes(yyjson_val *plan)
+{
+    int64_t count = 0;
+    for (size_t i = 0; i < ACTION_COUNT; i++) {
+        count +=
+            strcmp(actions[i].action, "unchanged") != 0 ? count_of(plan, actions[i].action) : 0;
+    }
+    return count > 0;
+}
+
+int ctl_plan_exit_code(yyjson_val *plan)
+{
+    return count_of(plan, "refuse") > 0 ? CTL_IMPOSSIBLE
+           : ctl_plan_has_changes(plan) ? CTL_CHANGES
+                                        : TT_OK;
+}
+
+static void show_counts(yyjson_val *plan, struct tt_buf *text)
+{
+    bool is_first = true;
+    tt_buf_c(text, ctl_plan_has_changes(plan) ? "Plan: " : "Nothing to do: ");
+    for (size_t i = 0; i < ACTION_COUNT; i++) {
+        int64_t count = count_of(plan, actions[i].action);
+        if (count > 0) {
+            tt_buf_printf(text, "%s%lld %s", is_first ? "" : ", ", (long long)count,
+                          actions[i].count);
+            is_first = false;
+        }
+    }
+    tt_buf_c(text, is_first ? "there is nothing.\n" : ".\n");
+}
+
+static size_t action_of(yyjson_val *change)
+{
+    size_t i = 0;
+    while (i + 1 < ACTION_COUNT &&
+           !tt_str_eq_c(tt_json_get_str(change, "action"), actions[i].action)) {
+        i++;
+    }
+    return i;
+}
+
+/* "Deployment shop/web" */
+static void show_object(yyjson_val *change, struct tt_buf *text)
+{
+    struct tt_str ns = tt_json_get_str(change, "namespace");
+    (void)ctl_write_printable(text, tt_json_get_str(change, "kind"));
+    tt_buf_char(text, ' ');
+    if (ns.len > 0) {
+        (void)ctl_write_printable(text, ns);
+        tt_buf_char(text, '/');
+    }
+    (void)ctl_write_printable(text, tt_json_get_str(change, "name"));
+}
+
+static void show_value(yyjson_val *val, struct tt_buf *text)
+{
+    TT_AUTO_BUF struct tt_buf value;
+    tt_buf_init(&value, BODY_SIZE_MAX);
+    tt_json_write(&value, val);
+    struct tt_str shown = tt_buf_view(&value);
+    (void)ctl_write_printable(text, tt_str_head(shown, VALUE_SHOWN_MAX));
+    tt_buf_c(text, shown.len > VALUE_SHOWN_MAX ? "…" : "");
+}
+
+static void show_field(yyjson_val *field, struct tt_buf *text)
+{
+    yyjson_val *before = yyjson_obj_get(field, "before"), *after = yyjson_obj_get(field, "after");
+    struct tt_str unknown = tt_json_get_str(field, "unknown");
+    tt_buf_c(text, "      ");
+    (void)ctl_write_printable(text, tt_json_get_str(field, "path"));
+    tt_buf_c(text, ": ");
+    if (yyjson_is_true(yyjson_obj_get(field, "isSecret"))) {
+        tt_buf_c(text, "(not shown)\n");
+        return;
+    }
+    if (before != NULL) {
+        show_value(before, text);
+        tt_buf_c(text, " → ");
+    }
+    if (unknown.len > 0) {
+        tt_buf_c(text, "(known later: ");
+        (void)ctl_write_printable(text, unknown);
+        tt_buf_c(text, ")");
+    } else if (after != NULL) {
+        show_value(after, text);
+    } else {
+        tt_buf_c(text, "(none)");
+    }
+    tt_buf_char(text, '\n');
+}
+
+static void show_change(yyjson_val *change, struct tt_buf *text)
+{
+    struct tt_str why = tt_json_get_str(change, "why");
+    struct tt_str resource = tt_json_get_str(change, "resource");
+    struct tt_str successor = tt_json_get_str(change, "successor"); /* it is made first */
+    int64_t more = tt_json_get_i64(change, "moreFields", 0);
+    size_t action = action_of(change), i, n;
+    yyjson_val *field;
+    tt_buf_printf(text, "%s%3s ", resource.len > 0 ? "  " : "",
+                  successor.len > 0 ? "+/-" : actions[action].mark);
+    if (resource.len > 0) {
+        (void)ctl_write_printable(text, resource);
+        tt_buf_c(text, ": ");
+    }
+    show_object(change, text);
+    if (successor.len > 0) {
+        tt_buf_c(text, " → ");
+        (void)ctl_write_printable(text, successor);
+    }
+    if (why.len > 0) {
+        tt_buf_c(text, strcmp(actions[action].action, "replace") == 0 ? ", forced by " : ": ");
+        (void)ctl_write_printable(text, why);
+    }
+    tt_buf_char(text, '\n');
+    yyjson_arr_foreach(yyjson_obj_get(change, "fields"), i, n, field)
+    {
+        show_field(field, text);
+    }
+    if (more > 0) {
+        tt_buf_printf(text, "      and %lld more fields\n", (long long)more);
+    }
+}
+
+static void show_losses(yyjson_val *plan, struct tt_buf *text)
+{
+    yyjson_val *change;
+    size_t i, n;
+    bool is_first = true;
+    yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, change)
+    {
+        if (actions[action_of(change)].is_loss) {
+            tt_buf_c(text, is_first ? "\nWhat is there now and will be deleted:\n" : "");
+            tt_buf_c(text, "  ");
+            show_object(change, text);
+            tt_buf_char(text, '\n');
+            is_first = false;
+        }
+    }
+}
+
+void ctl_plan_show(yyjson_val *plan, struct tt_buf *text)
+{
+    yyjson_val *change;
+    size_t i, n;
+    struct tt_str stack = TT_STR("");
+    show_counts(plan, text);
+    yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, change)
+    {
+        struct tt_str of = tt_json_get_str(change, "stack");
+        if (!tt_str_eq(of, stack) && of.len > 0) {
+            tt_buf_c(text, "\nStack ");
+            (void)ctl_write_printable(text, of);
+            tt_buf_c(text, "\n");
+        } else if (i == 0) {
+            tt_buf_char(text, '\n');
+        }
+        stack = of;
+        show_change(change, text);
+    }
+    show_losses(plan, text);
+}

@@ -1,0 +1,259 @@
+/* A saved plan is JSON: which files, their hash, and what the server said. It holds as long as the
+ * files are the same and the server would say the same again, up to the moment of each write: that
+ * names the revision of the last look (api/routes/objects/planned.c). A Secret's values are not in it, so
+ * there the object's version must be the same. Of the fields that a large change does not list,
+ * their hash must be. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include <openssl/evp.h>
+
+#include "base/json.h"
+#include "ctl/common/output.h"
+#include "ctl/stack/plan.h"
+#include "lib/json/json.h"
+
+enum { FILE_SIZE_MAX = 64 << 20, HASH_SIZE = 32, HASH_TEXT_SIZE = 2 * HASH_SIZE + 1 };
+
+/* Of what the files say, not of how they are written. */
+static int hash_of(const struct ctl_manifest *manifest, char ret_text[HASH_TEXT_SIZE],
+                   struct tt_err *err)
+{
+    uint8_t hash[HASH_SIZE];
+    unsigned size = 0;
+    EVP_MD_CTX *md = EVP_MD_CTX_new();
+    bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
+    for (size_t i = 0; ok && i < manifest->count; i++) {
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, FILE_SIZE_MAX);
+        tt_json_mut_write(&text, manifest->items[i].root);
+        ok = tt_buf_ok(&text) && EVP_DigestUpdate(md, text.ptr, text.len) == 1;
+    }
+    ok = ok && EVP_DigestFinal_ex(md, hash, &size) == 1 && size == HASH_SIZE;
+    EVP_MD_CTX_free(md);
+    if (ok) {
+        (void)tt_hex_encode(hash, HASH_SIZE, ret_text); /* fixed size */
+    }
+    return ok ? TT_OK : TT_FAIL(err, TT_EINTERNAL, "the manifests cannot be hashed");
+}
+
+static int write_file(const char *path, const struct tt_buf *text, struct tt_err *err)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    size_t done = 0;
+    int r = fd >= 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "open %s", path);
+    while (r == TT_OK && done < text->len) {
+        ssize_t size = write(fd, text->ptr + done, text->len - done);
+        if (size < 0 && errno != EINTR) {
+            r = TT_FAIL_ERRNO(err, errno, "write %s", path);
+        }
+        done += size > 0 ? (size_t)size : 0;
+    }
+    if (fd >= 0 && close(fd) != 0 && r == TT_OK) {
+        r = TT_FAIL_ERRNO(err, errno, "write %s", path);
+    }
+    return r;
+}
+
+int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
+                  const struct ctl_manifest *manifest, yyjson_val *plan, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    TT_AUTO_BUF struct tt_buf changes;
+    char hash[HASH_TEXT_SIZE];
+    struct tt_json_writer w;
+    int r = hash_of(manifest, hash, err);
+    tt_buf_init(&text, FILE_SIZE_MAX);
+    tt_buf_init(&changes, FILE_SIZE_MAX);
+    tt_json_write(&changes, yyjson_obj_get(plan, "changes"));
+    tt_json_begin(&w, &text);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "apiVersion", "infra.tutti.dev/v1");
+    tt_json_c(&w, "kind", "Plan");
+    tt_json_c(&w, "sha256", hash);
+    tt_json_bool(&w, "recursive", sources->recursive);
+    tt_json_array(&w, "files");
+    for (size_t i = 0; r == TT_OK && i < sources->files.count; i++) {
+        if (strcmp(sources->files.items[i], "-") == 0) {
+            r = TT_FAIL(err, TT_EBADREQUEST, "--out needs files that can be read again, not -f -");
+        }
+        tt_json_c(&w, NULL, sources->files.items[i]);
+    }
+    tt_json_array_end(&w);
+    tt_json_raw(&w, "changes", tt_buf_view(&changes));
+    tt_json_object_end(&w);
+    tt_buf_char(&text, '\n');
+    if (r == TT_OK && (!tt_buf_ok(&text) || !tt_buf_ok(&changes))) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "the plan is too large to be saved");
+    }
+    return r == TT_OK ? write_file(path, &text, err) : r;
+}
+
+void ctl_saved_plan_fini(struct ctl_saved_plan *saved)
+{
+    yyjson_doc_free(saved->doc);
+}
+
+int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *err)
+{
+    yyjson_read_err cause;
+    struct ctl_saved_plan saved = {.doc = yyjson_read_file(path, 0, NULL, &cause)};
+    yyjson_val *root = yyjson_doc_get_root(saved.doc), *file;
+    size_t i, n;
+    if (saved.doc == NULL || !tt_str_eq_c(tt_json_get_str(root, "kind"), "Plan")) {
+        ctl_saved_plan_fini(&saved);
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "%s is no saved plan: tuttictl plan --out makes one, and -f applies manifests", path);
+    }
+    saved.sources.recursive = yyjson_is_true(yyjson_obj_get(root, "recursive"));
+    yyjson_arr_foreach(yyjson_obj_get(root, "files"), i, n, file)
+    {
+        if (!yyjson_is_str(file) || saved.sources.files.count == TT_OPTION_VALUES_MAX) {
+            ctl_saved_plan_fini(&saved);
+            return TT_FAIL(err, TT_EBADREQUEST, "%s: its list of files cannot be read", path);
+        }
+        saved.sources.files.items[saved.sources.files.count++] = yyjson_get_str(file);
+    }
+    *ret = saved;
+    return TT_OK;
+}
+
+/* ---- does it hold? ---- */
+
+static bool is_same_object(yyjson_val *a, yyjson_val *b)
+{
+    static const char *const parts[] = {"stack", "resource", "kind", "namespace", "name"};
+    bool is_same = true;
+    for (size_t i = 0; is_same && i < sizeof parts / sizeof parts[0]; i++) {
+        is_same = tt_str_eq(tt_json_get_str(a, parts[i]), tt_json_get_str(b, parts[i]));
+    }
+    return is_same;
+}
+
+static bool has_secrets(yyjson_val *change)
+{
+    yyjson_val *field;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(change, "fields"), i, n, field)
+    {
+        if (yyjson_is_true(yyjson_obj_get(field, "isSecret"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_same_change(yyjson_val *a, yyjson_val *b)
+{
+    bool is_same_version =
+        tt_str_eq(tt_json_get_str(a, "resourceVersion"), tt_json_get_str(b, "resourceVersion"));
+    yyjson_val *fields = yyjson_obj_get(a, "fields");
+    return tt_str_eq(tt_json_get_str(a, "action"), tt_json_get_str(b, "action")) &&
+           tt_str_eq(tt_json_get_str(a, "moreHash"), tt_json_get_str(b, "moreHash")) &&
+           (fields == NULL ? yyjson_obj_get(b, "fields") == NULL
+                           : yyjson_equals(fields, yyjson_obj_get(b, "fields"))) &&
+           (is_same_version || !has_secrets(a));
+}
+
+/* NULL: none. Plans list the same things in the same order, so it is looked for from there on. */
+static yyjson_val *find(yyjson_val *changes, yyjson_val *like, size_t from)
+{
+    size_t count = yyjson_arr_size(changes);
+    yyjson_arr_iter iter = yyjson_arr_iter_with(changes);
+    yyjson_val *change, *before = NULL;
+    for (size_t i = 0; i < count && (change = yyjson_arr_iter_next(&iter)) != NULL; i++) {
+        if (is_same_object(change, like)) {
+            before = change;
+            if (i >= from) {
+                break;
+            }
+        }
+    }
+    return before;
+}
+
+static void tell(struct tt_buf *text, yyjson_val *change, const char *what)
+{
+    tt_buf_printf(text, "%s%.*s %.*s %s", text->len > 0 ? "; " : "",
+                  TT_STR_ARG(tt_json_get_str(change, "kind")),
+                  TT_STR_ARG(tt_json_get_str(change, "name")), what);
+}
+
+static bool belongs_to(yyjson_val *change, int64_t object)
+{
+    return object < 0 || tt_json_get_i64(change, "object", 0) == object;
+}
+
+/* Of the changes that belong to one object of the files, or, with -1, of all. */
+static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct tt_buf *text)
+{
+    yyjson_val *change;
+    size_t i, n, count = 0;
+    yyjson_arr_foreach(saved, i, n, change)
+    {
+        if (!belongs_to(change, object)) {
+            continue;
+        }
+        yyjson_val *is = find(now, change, i);
+        if (is == NULL || !is_same_change(change, is)) {
+            tell(text, change, is == NULL ? "needs no change any more" : "has changed");
+            count++;
+        }
+    }
+    yyjson_arr_foreach(now, i, n, change)
+    {
+        if (belongs_to(change, object) && find(saved, change, i) == NULL) {
+            tell(text, change, "would change, too");
+            count++;
+        }
+    }
+    return count;
+}
+
+static int ask_again(const struct ctl_saved_plan *saved, int64_t object,
+                     const struct ctl_plan_request *request, struct ctl_session *session,
+                     uint64_t *ret_revision, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, FILE_SIZE_MAX);
+    int r = ctl_plan_ask(session, request, &answer, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *now = yyjson_doc_get_root(answer.doc);
+    size_t count = compare(yyjson_obj_get(yyjson_doc_get_root(saved->doc), "changes"), object,
+                           yyjson_obj_get(now, "changes"), &text);
+    if (count > 0) {
+        return TT_FAIL(err, TT_ECONFLICT, "%zu moved since the plan was made: plan again (%s)",
+                       count, text.ptr);
+    }
+    *ret_revision = (uint64_t)tt_json_get_i64(now, "revision", 0);
+    return TT_OK;
+}
+
+int ctl_plan_check(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
+                   struct ctl_session *session, uint64_t *ret_revision, struct tt_err *err)
+{
+    const struct ctl_plan_request request = {.manifest = manifest};
+    char hash[HASH_TEXT_SIZE];
+    int r = hash_of(manifest, hash, err);
+    if (r == TT_OK &&
+        !tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(saved->doc), "sha256"), hash)) {
+        return TT_FAIL(err, TT_ECONFLICT, "its files say something else by now: plan again");
+    }
+    return r == TT_OK ? ask_again(saved, -1, &request, session, ret_revision, err) : r;
+}
+
+int ctl_plan_check_object(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
+                          const struct ctl_object *object, struct ctl_session *session,
+                          uint64_t *ret_revision, struct tt_err *err)
+{
+    /* With those before it: it may refer to what their stacks have not made yet. */
+    const struct ctl_manifest so_far = {.items = manifest->items,
+                                        .count = (size_t)(object - manifest->items) + 1};
+    const struct ctl_plan_request request = {.manifest = &so_far};
+    return ask_again(saved, object - manifest->items, &request, session, ret_revision, err);
+}

@@ -1,0 +1,306 @@
+/* The format is Terraform's version 4, of all since 0.12: resources with instances, each with what
+ * its provider said. Documents are bounded in depth, so recursion over them is. */
+#include "ctl/stack/terraform_state.h"
+
+enum { VERSION = 4, TEXT_SIZE_MAX = 16 << 20 };
+
+struct reading {
+    struct tt_arena *arena;     /* of all that is made */
+    struct ctl_tf_state *state; /* filled */
+};
+
+/* ---- names ---- */
+
+static struct tt_str keep(struct reading *reading, struct tt_str text)
+{
+    const char *copy = tt_arena_strndup(reading->arena, text.len > 0 ? text.ptr : "", text.len);
+    return tt_str(copy, copy ? text.len : 0);
+}
+
+static struct tt_str kept(const char *text)
+{
+    return text ? tt_str_c(text) : TT_STR_NONE;
+}
+
+/* ["a"] or [0]; nothing for a resource that is there once. */
+static void write_key(struct tt_buf *buf, yyjson_val *key)
+{
+    if (key) {
+        tt_buf_char(buf, '[');
+        tt_json_write(buf, key);
+        tt_buf_char(buf, ']');
+    }
+}
+
+/* Small letters, digits and single dashes between them: what a resource of a Stack may be called.
+ */
+static void write_label(struct tt_buf *buf, struct tt_str text)
+{
+    for (size_t i = 0; i < text.len && buf->len < CTL_LABEL_SIZE_MAX; i++) {
+        char c = text.ptr[i];
+        c = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
+        if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) {
+            tt_buf_char(buf, c);
+        } else if (buf->len > 0 && buf->ptr[buf->len - 1] != '-') {
+            tt_buf_char(buf, '-');
+        }
+    }
+    while (buf->len > 0 && buf->ptr[buf->len - 1] == '-') {
+        buf->len--;
+    }
+}
+
+static bool is_taken(const struct ctl_tf_state *state, struct tt_str label)
+{
+    for (size_t i = 0; i < state->count; i++) {
+        if (tt_str_eq(state->resources[i].label, label)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Its name and key; with the type, then with a number, where that is another one's. */
+static struct tt_str make_label(struct reading *reading, struct tt_str type, struct tt_str name)
+{
+    TT_AUTO_BUF struct tt_buf label;
+    TT_AUTO_BUF struct tt_buf long_name;
+    tt_buf_init(&label, CTL_LABEL_SIZE_MAX + 1);
+    tt_buf_init(&long_name, TEXT_SIZE_MAX);
+    write_label(&label, name);
+    if (label.len > 0 && !is_taken(reading->state, tt_buf_view(&label))) {
+        return keep(reading, tt_buf_view(&label));
+    }
+    for (size_t i = 1; i <= reading->state->count + 1; i++) {
+        tt_buf_reset(&label);
+        tt_buf_reset(&long_name);
+        if (i > 1) { /* in front: what is too long is cut behind */
+            tt_buf_printf(&long_name, "r%zu-", i);
+        }
+        tt_buf_str(&long_name, type);
+        tt_buf_char(&long_name, '-');
+        tt_buf_str(&long_name, name);
+        write_label(&label, tt_buf_view(&long_name));
+        if (!is_taken(reading->state, tt_buf_view(&label))) {
+            break;
+        }
+    }
+    return keep(reading, tt_buf_view(&label));
+}
+
+/* ---- resources ---- */
+
+/* provider["registry.terraform.io/hashicorp/aws"].west → west */
+static struct tt_str alias_of(struct tt_str provider)
+{
+    ptrdiff_t end = tt_str_find_str(provider, TT_STR("\"]."));
+    return end < 0 ? TT_STR("") : tt_str_skip(provider, (size_t)end + 3);
+}
+
+static const char *what_is_against(yyjson_val *instance)
+{
+    if (tt_json_get_str(instance, "deposed").len > 0) {
+        return "it is about to be deleted by Terraform: run terraform apply first";
+    }
+    if (tt_str_eq_c(tt_json_get_str(instance, "status"), "tainted")) {
+        return "it is about to be replaced by Terraform: run terraform apply, or terraform "
+               "untaint, "
+               "first";
+    }
+    return yyjson_is_obj(yyjson_obj_get(instance, "attributes"))
+               ? NULL
+               : "the state has no attributes of it: run terraform apply -refresh-only first";
+}
+
+static int read_instance(struct reading *reading, yyjson_val *resource, yyjson_val *instance,
+                         struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_str type = tt_json_get_str(resource, "type");
+    struct tt_str name = tt_json_get_str(resource, "name");
+    struct tt_str module = tt_json_get_str(resource, "module");
+    struct ctl_tf_resource found = {
+        .type = type,
+        .alias = alias_of(tt_json_get_str(resource, "provider")),
+        .instance = instance,
+        .attributes = yyjson_obj_get(instance, "attributes"),
+        .sensitive = yyjson_obj_get(instance, "sensitive_attributes"),
+        .depends_on = yyjson_obj_get(instance, "dependencies"),
+        .unfit = what_is_against(instance),
+    };
+    found.whole =
+        kept(tt_arena_printf(reading->arena, "%.*s%s%.*s.%.*s", TT_STR_ARG(module),
+                             module.len > 0 ? "." : "", TT_STR_ARG(type), TT_STR_ARG(name)));
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_buf_str(&text, found.whole);
+    write_key(&text, yyjson_obj_get(instance, "index_key"));
+    found.address = keep(reading, tt_buf_view(&text));
+    tt_buf_reset(&text);
+    tt_buf_str(&text, name);
+    write_key(&text, yyjson_obj_get(instance, "index_key"));
+    found.label = make_label(reading, type, tt_buf_view(&text));
+    if (!tt_buf_ok(&text) || !found.whole.ptr || !found.address.ptr || !found.label.ptr) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
+    }
+    reading->state->resources[reading->state->count++] = found;
+    return TT_OK;
+}
+
+static int read_resources(struct reading *reading, yyjson_val *resources, struct tt_err *err)
+{
+    size_t i, n, j, m, count = 0;
+    int r = TT_OK;
+    yyjson_val *resource, *instance;
+    yyjson_arr_foreach(resources, i, n, resource)
+    {
+        count += yyjson_arr_size(yyjson_obj_get(resource, "instances"));
+    }
+    reading->state->resources =
+        tt_arena_alloc(reading->arena, (count + 1) * sizeof *reading->state->resources);
+    if (!reading->state->resources) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
+    }
+    yyjson_arr_foreach(resources, i, n, resource)
+    {
+        if (!tt_str_eq_c(tt_json_get_str(resource, "mode"), "managed")) {
+            reading->state->data_count++;
+            continue;
+        }
+        yyjson_arr_foreach(yyjson_obj_get(resource, "instances"), j, m, instance)
+        {
+            r = r ? r : read_instance(reading, resource, instance, err);
+        }
+    }
+    return r;
+}
+
+int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *ret_state,
+                struct tt_err *err)
+{
+    struct ctl_tf_state state = {.output_count = yyjson_obj_size(yyjson_obj_get(root, "outputs"))};
+    struct reading reading = {arena, &state};
+    if (yyjson_obj_get(root, "encrypted_data")) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the state is encrypted: let its project print it (tofu state pull)");
+    }
+    if (tt_json_get_i64(root, "version", 0) != VERSION) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "this is no Terraform state of version %d: terraform state pull prints one",
+                       (int)VERSION);
+    }
+    int r = read_resources(&reading, yyjson_obj_get(root, "resources"), err);
+    if (r == TT_OK) {
+        *ret_state = state;
+    }
+    return r;
+}
+
+/* ---- arguments ---- */
+
+static yyjson_mut_val *literal_text(yyjson_mut_doc *doc, struct tt_str text)
+{
+    TT_AUTO_BUF struct tt_buf out;
+    tt_buf_init(&out, TEXT_SIZE_MAX);
+    tt_buf_c(&out, "");
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] == '$' && i + 1 < text.len && text.ptr[i + 1] == '{') {
+            tt_buf_char(&out, '$');
+        }
+        tt_buf_char(&out, text.ptr[i]);
+    }
+    return tt_buf_ok(&out) ? yyjson_mut_strncpy(doc, out.ptr ? out.ptr : "", out.len) : NULL;
+}
+
+yyjson_mut_val *ctl_tf_literal(yyjson_mut_doc *doc, yyjson_val *value)
+{
+    size_t i, n;
+    yyjson_val *key, *item;
+    if (yyjson_is_str(value)) {
+        return literal_text(doc, tt_json_str_of(value));
+    }
+    if (!yyjson_is_ctn(value)) {
+        return yyjson_val_mut_copy(doc, value);
+    }
+    yyjson_mut_val *copy = yyjson_is_arr(value) ? yyjson_mut_arr(doc) : yyjson_mut_obj(doc);
+    bool ok = copy != NULL;
+    yyjson_arr_foreach(value, i, n, item)
+    {
+        ok = ok && yyjson_mut_arr_append(copy, ctl_tf_literal(doc, item));
+    }
+    yyjson_obj_foreach(value, i, n, key, item)
+    {
+        ok = ok && tt_json_put(doc, copy, tt_json_str_of(key), ctl_tf_literal(doc, item));
+    }
+    return ok ? copy : NULL;
+}
+
+static bool is_empty(yyjson_val *value)
+{
+    return yyjson_is_null(value) || (yyjson_is_str(value) && yyjson_get_len(value) == 0) ||
+           (yyjson_is_ctn(value) && yyjson_get_len(value) == 0);
+}
+
+static yyjson_mut_val *settable(yyjson_mut_doc *doc, yyjson_val *value, yyjson_val *schema);
+
+static bool add_settable(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *key,
+                         yyjson_val *value, yyjson_val *schema)
+{
+    return is_empty(value) || !schema ||
+           tt_json_put(doc, to, tt_json_str_of(key), settable(doc, value, schema));
+}
+
+static yyjson_mut_val *settable(yyjson_mut_doc *doc, yyjson_val *value, yyjson_val *schema)
+{
+    yyjson_val *properties = yyjson_obj_get(schema, "properties"), *key, *item;
+    yyjson_val *items = yyjson_obj_get(schema, "items");
+    size_t i, n;
+    if (yyjson_is_true(yyjson_obj_get(schema, "x-kubernetes-preserve-unknown-fields")) &&
+        yyjson_is_obj(value) && yyjson_obj_get(value, "type")) {
+        return ctl_tf_literal(doc, yyjson_obj_get(value, "value")); /* it may have any type */
+    }
+    if (yyjson_is_arr(value) && items) {
+        yyjson_mut_val *list = yyjson_mut_arr(doc);
+        bool ok = list != NULL;
+        yyjson_arr_foreach(value, i, n, item)
+        {
+            ok = ok && yyjson_mut_arr_append(list, settable(doc, item, items));
+        }
+        return ok ? list : NULL;
+    }
+    if (!yyjson_is_obj(value) || !properties) {
+        return ctl_tf_literal(doc, value);
+    }
+    yyjson_mut_val *object = yyjson_mut_obj(doc);
+    bool ok = object != NULL;
+    yyjson_obj_foreach(value, i, n, key, item)
+    {
+        ok = ok &&
+             add_settable(doc, object, key, item,
+                          yyjson_obj_getn(properties, yyjson_get_str(key), yyjson_get_len(key)));
+    }
+    return ok ? object : NULL;
+}
+
+struct tt_str ctl_tf_sensitive_name(yyjson_val *path)
+{
+    yyjson_val *step = yyjson_arr_get_first(path);
+    bool is_plain =
+        yyjson_arr_size(path) == 1 && tt_str_eq_c(tt_json_get_str(step, "type"), "get_attr");
+    return is_plain ? tt_json_get_str(step, "value") : TT_STR("");
+}
+
+yyjson_mut_val *ctl_tf_arguments(yyjson_mut_doc *doc, const struct ctl_tf_resource *resource,
+                                 yyjson_val *schema)
+{
+    size_t i, n;
+    yyjson_val *path;
+    yyjson_mut_val *arguments = settable(doc, resource->attributes, schema);
+    /* Old providers list `id` among what can be set, and refuse it; `timeouts` are Terraform's. */
+    (void)tt_json_remove(arguments, TT_STR("id"));
+    (void)tt_json_remove(arguments, TT_STR("timeouts"));
+    yyjson_arr_foreach(resource->sensitive, i, n, path)
+    {
+        (void)tt_json_remove(arguments, ctl_tf_sensitive_name(path)); /* absent is fine */
+    }
+    return arguments;
+}

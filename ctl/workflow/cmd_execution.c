@@ -1,0 +1,450 @@
+/* tuttictl workflow publish, start, stop, answer: executions on a cluster, and the tasks they wait
+ * for.
+ *
+ * All of it can be done with objects alone (docs/guides/workflows/workflows.md); these say it in one line. */
+#include "base/json.h"
+#include "ctl/common/output.h"
+#include "ctl/workflow/workflow.h"
+#include "lib/json/json.h"
+#include "model/kinds/workflow/workflow.h"
+
+enum { BODY_SIZE_MAX = 1 << 20, PATH_SIZE_MAX = 2048 };
+
+int ctl_call_open(struct ctl_call *call, struct ctl_args *args, const char *word,
+                  struct tt_err *err)
+{
+    int r = ctl_parse(args, err);
+    if (r != TT_OK || args->help) {
+        return r;
+    }
+    if (args->word_count != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "give the name of one %s", word);
+    }
+    call->name = args->words[0];
+    return ctl_session_open(&call->common, &call->session, err);
+}
+
+void ctl_call_end(struct ctl_call *call)
+{
+    ctl_session_free(call->session);
+}
+
+void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path)
+{
+    tt_buf_init(path, PATH_SIZE_MAX);
+    tt_buf_printf(path, "/apis/" CTL_WORKFLOW_API "/namespaces/%.*s/%s",
+                  TT_STR_ARG(ctl_session_namespace(call->session)), plural);
+}
+
+/* A text of JSON as a value; false: it is none. */
+static bool put_json(struct tt_json_writer *w, const char *key, const char *text)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 32 << 20);
+    yyjson_doc *doc = NULL;
+    bool is_json = tt_json_read(arena, tt_str_c(text), &doc, NULL) == TT_OK;
+    if (is_json) {
+        tt_json_raw(w, key, tt_str_c(text));
+    }
+    return is_json;
+}
+
+/* ---- publish ---- */
+
+/* As it was read: when somebody changes it meanwhile, the server refuses to publish that. */
+static int post_version(struct ctl_call *call, yyjson_val *machine, const char *description,
+                        struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    TT_AUTO_BUF struct tt_buf body;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    struct tt_json_writer w;
+    char name[300];
+    ctl_call_path(call, "statemachineversions", &path);
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    (void)snprintf(name, sizeof name, "%.250s.%lld", call->name,
+                   (long long)tt_json_get_i64(machine, "status.latestVersion", 0) + 1);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "metadata");
+    tt_json_c(&w, "name", name);
+    tt_json_object_end(&w);
+    tt_json_object(&w, "spec");
+    tt_json_c(&w, "stateMachine", call->name);
+    if (description[0] != '\0') {
+        tt_json_c(&w, "description", description);
+    }
+    tt_json_i64(&w, "generation", tt_json_get_i64(machine, "metadata.generation", 1));
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    const struct ctl_request request = {
+        .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
+    int r = ctl_ask(call->session, &request, &answer, err);
+    if (r == TT_OK) {
+        ctl_print("statemachineversion.workflow.tutti.dev/%s created\n", name);
+    }
+    return r;
+}
+
+static int publish(struct ctl_call *call, const char *description, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    ctl_call_path(call, "statemachines", &path);
+    tt_buf_printf(&path, "/%s", call->name);
+    int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
+    return r == TT_OK ? post_version(call, yyjson_doc_get_root(found.doc), description, err) : r;
+}
+
+static int run_publish(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_call call = {.session = NULL};
+    const char *description = "";
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&call.common),
+        {"description", 0, TT_OPTION_STRING, &description, "TEXT", "what is new"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_call_open(&call, &args, "state machine", err);
+    r = r == TT_OK && !args.help ? publish(&call, description, err) : r;
+    ctl_call_end(&call);
+    return r;
+}
+
+/* ---- start ---- */
+
+/* An execution of no machine would fail at once. Whoever may not read machines may still start. */
+static int look_for(const struct ctl_call *call, struct tt_str machine, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    ctl_call_path(call, "statemachines", &path);
+    tt_buf_printf(&path, "/%.*s", TT_STR_ARG(machine));
+    int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
+    return r == TT_ENOTFOUND ? r : TT_OK;
+}
+
+static int start(struct ctl_call *call, const char *name, const char *input, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    TT_AUTO_BUF struct tt_buf body;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    struct tt_json_writer w;
+    char prefix[64];
+    const struct tt_workflow_choice choice = tt_workflow_choice(tt_str_c(call->name));
+    ctl_call_path(call, "executions", &path);
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "apiVersion", CTL_WORKFLOW_API);
+    tt_json_c(&w, "kind", "Execution");
+    tt_json_object(&w, "metadata");
+    (void)snprintf(prefix, sizeof prefix, "%.*s-", TT_STR_ARG(tt_str_head(choice.title, 50)));
+    tt_json_c(&w, name != NULL ? "name" : "generateName", name != NULL ? name : prefix);
+    tt_json_object_end(&w);
+    tt_json_object(&w, "spec");
+    tt_json_str(&w, "stateMachine", choice.title);
+    if (choice.version > 0) {
+        tt_json_i64(&w, "version", choice.version);
+    }
+    if (choice.alias.len > 0) {
+        tt_json_str(&w, "alias", choice.alias);
+    }
+    if (!put_json(&w, "input", input)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--input is no JSON: %.80s", input);
+    }
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    const struct ctl_request request = {
+        .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
+    int r = look_for(call, choice.title, err);
+    r = r == TT_OK ? ctl_ask(call->session, &request, &answer, err) : r;
+    if (r == TT_OK) {
+        struct tt_str made = tt_json_get_str(yyjson_doc_get_root(answer.doc), "metadata.name");
+        ctl_print("execution.workflow.tutti.dev/%.*s created\n", TT_STR_ARG(made));
+    }
+    return r;
+}
+
+static int run_start(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_call call = {.session = NULL};
+    const char *name = NULL, *input = "{}";
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&call.common),
+        {"input", 'i', TT_OPTION_STRING, &input, "JSON", "its input [{}]"},
+        {"name", 0, TT_OPTION_STRING, &name, "NAME", "its name [made up]"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 2,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_call_open(&call, &args, "state machine", err);
+    r = r == TT_OK && !args.help ? start(&call, name, input, err) : r;
+    ctl_call_end(&call);
+    return r;
+}
+
+/* ---- changing what is there ---- */
+
+int ctl_call_patch(struct ctl_call *call, const char *plural, const char *part, struct tt_str body,
+                   struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    ctl_call_path(call, plural, &path);
+    tt_buf_printf(&path, "/%s%s", call->name, part);
+    const struct ctl_request request = {.method = "PATCH",
+                                        .path = tt_buf_view(&path),
+                                        .content_type = "application/merge-patch+json",
+                                        .body = body};
+    return ctl_ask(call->session, &request, &answer, err);
+}
+
+static int stop(struct ctl_call *call, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    TT_AUTO_BUF struct tt_buf path;
+    ctl_call_path(call, "executions", &path);
+    tt_buf_printf(&path, "/%s", call->name);
+    int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
+    yyjson_val *execution = yyjson_doc_get_root(found.doc);
+    bool goes_on = tt_json_get_i64(execution, "spec.redrive", 0) >
+                   tt_json_get_i64(execution, "status.redriveCount", 0); /* in a moment */
+    bool has_ended =
+        r == TT_OK && !goes_on && tt_json_get_str(execution, "status.completionTime").len > 0;
+    if (r == TT_OK && !has_ended) {
+        r = ctl_call_patch(call, "executions", "", TT_STR("{\"spec\":{\"stop\":true}}"), err);
+    }
+    if (r == TT_OK) {
+        ctl_print("execution.workflow.tutti.dev/%s %s\n", call->name,
+                  has_ended ? "has ended already" : "is stopped");
+    }
+    return r;
+}
+
+static int run_stop(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_call call = {.session = NULL};
+    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&call.common)};
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_call_open(&call, &args, "execution", err);
+    r = r == TT_OK && !args.help ? stop(&call, err) : r;
+    ctl_call_end(&call);
+    return r;
+}
+
+/* One more than how often it was redriven: asked twice it goes on once. */
+static int redrive(struct ctl_call *call, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    TT_AUTO_BUF struct tt_buf path;
+    char body[80];
+    ctl_call_path(call, "executions", &path);
+    tt_buf_printf(&path, "/%s", call->name);
+    int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *execution = yyjson_doc_get_root(found.doc);
+    struct tt_str phase = tt_json_get_str(execution, "status.phase");
+    if (tt_json_get_str(execution, "status.completionTime").len == 0 ||
+        tt_str_eq_c(phase, "Succeeded")) {
+        return TT_FAIL(err, TT_ECONFLICT, "%s is %.*s: only what ended without success goes on",
+                       call->name, TT_STR_ARG(phase));
+    }
+    (void)snprintf(body, sizeof body, "{\"spec\":{\"redrive\":%lld}}",
+                   (long long)tt_json_get_i64(execution, "status.redriveCount", 0) + 1);
+    r = ctl_call_patch(call, "executions", "", tt_str_c(body), err);
+    if (r == TT_OK) {
+        ctl_print("execution.workflow.tutti.dev/%s goes on\n", call->name);
+    }
+    return r;
+}
+
+static int run_redrive(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_call call = {.session = NULL};
+    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&call.common)};
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_call_open(&call, &args, "execution", err);
+    r = r == TT_OK && !args.help ? redrive(&call, err) : r;
+    ctl_call_end(&call);
+    return r;
+}
+
+struct result {
+    const char *output; /* JSON; NULL: it failed */
+    const char *error;  /* name; NULL: it succeeded */
+    const char *cause;  /* for people; NULL: none */
+};
+
+static int answer(struct ctl_call *call, const struct result *result, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf body = {0};
+    struct tt_json_writer w;
+    if ((result->output == NULL) == (result->error == NULL)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "give --output JSON, or --error NAME");
+    }
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "status");
+    tt_json_c(&w, "phase", result->error != NULL ? "Failed" : "Succeeded");
+    if (result->error != NULL) {
+        tt_json_c(&w, "error", result->error);
+        tt_json_c(&w, "cause", result->cause);
+    } else if (!put_json(&w, "output", result->output)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--output is no JSON: %.80s", result->output);
+    }
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    int r = ctl_call_patch(call, "tasks", "/status", tt_buf_view(&body), err);
+    if (r == TT_OK) {
+        ctl_print("task.workflow.tutti.dev/%s answered\n", call->name);
+    }
+    return r;
+}
+
+static int run_answer(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_call call = {.session = NULL};
+    struct result result = {.output = NULL};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&call.common),
+        {"output", 0, TT_OPTION_STRING, &result.output, "JSON", "what came of it"},
+        {"error", 0, TT_OPTION_STRING, &result.error, "NAME",
+         "it failed: what Retry and Catch see"},
+        {"cause", 0, TT_OPTION_STRING, &result.cause, "TEXT", "why it failed, for people"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 3,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_call_open(&call, &args, "task", err);
+    r = r == TT_OK && !args.help ? answer(&call, &result, err) : r;
+    ctl_call_end(&call);
+    return r;
+}
+
+/* ---- approve, reject ---- */
+
+/* The one question that an execution of this name asks; else the name is the Approval's own. */
+static int find_approval(struct ctl_call *call, struct ctl_answer *ret, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    ctl_call_path(call, "approvals", &path);
+    tt_buf_printf(&path, "?fieldSelector=spec.execution%%3D%s", call->name);
+    int r = ctl_get(call->session, tt_buf_view(&path), ret, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(ret->doc), "items");
+    if (yyjson_arr_size(items) > 1) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%s asks %zu questions: name one of them (tuttictl get approvals)",
+                       call->name, yyjson_arr_size(items));
+    }
+    struct tt_str name = tt_json_get_str(yyjson_arr_get_first(items), "metadata.name");
+    call->name = name.len > 0 ? name.ptr : call->name; /* strings of documents end with NUL */
+    return TT_OK;
+}
+
+static int decide(struct ctl_call *call, const char *decision, const char *comment,
+                  struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer w;
+    int r = find_approval(call, &found, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "status");
+    tt_json_c(&w, "decision", decision);
+    tt_json_c(&w, "comment", comment);
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    r = ctl_call_patch(call, "approvals", "/status", tt_buf_view(&body), err);
+    if (r == TT_OK) {
+        ctl_print("approval.workflow.tutti.dev/%s %s\n", call->name,
+                  decision[0] == 'A' ? "approved" : "rejected");
+    }
+    return r;
+}
+
+static int run_decide(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_call call = {.session = NULL};
+    const char *comment = NULL;
+    bool is_approval = strcmp(self->name, "workflow approve") == 0;
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&call.common),
+        {"comment", 'm', TT_OPTION_STRING, &comment, "TEXT", "why"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_call_open(&call, &args, "approval or execution", err);
+    if (r == TT_OK && !args.help) {
+        r = decide(&call, is_approval ? "Approved" : "Rejected", comment, err);
+    }
+    ctl_call_end(&call);
+    return r;
+}
+
+const struct ctl_command ctl_execution_commands[] = {
+    {"workflow publish", "MACHINE [--description TEXT]",
+     "Keeps a state machine as it is now, as its next version.",
+     "Examples:\n"
+     "  tuttictl workflow publish order --description 'ships by air'",
+     run_publish},
+    {"workflow start", "MACHINE[:VERSION|:ALIAS] [OPTIONS]",
+     "Begins an execution of a state machine.",
+     "Examples:\n"
+     "  tuttictl workflow start order --input '{\"total\": 40}'\n"
+     "  tuttictl workflow start order:3",
+     run_start},
+    {"workflow stop", "EXECUTION", "Ends an execution as Aborted.",
+     "Examples:\n"
+     "  tuttictl workflow stop order-x7k2p",
+     run_stop},
+    {"workflow redrive", "EXECUTION", "Has a failed execution go on with the state it failed in.",
+     "Examples:\n"
+     "  tuttictl workflow redrive order-x7k2p",
+     run_redrive},
+    {"workflow approve", "APPROVAL|EXECUTION [-m TEXT]", "Says yes to what a workflow asks.",
+     "tuttictl get approvals lists what is asked.\n\n"
+     "Examples:\n"
+     "  tuttictl workflow approve order-x7k2p -m 'a good customer'",
+     run_decide},
+    {"workflow reject", "APPROVAL|EXECUTION [-m TEXT]", "Says no to it.",
+     "Examples:\n"
+     "  tuttictl workflow reject order-x7k2p -m 'never paid'",
+     run_decide},
+    {"workflow answer", "TASK --output JSON | --error NAME", "Says how a task went.",
+     "tuttictl get tasks lists those that wait.\n\n"
+     "Examples:\n"
+     "  tuttictl workflow answer order-x7k2p-0a1b2c3d-1 --output '{\"paid\": 40}'\n"
+     "  tuttictl workflow answer order-x7k2p-0a1b2c3d-1 --error Declined",
+     run_answer},
+    {NULL, NULL, NULL, NULL, NULL},
+};

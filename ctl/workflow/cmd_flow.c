@@ -1,0 +1,281 @@
+/* tuttictl workflow graph: the states of a definition, which comes after which, and how far an
+ * execution is.
+ *
+ * States are listed as they are found from the first one on; those within a Parallel or Map state
+ * come after that one, as if it led to their first. */
+#include "base/file.h"
+#include "base/json.h"
+#include "ctl/common/graph.h"
+#include "ctl/workflow/workflow.h"
+#include "lib/asl/asl.h"
+#include "lib/json/json.h"
+
+enum { STATES_MAX = 2000, ARENA_SIZE_MAX = 256 << 20, TEXT_SIZE_MAX = 16 << 20 };
+
+struct state {
+    struct tt_str name;   /* unique in the whole definition */
+    yyjson_val *value;    /* what the definition says of it */
+    yyjson_val *machine;  /* {"StartAt", "States"} it stands in */
+    struct tt_str around; /* of the first of an inner machine: the state that holds it; or "" */
+    const char *mark;     /* "done", "running", "failed"; "": not entered */
+};
+struct flow {
+    struct state states[STATES_MAX]; /* as found */
+    size_t count;                    /* of states */
+    bool has_ended;                  /* the execution whose history marks them */
+};
+
+/* ---- finding states ---- */
+
+static bool is_next(yyjson_val *value, const char *member, struct tt_str name)
+{
+    return tt_str_eq(tt_json_str_of(yyjson_obj_get(value, member)), name);
+}
+
+static bool leads_to(yyjson_val *state, struct tt_str name)
+{
+    static const char *const lists[] = {"Choices", "Catch"};
+    size_t i, count;
+    yyjson_val *item;
+    bool found = is_next(state, "Next", name) || is_next(state, "Default", name);
+    for (size_t l = 0; l < 2; l++) {
+        yyjson_arr_foreach(yyjson_obj_get(state, lists[l]), i, count, item)
+        {
+            found = found || is_next(item, "Next", name);
+        }
+    }
+    return found;
+}
+
+static struct state *find(struct flow *flow, struct tt_str name)
+{
+    for (size_t i = 0; i < flow->count; i++) {
+        if (tt_str_eq(flow->states[i].name, name)) {
+            return &flow->states[i];
+        }
+    }
+    return NULL;
+}
+
+static void add(struct flow *flow, yyjson_val *machine, struct tt_str name, struct tt_str around)
+{
+    yyjson_val *states = yyjson_obj_get(machine, "States");
+    if (flow->count < STATES_MAX && find(flow, name) == NULL) {
+        flow->states[flow->count++] =
+            (struct state){.name = name,
+                           .value = yyjson_obj_getn(states, name.ptr, name.len),
+                           .machine = machine,
+                           .around = around,
+                           .mark = ""};
+    }
+}
+
+static void add_first(struct flow *flow, yyjson_val *machine, struct tt_str around)
+{
+    if (machine != NULL) {
+        add(flow, machine, tt_json_get_str(machine, "StartAt"), around);
+    }
+}
+
+/* The list grows while it is walked. */
+static void find_all(struct flow *flow, yyjson_val *definition)
+{
+    add_first(flow, definition, TT_STR(""));
+    for (size_t at = 0; at < flow->count; at++) {
+        const struct state state = flow->states[at];
+        size_t i, count;
+        yyjson_val *key, *value;
+        yyjson_arr_foreach(yyjson_obj_get(state.value, "Branches"), i, count, value)
+        {
+            add_first(flow, value, state.name);
+        }
+        add_first(flow, yyjson_obj_get(state.value, "ItemProcessor"), state.name);
+        add_first(flow, yyjson_obj_get(state.value, "Iterator"), state.name);
+        yyjson_obj_foreach(yyjson_obj_get(state.machine, "States"), i, count, key, value)
+        {
+            if (leads_to(state.value, tt_json_str_of(key))) {
+                add(flow, state.machine, tt_json_str_of(key), TT_STR(""));
+            }
+        }
+    }
+}
+
+/* ---- how far an execution is ---- */
+
+static void mark(void *ctx, yyjson_val *events)
+{
+    struct flow *flow = ctx;
+    size_t i, count;
+    yyjson_val *event;
+    yyjson_arr_foreach(events, i, count, event)
+    {
+        struct tt_str type = tt_json_get_str(event, "type");
+        struct state *state = find(flow, tt_json_get_str(event, "details.name"));
+        if (state != NULL && tt_str_ends(type, TT_STR("StateEntered"))) {
+            state->mark = flow->has_ended ? "failed" : "running";
+        } else if (state != NULL && tt_str_ends(type, TT_STR("StateExited"))) {
+            state->mark = "done";
+        }
+    }
+}
+
+/* ---- telling ---- */
+
+static void write_needs(struct tt_json_writer *w, const struct flow *flow,
+                        const struct state *state)
+{
+    tt_json_array(w, "needs");
+    if (state->around.len > 0) {
+        tt_json_str(w, NULL, state->around);
+    }
+    for (size_t i = 0; i < flow->count; i++) {
+        const struct state *before = &flow->states[i];
+        if (before->machine == state->machine && leads_to(before->value, state->name)) {
+            tt_json_str(w, NULL, before->name);
+        }
+    }
+    tt_json_array_end(w);
+}
+
+static int print(const struct flow *flow, bool has_marks, const char *form, struct tt_err *err)
+{
+    const struct ctl_graph_words words = {"STATE", "TYPE", "AFTER", has_marks ? "SO FAR" : NULL};
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_json_writer w;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_json_begin(&w, &text);
+    tt_json_array(&w, NULL);
+    for (size_t i = 0; i < flow->count; i++) {
+        const struct state *state = &flow->states[i];
+        tt_json_object(&w, NULL);
+        tt_json_str(&w, "resource", state->name);
+        tt_json_str(&w, "kind", tt_json_get_str(state->value, "Type"));
+        tt_json_str(&w, "name", tt_json_get_str(state->value, "Resource"));
+        tt_json_c(&w, "mark", state->mark);
+        write_needs(&w, flow, state);
+        tt_json_object_end(&w);
+    }
+    tt_json_array_end(&w);
+    int r = tt_json_read(arena, tt_buf_view(&text), &doc, err);
+    return r == TT_OK ? ctl_graph_print(yyjson_doc_get_root(doc), &words, form, err) : r;
+}
+
+/* ---- the command ---- */
+
+struct drawing {
+    struct ctl_call call;   /* the connection, unless it is of a file */
+    struct tt_arena *arena; /* owned; of the definition */
+    const char *file;       /* NULL: of the cluster */
+    const char *execution;  /* NULL: none */
+    const char *form;       /* of -o */
+};
+
+/* Checked: a definition with faults is told, not drawn. The cluster's was accepted once. */
+static int read_definition(struct drawing *drawing, struct tt_str text, yyjson_val **ret,
+                           struct tt_err *err)
+{
+    struct tt_asl_faults faults = {.arena = drawing->arena};
+    TT_AUTO(tt_asl_machine) machine = NULL;
+    yyjson_doc *doc = NULL;
+    int r = drawing->file != NULL ? tt_asl_machine_new(text, &faults, &machine, err)
+                                  : tt_asl_machine_kept(text, &faults, &machine, err);
+    r = r == TT_OK ? tt_json_read(drawing->arena, text, &doc, err) : r;
+    *ret = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    return r;
+}
+
+static int get(struct drawing *drawing, const char *plural, struct tt_str name, const char *part,
+               struct ctl_answer *ret, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    ctl_call_path(&drawing->call, plural, &path);
+    tt_buf_printf(&path, "/%.*s%s", TT_STR_ARG(name), part);
+    return ctl_get(drawing->call.session, tt_buf_view(&path), ret, err);
+}
+
+static int draw(struct drawing *drawing, struct tt_str definition, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer execution = {.status = 0};
+    yyjson_val *root = NULL;
+    struct flow *flow = TT_NEW(struct flow);
+    int r = read_definition(drawing, definition, &root, err);
+    if (r == TT_OK) {
+        find_all(flow, root);
+    }
+    if (r == TT_OK && drawing->execution != NULL) {
+        struct tt_str name = tt_str_c(drawing->execution);
+        r = get(drawing, "executions", name, "", &execution, err);
+        yyjson_val *object = yyjson_doc_get_root(execution.doc);
+        flow->has_ended = tt_json_get_str(object, "status.completionTime").len > 0;
+        drawing->call.name = drawing->execution;
+        r = r == TT_OK ? ctl_call_history(&drawing->call, 1, mark, flow, err) : r;
+    }
+    r = r == TT_OK ? print(flow, drawing->execution != NULL, drawing->form, err) : r;
+    tt_free(flow);
+    return r;
+}
+
+static int draw_file(struct drawing *drawing, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    int r = tt_file_read(drawing->file, TT_ASL_DEFINITION_SIZE_MAX, &text, err);
+    return r == TT_OK ? draw(drawing, tt_buf_view(&text), err) : r;
+}
+
+/* Of a state machine, or of what an execution began with. */
+static int draw_stored(struct drawing *drawing, const char *machine, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    bool is_begun = drawing->execution != NULL;
+    int r = ctl_session_open(&drawing->call.common, &drawing->call.session, err);
+    r = r == TT_OK ? get(drawing, is_begun ? "executions" : "statemachines",
+                         tt_str_c(is_begun ? drawing->execution : machine),
+                         is_begun ? "/machine" : "", &answer, err)
+                   : r;
+    return r == TT_OK
+               ? draw(drawing, tt_json_get_str(yyjson_doc_get_root(answer.doc), "spec.definition"),
+                      err)
+               : r;
+}
+
+static int run_graph(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct drawing drawing = {.form = "text"};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&drawing.call.common),
+        {"filename", 'f', TT_OPTION_STRING, &drawing.file, "FILE", "a definition in a file"},
+        {"execution", 'e', TT_OPTION_STRING, &drawing.execution, "NAME",
+         "an execution: its state machine, and how far it is"},
+        {"output", 'o', TT_OPTION_STRING, &drawing.form, "FORMAT", "text, dot or svg [text]"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 3,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count + (drawing.file != NULL) + (drawing.execution != NULL) != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "give one of MACHINE, -e EXECUTION and -f FILE");
+    }
+    drawing.arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
+    r = drawing.file != NULL ? draw_file(&drawing, err) : draw_stored(&drawing, args.words[0], err);
+    ctl_call_end(&drawing.call);
+    tt_arena_free(drawing.arena);
+    return r;
+}
+
+const struct ctl_command ctl_flow_commands[] = {
+    {"workflow graph", "MACHINE | -e EXECUTION | -f FILE [-o FORMAT]",
+     "Shows the states of a workflow, and how far it is.",
+     "As a table, for Graphviz (-o dot), or as a picture (-o svg).\n\n"
+     "Examples:\n"
+     "  tuttictl workflow graph order\n"
+     "  tuttictl workflow graph -e order-x7k2p -o svg > order.svg",
+     run_graph},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,279 @@
+/* tuttictl workflow list, show, history: how executions go, with what went in and out.
+ *
+ * show --follow prints what is there, then waits for the next change of the object and prints what
+ * has come since, until the execution has ended. */
+#include "base/clock.h"
+#include "ctl/common/output.h"
+#include "ctl/common/watch.h"
+#include "ctl/workflow/workflow.h"
+#include "lib/json/json.h"
+
+enum {
+    TEXT_SIZE_MAX = 8 << 20,
+    DETAILS_SHOWN = 160,
+    LIST_WORDS = 16,
+    HISTORY_SIZE_MAX = 32 << 20,    /* bytes: servers keep less */
+    HISTORY_MEMORY_MAX = 512 << 20, /* to print it in order */
+};
+
+void ctl_print_happening(double seconds, uint64_t id, const char *type, struct tt_str details)
+{
+    TT_AUTO_BUF struct tt_buf shown;
+    struct tt_str head = tt_str_head(details, DETAILS_SHOWN);
+    tt_buf_init(&shown, TEXT_SIZE_MAX);
+    tt_buf_c(&shown, "");
+    (void)ctl_write_printable(&shown, head); /* its width does not matter: it is the last column */
+    ctl_print("%8.1fs %4llu %-24s %s%s\n", seconds, (unsigned long long)id, type,
+              shown.ptr != NULL ? shown.ptr : "", head.len < details.len ? "…" : "");
+}
+
+int ctl_call_history(struct ctl_call *call, uint64_t from,
+                     void (*each)(void *ctx, yyjson_val *events), void *ctx, struct tt_err *err)
+{
+    int r = TT_OK;
+    while (r == TT_OK && from > 0) {
+        CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+        TT_AUTO_BUF struct tt_buf path;
+        ctl_call_path(call, "executions", &path);
+        tt_buf_printf(&path, "/%s/history?continue=%llu", call->name, (unsigned long long)from);
+        r = ctl_get(call->session, tt_buf_view(&path), &answer, err);
+        if (r == TT_OK) {
+            yyjson_val *root = yyjson_doc_get_root(answer.doc);
+            struct tt_str next = tt_json_get_str(root, "metadata.continue");
+            from = next.len > 0 && tt_str_to_u64(next, &from) ? from : 0;
+            each(ctx, yyjson_obj_get(root, "events"));
+        }
+    }
+    return r;
+}
+
+/* ---- show ---- */
+
+struct showing {
+    struct ctl_call call; /* of the execution */
+    uint64_t shown;       /* the last event printed */
+    uint64_t begin_ms;    /* Unix time of the first event; 0: none yet */
+    bool has_ended;       /* nothing more will come */
+};
+
+static void print_events(void *ctx, yyjson_val *events)
+{
+    struct showing *showing = ctx;
+    size_t i, count;
+    yyjson_val *event;
+    yyjson_arr_foreach(events, i, count, event)
+    {
+        uint64_t id = (uint64_t)tt_json_get_i64(event, "id", 0);
+        uint64_t time_ms = (uint64_t)tt_json_get_i64(event, "timeMs", 0);
+        TT_AUTO_BUF struct tt_buf details;
+        TT_AUTO_FREE char *type = tt_str_xdup(tt_json_get_str(event, "type"));
+        tt_buf_init(&details, TEXT_SIZE_MAX);
+        showing->begin_ms = showing->begin_ms > 0 ? showing->begin_ms : time_ms;
+        if (id <= showing->shown) {
+            continue;
+        }
+        if (yyjson_obj_get(event, "details") != NULL) {
+            tt_json_write(&details, yyjson_obj_get(event, "details"));
+        }
+        ctl_print_happening((double)(time_ms - showing->begin_ms) / 1000, id, type,
+                            tt_buf_view(&details));
+        showing->shown = id;
+    }
+}
+
+static void print_end(yyjson_val *execution)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_val *output = tt_json_get(execution, "status.output");
+    struct tt_str error = tt_json_get_str(execution, "status.error");
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_buf_str(&text, tt_json_get_str(execution, "status.phase"));
+    tt_buf_char(&text, '\n');
+    if (output != NULL) {
+        tt_json_write(&text, output);
+        tt_buf_char(&text, '\n');
+    } else if (error.len > 0) {
+        tt_buf_printf(&text, "%.*s: %.*s\n", TT_STR_ARG(error),
+                      TT_STR_ARG(tt_json_get_str(execution, "status.cause")));
+    }
+    ctl_print_buf(&text);
+}
+
+/* What is there now. ret_revision: of the object. */
+static int look(struct showing *showing, struct tt_buf *ret_revision, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer object = {.status = 0};
+    TT_AUTO_BUF struct tt_buf path;
+    ctl_call_path(&showing->call, "executions", &path);
+    tt_buf_printf(&path, "/%s", showing->call.name);
+    int r = ctl_get(showing->call.session, tt_buf_view(&path), &object, err);
+    if (r == TT_OK) {
+        r = ctl_call_history(&showing->call, showing->shown + 1, print_events, showing, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *execution = yyjson_doc_get_root(object.doc);
+    tt_buf_reset(ret_revision);
+    tt_buf_str(ret_revision, tt_json_get_str(execution, "metadata.resourceVersion"));
+    showing->has_ended = tt_json_get_str(execution, "status.completionTime").len > 0;
+    if (showing->has_ended) {
+        print_end(execution);
+    }
+    return TT_OK;
+}
+
+static bool take_one(void *ctx, const struct ctl_event *event)
+{
+    (void)ctx;
+    return tt_str_eq_c(event->type, "BOOKMARK"); /* anything else is worth a look */
+}
+
+static int wait_for_change(struct showing *showing, struct tt_str revision, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    ctl_call_path(&showing->call, "executions", &path);
+    tt_buf_printf(&path, "?fieldSelector=metadata.name%%3D%s&", showing->call.name);
+    const struct ctl_watch watch = {
+        .path = tt_buf_view(&path), .resource_version = revision, .each = take_one};
+    int r = ctl_watch(showing->call.session, &watch, err);
+    return r == TT_EEXPIRED ? TT_OK : r; /* much has changed meanwhile: look */
+}
+
+static int run_show(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct showing showing = {.shown = 0};
+    bool follows = false;
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&showing.call.common),
+        {"follow", 'f', TT_OPTION_FLAG, &follows, NULL, "go on until it has ended"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
+                            .argc = argc,
+                            .argv = argv};
+    TT_AUTO_BUF struct tt_buf revision;
+    tt_buf_init(&revision, 64);
+    int r = ctl_call_open(&showing.call, &args, "execution", err);
+    if (r == TT_OK && !args.help) {
+        r = look(&showing, &revision, err);
+        while (r == TT_OK && follows && !showing.has_ended) {
+            r = wait_for_change(&showing, tt_buf_view(&revision), err);
+            r = r == TT_OK ? look(&showing, &revision, err) : r;
+        }
+    }
+    ctl_call_end(&showing.call);
+    return r;
+}
+
+/* ---- history ---- */
+
+/* Events as JSON, with a comma between them. */
+static void gather(void *ctx, yyjson_val *events)
+{
+    struct tt_buf *text = ctx;
+    size_t i, count;
+    yyjson_val *event;
+    yyjson_arr_foreach(events, i, count, event)
+    {
+        if (text->len > 1) {
+            tt_buf_char(text, ',');
+        }
+        tt_json_write(text, event);
+    }
+}
+
+static int print_history(struct ctl_call *call, enum ctl_format format, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 20, HISTORY_MEMORY_MAX);
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&text, HISTORY_SIZE_MAX);
+    tt_buf_char(&text, '[');
+    int r = ctl_call_history(call, 1, gather, &text, err);
+    tt_buf_char(&text, ']');
+    if (r == TT_OK && !tt_buf_ok(&text)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the history is larger than %d bytes", HISTORY_SIZE_MAX);
+    }
+    r = r == TT_OK ? tt_json_read_large(arena, tt_buf_view(&text), HISTORY_SIZE_MAX, &doc, err) : r;
+    if (r == TT_OK) {
+        ctl_print_value(format == CTL_FORMAT_JSON ? format : CTL_FORMAT_YAML,
+                        yyjson_doc_get_root(doc));
+    }
+    return r;
+}
+
+static int run_history(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    struct ctl_call call = {.session = NULL};
+    const char *output = "yaml";
+    enum ctl_format format = CTL_FORMAT_YAML;
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&call.common),
+        {"output", 'o', TT_OPTION_STRING, &output, "FORMAT", "json or yaml [yaml]"},
+    };
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
+                            .argc = argc,
+                            .argv = argv};
+    int r = ctl_call_open(&call, &args, "execution", err);
+    if (r == TT_OK && !args.help) {
+        r = ctl_format_parse(output, &format, err);
+    }
+    if (r == TT_OK && !args.help) {
+        r = print_history(&call, format, err);
+    }
+    ctl_call_end(&call);
+    return r;
+}
+
+/* ---- list ---- */
+
+/* `get executions`, of one machine. */
+static int run_list(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    char *words[LIST_WORDS + 2] = {NULL};
+    char resource[] = "executions";
+    TT_AUTO_FREE char *selector = NULL;
+    int count = 0;
+    words[count++] = resource;
+    if (argc > 0 && (strcmp(argv[0], "--help") == 0 || strcmp(argv[0], "-h") == 0)) {
+        struct ctl_args args = {.command = self, .argc = argc, .argv = argv};
+        return ctl_parse(&args, err);
+    }
+    if (argc > 0 && argv[0][0] != '-') {
+        selector = tt_xasprintf("--field-selector=spec.stateMachine=%s", argv[0]);
+        words[count++] = selector;
+        argc--;
+        argv++;
+    }
+    if (argc > LIST_WORDS) {
+        return TT_FAIL(err, TT_EBADREQUEST, "more than %d arguments", LIST_WORDS);
+    }
+    for (int i = 0; i < argc; i++) {
+        words[count++] = argv[i];
+    }
+    return ctl_get_commands[0].run(&ctl_get_commands[0], count, words, err);
+}
+
+const struct ctl_command ctl_history_commands[] = {
+    {"workflow list", "[MACHINE] [OPTIONS]", "Lists executions, of one state machine or of all.",
+     "Takes the options of `tuttictl get`.\n\n"
+     "Examples:\n"
+     "  tuttictl workflow list order -o wide",
+     run_list},
+    {"workflow show", "EXECUTION [--follow]", "Shows what has happened in an execution.",
+     "A line for each event: seconds since the start, its number, type, and the beginning of what\n"
+     "went in or out. `workflow history` has all of it.\n\n"
+     "Examples:\n"
+     "  tuttictl workflow show order-x7k2p --follow",
+     run_show},
+    {"workflow history", "EXECUTION [-o FORMAT]",
+     "Prints all events of an execution, with all data.",
+     "Examples:\n"
+     "  tuttictl workflow history order-x7k2p -o json",
+     run_history},
+    {NULL, NULL, NULL, NULL, NULL},
+};

@@ -1,0 +1,407 @@
+/* tuttictl workflow work: has a program do the tasks of a resource, one after the other.
+ *
+ *   list ─▶ take one: its status, against the revision that was read, so that nobody else gets it
+ *      ▲    ─▶ program: the task's input on its standard input, what came of it on its output
+ *      │    ─▶ answer, again until a server has it
+ *      └── nothing to do: watch until there is
+ *
+ * A task that a worker of the same name began and did not answer is done again; its name, which the
+ * program is told, is the key against doing it twice. Failure: whatever a server may get over is
+ * tried again; what the cluster refuses ends the worker. */
+#include <errno.h>
+#include <limits.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/json.h"
+#include "ctl/common/watch.h"
+#include "ctl/workflow/workflow.h"
+#include "lib/http/uri.h"
+#include "lib/json/json.h"
+
+enum {
+    BODY_SIZE_MAX = 1 << 20,
+    OUTPUT_SIZE_MAX = 300 << 10, /* executions take 256 KiB */
+    PAUSE_MS = 500,              /* before it asks again */
+    WATCH_MS = 60 * 1000,
+    NAME_SIZE = 300,
+    ERROR_SIZE_MAX = 80,
+    BEAT_S_DEFAULT = 10,
+};
+
+struct worker {
+    struct ctl_call call; /* its name: of the task at hand */
+    const char *resource; /* whose tasks it does */
+    char *const *program; /* with its arguments, ended by NULL */
+    const char *name;     /* its own */
+    uint64_t beat_s;      /* between two signs of life */
+    uint64_t left;        /* tasks that it does still */
+};
+
+static void pause_ms(long ms)
+{
+    const struct timespec pause = {.tv_nsec = ms * 1000000};
+    (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+}
+
+/* Told once; TT_OK: it may be better in a moment. */
+static int get_over(int r, const struct tt_err *err)
+{
+    if (!tt_err_retryable(r) && r != TT_EEXPIRED) {
+        return r;
+    }
+    if (r != TT_EEXPIRED && r != TT_ETIMEOUT && r != TT_ECLOSED) {
+        (void)fprintf(stderr, "%s: trying again\n", tt_err_cause(err));
+    }
+    pause_ms(PAUSE_MS);
+    return TT_OK;
+}
+
+/* ---- the program ---- */
+
+/* A file without a name that holds the text, read from its beginning. */
+static FILE *file_with(struct tt_str text)
+{
+    FILE *file = tmpfile();
+    if (file != NULL && (fwrite(text.ptr, 1, text.len, file) != text.len || fflush(file) != 0 ||
+                         lseek(fileno(file), 0, SEEK_SET) != 0)) {
+        (void)fclose(file); /* it is of no use */
+        file = NULL;
+    }
+    return file;
+}
+
+/* Its environment is ours with TUTTI_TASK before it. */
+static int spawn(const struct worker *worker, int in, int out, pid_t *ret, struct tt_err *err)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    size_t count = 0;
+    char key[NAME_SIZE];
+    while (environ[count] != NULL) {
+        count++;
+    }
+    TT_AUTO_FREE char **environment = tt_xcalloc(count + 2, sizeof *environment);
+    (void)snprintf(key, sizeof key, "TUTTI_TASK=%s", worker->call.name);
+    environment[0] = key;
+    memcpy(environment + 1, environ, count * sizeof *environment);
+    (void)sigemptyset(&none); /* cannot fail */
+    int r = posix_spawn_file_actions_init(&files);
+    r = r == 0 ? posix_spawnattr_init(&attributes) : r;
+    if (r != 0) {
+        return TT_FAIL_ERRNO(err, r, "run %s", worker->program[0]);
+    }
+    r = posix_spawn_file_actions_adddup2(&files, in, STDIN_FILENO);
+    r = r == 0 ? posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO) : r;
+    r = r == 0 ? posix_spawnattr_setsigmask(&attributes, &none) : r;
+    r = r == 0 ? posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) : r;
+    r = r == 0 ? posix_spawnp(ret, worker->program[0], &files, &attributes, worker->program,
+                              environment)
+               : r;
+    (void)posix_spawnattr_destroy(&attributes);     /* cannot fail */
+    (void)posix_spawn_file_actions_destroy(&files); /* likewise */
+    return r == 0 ? TT_OK : TT_FAIL_ERRNO(err, r, "run %s", worker->program[0]);
+}
+
+/* False: nobody waits for the task any more. */
+static bool beat(struct worker *worker)
+{
+    char now[TT_TIME_TEXT_SIZE], body[100];
+    struct tt_err err;
+    tt_err_init(&err);
+    (void)tt_time_format(tt_clock_wall_ms(tt_clock_real()), now);
+    (void)snprintf(body, sizeof body, "{\"status\":{\"heartbeatTime\":\"%s\"}}", now);
+    return ctl_call_patch(&worker->call, "tasks", "/status", tt_str_c(body), &err) != TT_ENOTFOUND;
+}
+
+/* Until the program has ended; SIGCHLD is blocked, so that it can be waited for. */
+static int wait_for_end(struct worker *worker, pid_t pid, int *ret_status, struct tt_err *err)
+{
+    const struct timespec pause = {.tv_sec = (time_t)worker->beat_s};
+    sigset_t ends;
+    pid_t ended = 0;
+    (void)sigemptyset(&ends);        /* cannot fail */
+    (void)sigaddset(&ends, SIGCHLD); /* likewise */
+    while ((ended = waitpid(pid, ret_status, WNOHANG)) == 0) {
+        if (sigtimedwait(&ends, NULL, &pause) < 0 && errno == EAGAIN && !beat(worker)) {
+            (void)kill(pid, SIGTERM); /* it is our child: it is there until it was waited for */
+        }
+    }
+    return ended == pid ? TT_OK : TT_FAIL_ERRNO(err, errno, "wait for %s", worker->program[0]);
+}
+
+static int run_program(struct worker *worker, struct tt_str input, struct tt_buf *ret_output,
+                       int *ret_status, struct tt_err *err)
+{
+    FILE *in = file_with(input), *out = file_with(TT_STR(""));
+    pid_t pid = 0;
+    int r = in != NULL && out != NULL ? spawn(worker, fileno(in), fileno(out), &pid, err)
+                                      : TT_FAIL_ERRNO(err, errno, "make a temporary file");
+    r = r == TT_OK ? wait_for_end(worker, pid, ret_status, err) : r;
+    if (r == TT_OK) {
+        char piece[4096];
+        rewind(out);
+        for (size_t size; (size = fread(piece, 1, sizeof piece, out)) > 0;) {
+            tt_buf_append(ret_output, piece, size);
+        }
+    }
+    if (in != NULL) {
+        (void)fclose(in); /* it was only read */
+    }
+    if (out != NULL) {
+        (void)fclose(out); /* likewise */
+    }
+    return r;
+}
+
+/* ---- the answer ---- */
+
+/* What is no JSON is a text. */
+static void write_output(struct tt_json_writer *w, struct tt_str text)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 32 << 20);
+    yyjson_doc *doc = NULL;
+    if (text.len > 0 && tt_json_read(arena, text, &doc, NULL) == TT_OK) {
+        tt_json_raw(w, "output", text);
+    } else {
+        tt_json_str(w, "output", text);
+    }
+}
+
+/* "Declined: no money" has the name of the error before the colon. */
+static void write_error(struct tt_json_writer *w, struct tt_str text)
+{
+    ptrdiff_t colon = tt_str_find(text, ':');
+    struct tt_str name = tt_str_head(text, colon > 0 ? (size_t)colon : 0);
+    bool is_name = name.len > 0 && name.len <= ERROR_SIZE_MAX && tt_str_find(name, ' ') < 0;
+    tt_json_str(w, "error", is_name ? name : TT_STR("States.TaskFailed"));
+    tt_json_str(w, "cause", is_name ? tt_str_trim(tt_str_skip(text, name.len + 1)) : text);
+}
+
+/* Whoever has the token of such a task says how it ends; the program only began it. */
+static int answer(struct worker *worker, bool is_good, struct tt_str text, struct tt_err *err)
+{
+    bool is_begun = is_good && tt_str_ends(tt_str_c(worker->resource), TT_STR(".waitForTaskToken"));
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer w;
+    tt_buf_init(&body, 2 * BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "status");
+    if (is_begun) {
+        tt_json_raw(&w, "worker", TT_STR("null")); /* it is not left undone */
+    } else if (is_good) {
+        tt_json_c(&w, "phase", "Succeeded");
+        write_output(&w, text);
+    } else {
+        tt_json_c(&w, "phase", "Failed");
+        write_error(&w, text);
+    }
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    int r = tt_buf_ok(&body) ? TT_EUNAVAILABLE : TT_FAIL(err, TT_ETOOLARGE, "it wrote too much");
+    while (tt_err_retryable(r)) { /* what was done must not be lost */
+        tt_err_init(err);
+        r = ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
+        if (tt_err_retryable(r)) {
+            pause_ms(PAUSE_MS);
+        }
+    }
+    if (r != TT_OK && r != TT_ENOTFOUND) {
+        return r;
+    }
+    ctl_print("%s: %s\n", worker->call.name,
+              r != TT_OK ? "nobody waits for it any more"
+              : is_begun ? "begun"
+              : is_good  ? "succeeded"
+                         : "failed");
+    return TT_OK;
+}
+
+/* ---- tasks ---- */
+
+static int take(struct worker *worker, yyjson_val *task, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer w;
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "metadata");
+    tt_json_str(&w, "resourceVersion", tt_json_get_str(task, "metadata.resourceVersion"));
+    tt_json_object_end(&w);
+    tt_json_object(&w, "status");
+    tt_json_c(&w, "phase", "Running");
+    tt_json_c(&w, "worker", worker->name);
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    return ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
+}
+
+/* The program did not even begin: somebody else may do it. */
+static int give_back(struct worker *worker, int r)
+{
+    struct tt_err other;
+    tt_err_init(&other);
+    TT_IGNORE(ctl_call_patch(&worker->call, "tasks", "/status",
+                             TT_STR("{\"status\":{\"phase\":null,\"worker\":null}}"),
+                             &other)); /* the first error counts */
+    return r;
+}
+
+static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
+{
+    char ended[40];
+    TT_AUTO_BUF struct tt_buf input;
+    TT_AUTO_BUF struct tt_buf output;
+    int status = 0;
+    tt_buf_init(&input, BODY_SIZE_MAX);
+    tt_buf_init(&output, OUTPUT_SIZE_MAX);
+    tt_buf_c(&output, "");
+    worker->call.name = tt_json_get_str(task, "metadata.name").ptr; /* ends with NUL */
+    int r = take(worker, task, err);
+    if (r == TT_ECONFLICT || r == TT_ENOTFOUND) {
+        return TT_OK; /* somebody was faster */
+    }
+    tt_json_write(&input, tt_json_get(task, "spec.input"));
+    tt_buf_char(&input, '\n');
+    if (r != TT_OK) {
+        return r;
+    }
+    r = run_program(worker, tt_buf_view(&input), &output, &status, err);
+    if (r != TT_OK) {
+        return give_back(worker, r);
+    }
+    bool has_exited = WIFEXITED(status), fits = tt_buf_ok(&output);
+    struct tt_str text = fits ? tt_str_trim(tt_buf_view(&output))
+                              : TT_STR("States.DataLimitExceeded: it wrote more than 300 KiB");
+    bool is_good = fits && has_exited && WEXITSTATUS(status) == 0;
+    if (!is_good && text.len == 0) {
+        (void)snprintf(ended, sizeof ended, has_exited ? "exit status %d" : "signal %d",
+                       has_exited ? WEXITSTATUS(status) : WTERMSIG(status));
+        text = tt_str_c(ended);
+    }
+    worker->left--;
+    r = answer(worker, is_good, text, err);
+    if (r == TT_ETOOLARGE || r == TT_EBADREQUEST || r == TT_EINVALID) {
+        /* Else the task would stay, and end each worker that takes it. */
+        text = TT_STR("States.TaskFailed: the cluster does not take what it wrote");
+        r = answer(worker, false, text, err);
+    }
+    return r;
+}
+
+/* The next that is free, or that a worker of this name has left. */
+static yyjson_val *find_task(const struct worker *worker, yyjson_val *list)
+{
+    size_t i, count;
+    yyjson_val *task;
+    yyjson_arr_foreach(yyjson_obj_get(list, "items"), i, count, task)
+    {
+        struct tt_str phase = tt_json_get_str(task, "status.phase");
+        if (phase.len == 0 || (tt_str_eq_c(phase, "Running") &&
+                               tt_str_eq_c(tt_json_get_str(task, "status.worker"), worker->name))) {
+            return task;
+        }
+    }
+    return NULL;
+}
+
+static bool is_nothing(void *ctx, const struct ctl_event *event)
+{
+    (void)ctx;
+    return tt_str_eq_c(event->type, "BOOKMARK") || tt_str_eq_c(event->type, "DELETED") ||
+           tt_json_get_str(event->object, "status.phase").len > 0;
+}
+
+static int look(struct worker *worker, struct tt_err *err)
+{
+    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    TT_AUTO_BUF struct tt_buf path;
+    ctl_call_path(&worker->call, "tasks", &path);
+    tt_buf_c(&path, "?fieldSelector=spec.resource%3D");
+    tt_uri_encode(&path, tt_str_c(worker->resource));
+    int r = ctl_get(worker->call.session, tt_buf_view(&path), &found, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *list = yyjson_doc_get_root(found.doc), *task = find_task(worker, list);
+    tt_buf_char(&path, '&');
+    const struct ctl_watch watch = {.path = tt_buf_view(&path),
+                                    .resource_version =
+                                        tt_json_get_str(list, "metadata.resourceVersion"),
+                                    .timeout_ms = WATCH_MS,
+                                    .each = is_nothing};
+    return task != NULL ? do_task(worker, task, err) : ctl_watch(worker->call.session, &watch, err);
+}
+
+static int work(struct worker *worker, struct tt_err *err)
+{
+    int r = TT_OK;
+    while (r == TT_OK && worker->left > 0) {
+        tt_err_init(err);
+        r = look(worker, err);
+        r = r != TT_OK ? get_over(r, err) : r;
+    }
+    return r;
+}
+
+static int run_work(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+{
+    char name[NAME_SIZE], host[HOST_NAME_MAX + 1] = "";
+    int own = 0; /* arguments before "--" */
+    sigset_t ends;
+    struct worker worker = {.left = UINT64_MAX, .beat_s = BEAT_S_DEFAULT, .name = name};
+    const struct tt_option options[] = {
+        CTL_COMMON_OPTIONS(&worker.call.common),
+        {"name", 0, TT_OPTION_STRING, &worker.name, "NAME",
+         "what a worker of that name left undone is done again [made up]"},
+        {"count", 0, TT_OPTION_U64, &worker.left, "N", "end after so many tasks [never]"},
+        {"heartbeat", 0, TT_OPTION_U64, &worker.beat_s, "SECONDS",
+         "say so often that a task is worked on [10]"},
+    };
+    while (own < argc && strcmp(argv[own], "--") != 0) {
+        own++;
+    }
+    struct ctl_args args = {.command = self,
+                            .options = options,
+                            .option_count = CTL_COMMON_OPTION_COUNT + 3,
+                            .argc = own,
+                            .argv = argv};
+    (void)gethostname(host, sizeof host - 1); /* without one it is "" */
+    (void)snprintf(name, sizeof name, "%s.%d", host, (int)getpid());
+    int r = ctl_parse(&args, err);
+    if (r != TT_OK || args.help) {
+        return r;
+    }
+    if (args.word_count != 1 || own + 1 >= argc || worker.beat_s == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "give a resource and, behind --, a program");
+    }
+    worker.resource = args.words[0];
+    worker.program = argv + own + 1;
+    (void)sigemptyset(&ends);                  /* cannot fail */
+    (void)sigaddset(&ends, SIGCHLD);           /* likewise */
+    (void)sigprocmask(SIG_BLOCK, &ends, NULL); /* before there are threads: it counts for all */
+    r = ctl_session_open(&worker.call.common, &worker.call.session, err);
+    r = r == TT_OK ? work(&worker, err) : r;
+    ctl_call_end(&worker.call);
+    return r;
+}
+
+const struct ctl_command ctl_worker_commands[] = {
+    {"workflow work", "RESOURCE [OPTIONS] -- PROGRAM [ARGUMENTS…]",
+     "Has a program do the tasks of a resource.",
+     "For each task the program finds the input on its standard input, as JSON, and the task's\n"
+     "name in TUTTI_TASK. What it writes is the output. When it fails, it writes the name of the\n"
+     "error, a colon and the cause.\n\n"
+     "Examples:\n"
+     "  tuttictl workflow work payment -- ./charge --currency EUR",
+     run_work},
+    {NULL, NULL, NULL, NULL, NULL},
+};

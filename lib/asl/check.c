@@ -1,0 +1,308 @@
+/* A definition is parsed, then every machine in it is checked: its fields, its states, and that
+ * each state can be reached and one of them ends it. */
+#include "lib/asl/check.h"
+
+#include <stdlib.h>
+
+enum { MACHINE_SIZE_MAX = 64 << 20, CHECK_SIZE_MAX = 256 << 20 };
+
+/* ---- states by name ---- */
+
+static int cmp_names(const void *a, const void *b)
+{
+    yyjson_mut_val *const *x = a, *const *y = b;
+    return tt_str_cmp(tt_json_mut_str_of(*x), tt_json_mut_str_of(*y));
+}
+
+yyjson_mut_val **asl_states_find(const struct asl_states *states, struct tt_str name)
+{
+    size_t low = 0, high = states->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = tt_str_cmp(tt_json_mut_str_of(states->names[middle]), name);
+        if (order == 0) {
+            return &states->names[middle];
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    return NULL;
+}
+
+/* The states of an object, in the arena of the check; NULL: there are too many. */
+static const struct asl_states *collect_states(struct asl_check *c, yyjson_mut_val *object)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *state;
+    size_t size = yyjson_mut_obj_size(object);
+    struct asl_states *states = tt_arena_alloc(c->arena, sizeof *states);
+    yyjson_mut_val **names = tt_arena_alloc(c->arena, (size + 1) * sizeof(yyjson_mut_val *));
+    if (states == NULL || names == NULL) {
+        return NULL;
+    }
+    yyjson_mut_obj_foreach(object, i, count, key, state)
+    {
+        names[i] = key;
+    }
+    qsort(names, size, sizeof(yyjson_mut_val *), cmp_names);
+    *states = (struct asl_states){.outer = c->states, .names = names, .count = size};
+    return states;
+}
+
+/* ---- what can be reached ---- */
+
+struct flood {
+    const struct asl_states *states; /* borrowed */
+    bool *is_reached;                /* by index of states->names */
+    size_t *todo;                    /* indexes reached and not yet followed */
+    size_t todo_count;               /* of todo */
+};
+
+static void reach(struct flood *flood, yyjson_mut_val *name)
+{
+    yyjson_mut_val **found = asl_states_find(flood->states, tt_json_mut_str_of(name));
+    size_t index = found != NULL ? (size_t)(found - flood->states->names) : 0;
+    if (found != NULL && !flood->is_reached[index]) {
+        flood->is_reached[index] = true;
+        flood->todo[flood->todo_count++] = index;
+    }
+}
+
+static void reach_all(struct flood *flood, yyjson_mut_val *list)
+{
+    size_t i, count;
+    yyjson_mut_val *item;
+    yyjson_mut_arr_foreach(list, i, count, item)
+    {
+        reach(flood, tt_json_member(item, TT_STR("Next")));
+    }
+}
+
+/* place, object: the states. */
+static void check_reachable(struct asl_check *c, const struct asl_place *place,
+                            yyjson_mut_val *object, yyjson_mut_val *start_at)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *one;
+    const struct asl_states *states = c->states;
+    struct flood flood = {
+        .states = states,
+        .is_reached = tt_arena_alloc(c->arena, states->count + 1),
+        .todo = tt_arena_alloc(c->arena, (states->count + 1) * sizeof(size_t)),
+    };
+    if (flood.is_reached == NULL || flood.todo == NULL) {
+        asl_fault(c, place, "the definition needs more memory to be checked than allowed");
+        return;
+    }
+    memset(flood.is_reached, 0, states->count + 1);
+    reach(&flood, start_at);
+    while (flood.todo_count > 0) {
+        yyjson_mut_val *state = states->names[flood.todo[--flood.todo_count]]->next;
+        reach(&flood, tt_json_member(state, TT_STR("Next")));
+        reach(&flood, tt_json_member(state, TT_STR("Default")));
+        reach_all(&flood, tt_json_member(state, TT_STR("Choices")));
+        reach_all(&flood, tt_json_member(state, TT_STR("Catch")));
+    }
+    yyjson_mut_obj_foreach(object, i, count, key, one)
+    {
+        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        yyjson_mut_val **found = asl_states_find(states, here.name);
+        if (found != NULL && !flood.is_reached[found - states->names]) {
+            asl_fault(c, &here, "no way leads to this state from StartAt");
+        }
+    }
+}
+
+static bool ends(yyjson_mut_val *state)
+{
+    struct tt_str type = tt_json_mut_get_str(state, "Type");
+    yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));
+    bool is_known = tt_str_eq_c(type, "Succeed") || tt_str_eq_c(type, "Fail");
+    /* What is no type and no answer is a fault already. */
+    return is_known || type.ptr == NULL || (end != NULL && !yyjson_mut_is_false(end));
+}
+
+/* ---- machines ---- */
+
+static void check_states(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *object)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *state;
+    bool has_end = false;
+    yyjson_mut_obj_foreach(object, i, count, key, state)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        struct asl_place here = {.parent = place, .name = name};
+        if (name.len == 0 || tt_utf8_count(name) > 80) {
+            asl_fault(c, &here, "a state's name has 1 to 80 characters");
+        }
+        for (const struct asl_states *outer = c->states->outer; outer != NULL;
+             outer = outer->outer) {
+            if (asl_states_find(outer, name) != NULL) {
+                asl_fault(c, &here, "a state around this one has the same name");
+            }
+        }
+        has_end = has_end || ends(state);
+        asl_check_state(c, &here, state);
+    }
+    if (!has_end) {
+        asl_fault(c, place,
+                  "no state ends it: one needs \"End\": true, or the type Succeed or Fail");
+    }
+}
+
+static void check_config(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *config)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *val;
+    if (!yyjson_mut_is_obj(config)) {
+        asl_fault(c, place, "it takes {\"Mode\": \"INLINE\"} or \"DISTRIBUTED\"");
+    }
+    yyjson_mut_obj_foreach(config, i, count, key, val)
+    {
+        struct tt_str text = tt_json_mut_str_of(val);
+        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        if (tt_str_eq_c(here.name, "Mode")) {
+            if (!tt_str_eq_c(text, "INLINE") && !tt_str_eq_c(text, "DISTRIBUTED")) {
+                asl_new_fault(c, &here, "it has to be \"INLINE\" or \"DISTRIBUTED\"");
+            }
+        } else if (!tt_str_eq_c(here.name, "ExecutionType")) {
+            asl_new_fault(c, &here, "it takes Mode and ExecutionType only");
+        } else if (!tt_str_eq_c(text, "STANDARD") && !tt_str_eq_c(text, "EXPRESS")) {
+            asl_new_fault(c, &here, "it has to be \"STANDARD\" or \"EXPRESS\"");
+        }
+    }
+}
+
+static void check_field(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val,
+                        bool is_processor)
+{
+    struct tt_str name = place->name;
+    bool is_root = place->parent == NULL;
+    if (tt_str_eq_c(name, "Comment")) {
+        if (!yyjson_mut_is_str(val)) {
+            asl_fault(c, place, "it has to be a string");
+        }
+    } else if (is_root && tt_str_eq_c(name, "Version")) {
+        if (!tt_str_eq_c(tt_json_mut_str_of(val), "1.0")) {
+            asl_new_fault(c, place, "the version of the language is \"1.0\"");
+        }
+    } else if (tt_str_eq_c(name, "QueryLanguage")) {
+        asl_check_language(c, place, val);
+    } else if (is_root && tt_str_eq_c(name, "TimeoutSeconds")) {
+        (void)asl_check_whole(c, place, val, 1, 99999999);
+    } else if (is_processor && tt_str_eq_c(name, "ProcessorConfig")) {
+        check_config(c, place, val);
+    } else if (!tt_str_eq_c(name, "StartAt") && !tt_str_eq_c(name, "States")) { /* see below */
+        asl_fault(c, place, "a state machine has no such field");
+    }
+}
+
+void asl_check_machine(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *machine,
+                       bool is_processor)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *val;
+    yyjson_mut_val *start_at = tt_json_member(machine, TT_STR("StartAt"));
+    yyjson_mut_val *object = tt_json_member(machine, TT_STR("States"));
+    const struct asl_states *outer = c->states;
+    if (!yyjson_mut_is_obj(machine)) {
+        asl_fault(c, place, "it has to be an object with StartAt and States");
+        return;
+    }
+    yyjson_mut_obj_foreach(machine, i, count, key, val)
+    {
+        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        check_field(c, &here, val, is_processor);
+    }
+    if (start_at == NULL || object == NULL) {
+        asl_fault(c, place,
+                  start_at != NULL ? "the field States is missing"
+                  : object != NULL ? "the field StartAt is missing"
+                                   : "the fields StartAt and States are missing");
+    }
+    if (object == NULL) {
+        return;
+    }
+    struct asl_place here = {.parent = place, .name = TT_STR("States")};
+    const struct asl_states *states = yyjson_mut_is_obj(object) ? collect_states(c, object) : NULL;
+    if (states == NULL || states->count == 0) {
+        asl_fault(c, &here, "it has to be an object with at least one state");
+        return;
+    }
+    c->states = states;
+    struct asl_place start = {.parent = place, .name = TT_STR("StartAt")};
+    bool has_start = start_at != NULL && asl_check_target(c, &start, start_at);
+    check_states(c, &here, object);
+    if (has_start) {
+        check_reachable(c, &here, object, start_at);
+    }
+    c->states = outer;
+}
+
+/* ---- definitions ---- */
+
+static int check_all(struct tt_asl_machine *machine, struct tt_str text, bool is_kept,
+                     struct tt_asl_faults *faults, struct tt_err *err)
+{
+    struct tt_arena *arena = tt_arena_new(64 << 10, CHECK_SIZE_MAX);
+    struct asl_check c = {.arena = arena, .text = text, .faults = faults, .is_kept = is_kept};
+    yyjson_mut_doc *doc = NULL;
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = text.len <= TT_ASL_DEFINITION_SIZE_MAX
+                ? tt_json_parse(machine->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &why)
+                : TT_FAIL(&why, TT_ETOOLARGE, "a definition has at most %d bytes",
+                          (int)TT_ASL_DEFINITION_SIZE_MAX);
+    if (r != TT_OK && !asl_find_repeated(&c)) {
+        asl_fault(&c, NULL, "%s", tt_err_cause(&why));
+        if (faults->items != NULL) {
+            faults->items[0].line = asl_line_of_mistake(text);
+        }
+    } else if (r == TT_OK) {
+        machine->root = yyjson_mut_doc_get_root(doc);
+        asl_check_machine(&c, NULL, machine->root, false);
+    }
+    tt_arena_free(arena);
+    if (faults->count + faults->dropped == 0) {
+        return TT_OK;
+    }
+    const struct tt_asl_fault *first = faults->items;
+    return first != NULL ? TT_FAIL(err, TT_EINVALID, "line %zu, %.*s: %.*s", first->line,
+                                   TT_STR_ARG(first->place), TT_STR_ARG(first->message))
+                         : TT_FAIL(err, TT_EINVALID, "the definition is not valid");
+}
+
+static int read_machine(struct tt_str definition, bool is_kept, struct tt_asl_faults *faults,
+                        struct tt_asl_machine **ret, struct tt_err *err)
+{
+    TT_AUTO(tt_asl_machine) machine = TT_NEW(struct tt_asl_machine);
+    machine->arena = tt_arena_new(16 << 10, MACHINE_SIZE_MAX);
+    machine->uses_context = tt_str_find_str(definition, TT_STR("$$")) >= 0 ||
+                            tt_str_find_str(definition, TT_STR("\\u0024")) >= 0;
+    int r = check_all(machine, definition, is_kept, faults, err);
+    if (r == TT_OK) {
+        *ret = TT_TAKE(machine);
+    }
+    return r;
+}
+
+int tt_asl_machine_new(struct tt_str definition, struct tt_asl_faults *faults,
+                       struct tt_asl_machine **ret, struct tt_err *err)
+{
+    return read_machine(definition, false, faults, ret, err);
+}
+
+int tt_asl_machine_kept(struct tt_str definition, struct tt_asl_faults *faults,
+                        struct tt_asl_machine **ret, struct tt_err *err)
+{
+    return read_machine(definition, true, faults, ret, err);
+}
+
+void tt_asl_machine_free(struct tt_asl_machine *machine)
+{
+    if (machine != NULL) {
+        tt_arena_free(machine->arena);
+        tt_free(machine);
+    }
+}

@@ -1,0 +1,350 @@
+/* One table says which fields a state of each type may have and what they hold; what hangs on more
+ * than one field follows below it. */
+#include "lib/asl/check.h"
+#include "lib/asl/choice.h"
+
+enum state_type {
+    PASS = 1,
+    TASK = 2,
+    CHOICE = 4,
+    WAIT = 8,
+    SUCCEED = 16,
+    FAIL = 32,
+    PARALLEL = 64,
+    MAP = 128,
+    ALL = 255,
+    WORK = TASK | PARALLEL | MAP,      /* may fail and be tried again */
+    GOES_ON = PASS | WAIT | WORK,      /* has Next or End */
+    HAS_PATHS = ALL & ~(unsigned)FAIL, /* takes its input and gives an output */
+};
+
+/* ---- values ---- */
+
+static void check_label(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    struct tt_str text = tt_json_mut_str_of(val);
+    bool is_good = text.len > 0 && text.len <= 40;
+    for (size_t i = 0; i < text.len; i++) {
+        unsigned char byte = (unsigned char)text.ptr[i];
+        is_good = is_good && byte > 0x20 && byte < 0x7f &&
+                  strchr("<>{}[]?*\"#%\\^|~`$&,;:/", (char)byte) == NULL;
+    }
+    if (!is_good) {
+        asl_fault(c, place, "a label has 1 to 40 letters, digits and characters such as - _ .");
+    }
+}
+
+static bool is_alias(struct tt_str text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        bool is_letter = ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9');
+        if (!is_letter && strchr("-_$", c) == NULL) {
+            return false;
+        }
+    }
+    return text.len > 0;
+}
+
+/* Functions of AWS Lambda are named …:function:NAME or …:function:NAME:ALIAS. */
+static void check_resource(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    static const char marker[] = ":function:";
+    struct tt_str text = tt_json_mut_str_of(val);
+    ptrdiff_t at = tt_str_find_str(text, TT_STR(marker));
+    if (text.len == 0) {
+        asl_fault(c, place, "it has to name what does the task");
+    } else if (tt_str_starts(text, TT_STR("arn:aws:lambda:")) && at >= 0) {
+        struct tt_str name = tt_str_skip(text, (size_t)at + sizeof marker - 1);
+        ptrdiff_t colon = tt_str_find(name, ':');
+        if (colon >= 0 && !is_alias(tt_str_skip(name, (size_t)colon + 1))) {
+            asl_fault(c, place, "the alias of the function is missing or not one");
+        }
+    }
+}
+
+static void check_branches(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list)
+{
+    size_t i, count;
+    yyjson_mut_val *branch;
+    if (yyjson_mut_arr_size(list) == 0) {
+        asl_fault(c, place, "it has to be a list of at least one branch");
+    }
+    yyjson_mut_arr_foreach(list, i, count, branch)
+    {
+        struct asl_place here = {.parent = place, .index = i};
+        asl_check_machine(c, &here, branch, false);
+    }
+}
+
+static void check_percent(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    double number;
+    if (!tt_json_to_double(val, &number) || !(number >= 0 && number <= 100)) {
+        asl_fault(c, place, "it has to be a number from 0 to 100");
+    }
+}
+
+void asl_check_language(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    if (tt_str_eq_c(tt_json_mut_str_of(val), "JSONata")) {
+        asl_unsupported(c, place, "JSONata is not supported: write paths in JSONPath");
+    } else if (!tt_str_eq_c(tt_json_mut_str_of(val), "JSONPath")) {
+        asl_fault(c, place, "the language is JSONPath");
+    }
+}
+
+static void check_string(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    if (!yyjson_mut_is_str(val)) {
+        asl_fault(c, place, "it has to be a string");
+    }
+}
+
+static void check_boolean(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    if (!yyjson_mut_is_bool(val)) {
+        asl_fault(c, place, "it has to be true or false");
+    }
+}
+
+static void check_time(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    uint64_t ms;
+    if (!asl_timestamp(val, &ms)) {
+        asl_fault(c, place, "it has to be a time such as \"2016-03-14T01:59:00Z\"");
+    }
+}
+
+static void check_count(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    (void)asl_check_whole(c, place, val, 0, 99999999);
+}
+
+static void check_seconds(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    (void)asl_check_whole(c, place, val, 1, 99999999);
+}
+
+static void check_target(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    (void)asl_check_target(c, place, val);
+}
+
+static void check_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    (void)asl_check_path(c, place, val);
+}
+
+static void check_path_or_null(struct asl_check *c, const struct asl_place *place,
+                               yyjson_mut_val *val)
+{
+    if (!yyjson_mut_is_null(val)) {
+        (void)asl_check_path(c, place, val);
+    }
+}
+
+static void check_place_or_null(struct asl_check *c, const struct asl_place *place,
+                                yyjson_mut_val *val)
+{
+    if (!yyjson_mut_is_null(val)) {
+        (void)asl_check_result_path(c, place, val);
+    }
+}
+
+static void check_text_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    (void)asl_check_text_path(c, place, val);
+}
+
+static void check_object(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    if (!yyjson_mut_is_obj(val)) {
+        asl_fault(c, place, "it has to be an object");
+    }
+    asl_check_template(c, place, val);
+}
+
+static void check_processor(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+{
+    asl_check_machine(c, place, val, true);
+}
+
+static void refuse_distribution(struct asl_check *c, const struct asl_place *place,
+                                yyjson_mut_val *val)
+{
+    (void)val;
+    asl_unsupported(c, place,
+                    "a map takes its items from the input and gives a list: reading, "
+                    "batching and writing them is not supported");
+}
+
+/* ---- the table ---- */
+
+static const struct field {
+    const char *name; /* as the language has it */
+    unsigned states;  /* types that may have it */
+    /* what it holds; NULL: anything */
+    void (*check)(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val);
+    const char *not_with; /* another field that says the same; NULL: none */
+} fields[] = {
+    {"Type", ALL, check_string, NULL},
+    {"Comment", ALL, check_string, NULL},
+    {"QueryLanguage", ALL, asl_check_language, NULL},
+    {"Next", GOES_ON, check_target, "End"},
+    {"End", GOES_ON, check_boolean, NULL},
+    {"InputPath", HAS_PATHS, check_path_or_null, NULL},
+    {"OutputPath", HAS_PATHS, check_path_or_null, NULL},
+    {"ResultPath", PASS | WORK, check_place_or_null, NULL},
+    {"Parameters", PASS | WORK, asl_check_template, "ItemSelector"},
+    {"ResultSelector", WORK, check_object, NULL},
+    {"Assign", HAS_PATHS & ~(unsigned)SUCCEED, asl_check_assign, NULL},
+    {"Retry", WORK, asl_check_retry, NULL},
+    {"Catch", WORK, asl_check_catch, NULL},
+    {"Result", PASS, NULL, NULL},
+    {"Resource", TASK, check_resource, NULL},
+    {"Credentials", TASK, check_object, NULL},
+    {"TimeoutSeconds", TASK, check_seconds, "TimeoutSecondsPath"},
+    {"TimeoutSecondsPath", TASK, check_path, NULL},
+    {"HeartbeatSeconds", TASK, check_seconds, "HeartbeatSecondsPath"},
+    {"HeartbeatSecondsPath", TASK, check_path, NULL},
+    {"Choices", CHOICE, asl_check_choices, NULL},
+    {"Default", CHOICE, check_target, NULL},
+    {"Seconds", WAIT, check_count, NULL},
+    {"SecondsPath", WAIT, check_path, NULL},
+    {"Timestamp", WAIT, check_time, NULL},
+    {"TimestampPath", WAIT, check_path, NULL},
+    {"Error", FAIL, check_string, "ErrorPath"},
+    {"ErrorPath", FAIL, check_text_path, NULL},
+    {"Cause", FAIL, check_string, "CausePath"},
+    {"CausePath", FAIL, check_text_path, NULL},
+    {"Branches", PARALLEL, check_branches, NULL},
+    {"ItemProcessor", MAP, check_processor, "Iterator"},
+    {"Iterator", MAP, check_processor, NULL},
+    {"ItemsPath", MAP, check_path, NULL},
+    {"ItemSelector", MAP, asl_check_template, NULL},
+    {"MaxConcurrency", MAP, check_count, "MaxConcurrencyPath"},
+    {"MaxConcurrencyPath", MAP, check_path, NULL},
+    {"ToleratedFailureCount", MAP, check_count, "ToleratedFailureCountPath"},
+    {"ToleratedFailureCountPath", MAP, check_path, NULL},
+    {"ToleratedFailurePercentage", MAP, check_percent, "ToleratedFailurePercentagePath"},
+    {"ToleratedFailurePercentagePath", MAP, check_path, NULL},
+    {"Label", MAP, check_label, NULL},
+    {"ItemReader", MAP, refuse_distribution, NULL},
+    {"ItemBatcher", MAP, refuse_distribution, NULL},
+    {"ResultWriter", MAP, refuse_distribution, NULL},
+};
+
+/* ---- states ---- */
+
+static unsigned type_of(struct tt_str name)
+{
+    static const char *const names[] = {"Pass",    "Task", "Choice",   "Wait",
+                                        "Succeed", "Fail", "Parallel", "Map"};
+    for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (tt_str_eq_c(name, names[i])) {
+            return 1u << i;
+        }
+    }
+    return 0;
+}
+
+static void check_fields(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
+                         unsigned type)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *val;
+    yyjson_mut_obj_foreach(state, i, count, key, val)
+    {
+        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        const struct field *field = NULL;
+        for (size_t f = 0; f < sizeof fields / sizeof fields[0] && field == NULL; f++) {
+            bool is_it = tt_str_eq_c(here.name, fields[f].name);
+            field = is_it && (fields[f].states & type) != 0 ? &fields[f] : NULL;
+        }
+        if (field == NULL) {
+            asl_fault(c, &here, "a state of this type has no such field");
+            continue;
+        }
+        if (field->not_with != NULL && tt_json_member(state, tt_str_c(field->not_with)) != NULL) {
+            asl_fault(c, &here, "it cannot stand beside %s", field->not_with);
+        }
+        if (field->check != NULL) {
+            field->check(c, &here, val);
+        }
+    }
+}
+
+/* Exactly one of some fields has to be there. */
+static void check_one_of(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
+                         const char *const *names, const char *message)
+{
+    size_t count = 0;
+    for (size_t i = 0; names[i] != NULL; i++) {
+        count += tt_json_member(state, tt_str_c(names[i])) != NULL;
+    }
+    if (count != 1) {
+        asl_fault(c, place, "%s", message);
+    }
+}
+
+/* Beyond the task's time, nobody listens for its silence. */
+static void check_silence(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state)
+{
+    struct asl_place here = {.parent = place, .name = TT_STR("HeartbeatSeconds")};
+    int64_t silence_s = tt_json_mut_get_i64(state, "HeartbeatSeconds", 0);
+    int64_t timeout_s = tt_json_mut_get_i64(state, "TimeoutSeconds", 0);
+    if (timeout_s > 0 && silence_s >= timeout_s) {
+        asl_new_fault(c, &here, "it has to be less than TimeoutSeconds");
+    }
+}
+
+/* What a state of a type cannot do without. */
+static void check_needs(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
+                        unsigned type)
+{
+    static const char *const times[] = {"Seconds", "SecondsPath", "Timestamp", "TimestampPath",
+                                        NULL};
+    static const struct {
+        unsigned type;     /* of state */
+        const char *field; /* that it has to have */
+    } needs[] = {{TASK, "Resource"}, {CHOICE, "Choices"}, {PARALLEL, "Branches"}};
+    for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++) {
+        if (type == needs[i].type && tt_json_member(state, tt_str_c(needs[i].field)) == NULL) {
+            asl_fault(c, place, "the field %s is missing", needs[i].field);
+        }
+    }
+    if (type == MAP && asl_item_processor(state) == NULL) {
+        asl_fault(c, place, "the field ItemProcessor is missing");
+    }
+    if (type == WAIT) {
+        check_one_of(c, place, state, times,
+                     "it needs one of Seconds, SecondsPath, Timestamp and TimestampPath");
+    }
+}
+
+void asl_check_state(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state)
+{
+    yyjson_mut_val *name = tt_json_member(state, TT_STR("Type"));
+    unsigned type = type_of(tt_json_mut_str_of(name));
+    if (!yyjson_mut_is_obj(state)) {
+        asl_fault(c, place, "a state has to be an object");
+        return;
+    }
+    if (type == 0) {
+        struct asl_place here = {.parent = place, .name = TT_STR("Type")};
+        asl_fault(c, name != NULL ? &here : place,
+                  "a state has a Type: Pass, Task, Choice, Wait, Succeed, Fail, Parallel or Map");
+        return;
+    }
+    check_fields(c, place, state, type);
+    yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));
+    bool is_end = end != NULL && !yyjson_mut_is_false(end); /* or a fault already */
+    if ((type & GOES_ON) != 0 && !is_end && tt_json_member(state, TT_STR("Next")) == NULL) {
+        asl_fault(c, place, "nothing follows: it needs Next or \"End\": true");
+    }
+    if (type == TASK) {
+        check_silence(c, place, state);
+    }
+    check_needs(c, place, state, type);
+}

@@ -1,0 +1,265 @@
+/* Faults with the line they are at. The parser keeps no places, so that the text is read again for
+ * each fault, along the way that leads there. */
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "lib/asl/check.h"
+
+enum { MESSAGE_SIZE_MAX = 1024, PLACE_SIZE_MAX = 4096 };
+
+/* ---- reading JSON that is known to be well-formed ---- */
+
+static size_t skip_space(struct tt_str text, size_t at)
+{
+    while (at < text.len && strchr(" \t\r\n:,", text.ptr[at]) != NULL) {
+        at++;
+    }
+    return at;
+}
+
+/* Behind the closing quote of the string that begins at `at`. */
+static size_t skip_string(struct tt_str text, size_t at)
+{
+    for (at++; at < text.len && text.ptr[at] != '"'; at++) {
+        at += text.ptr[at] == '\\';
+    }
+    return at + 1;
+}
+
+static size_t skip_value(struct tt_str text, size_t at)
+{
+    unsigned open = 0;
+    while (at < text.len) {
+        char c = text.ptr[at];
+        if (c == '"') {
+            at = skip_string(text, at);
+        } else if (c == '{' || c == '[') {
+            open++;
+            at++;
+        } else if (c == '}' || c == ']') {
+            open -= open > 0;
+            at++;
+        } else {
+            at++;
+            bool goes_on = at < text.len && strchr(" \t\r\n:,]}\"", text.ptr[at]) == NULL;
+            if (goes_on) {
+                continue;
+            }
+        }
+        if (open == 0) {
+            return at;
+        }
+    }
+    return at;
+}
+
+/* quoted: a string as it stands in the text. */
+static bool is_name(struct tt_str quoted, struct tt_str name)
+{
+    if (tt_str_find(quoted, '\\') < 0) {
+        return tt_str_eq(tt_str(quoted.ptr + 1, quoted.len - 2), name);
+    }
+    yyjson_doc *doc = yyjson_read(quoted.ptr, quoted.len, 0);
+    bool is_it = tt_str_eq(tt_json_str_of(yyjson_doc_get_root(doc)), name);
+    yyjson_doc_free(doc);
+    return is_it;
+}
+
+/* Where the child of the container at `at` begins (a member with its name); 0: it is not there. */
+static size_t find_child(struct tt_str text, size_t at, const struct asl_place *place,
+                         size_t *ret_value)
+{
+    size_t index = 0;
+    for (at = skip_space(text, at + 1); at < text.len; at = skip_space(text, at)) {
+        size_t begin = at;
+        if (text.ptr[at] == ']' || text.ptr[at] == '}') {
+            return 0;
+        }
+        if (place->name.ptr != NULL) {
+            size_t end = skip_string(text, at);
+            bool is_it = end <= text.len && is_name(tt_str(text.ptr + at, end - at), place->name);
+            at = skip_space(text, end);
+            if (is_it && index++ == place->index) {
+                *ret_value = at;
+                return begin;
+            }
+        } else if (index++ == place->index) {
+            *ret_value = at;
+            return begin;
+        }
+        at = skip_value(text, at);
+    }
+    return 0;
+}
+
+/* Where a place begins; that of the nearest one above when it is not there. The recursion is as
+ * deep as the document. */
+static size_t offset_of(struct tt_str text, const struct asl_place *place, size_t *ret_value)
+{
+    if (place == NULL) {
+        *ret_value = skip_space(text, 0);
+        return *ret_value;
+    }
+    size_t above = offset_of(text, place->parent, ret_value);
+    size_t value = *ret_value;
+    size_t begin = value < text.len ? find_child(text, value, place, ret_value) : 0;
+    if (begin == 0) {
+        *ret_value = text.len; /* nothing further down is looked for */
+        return above;
+    }
+    return begin;
+}
+
+static size_t line_of(struct tt_str text, size_t offset)
+{
+    size_t line = 1;
+    for (size_t i = 0; i < offset && i < text.len; i++) {
+        line += text.ptr[i] == '\n';
+    }
+    return line;
+}
+
+size_t asl_line_of_mistake(struct tt_str text)
+{
+    yyjson_read_err why = {.pos = 0};
+    char *copy = text.len > 0 ? tt_str_xdup(text) : NULL;
+    yyjson_doc_free(copy != NULL ? yyjson_read_opts(copy, text.len, 0, NULL, &why) : NULL);
+    tt_free(copy);
+    return line_of(text, why.pos);
+}
+
+/* ---- faults ---- */
+
+static void write_place(struct tt_buf *buf, const struct asl_place *place)
+{
+    if (place == NULL) {
+        return;
+    }
+    write_place(buf, place->parent);
+    tt_buf_char(buf, '/');
+    if (place->name.ptr != NULL) {
+        tt_buf_str(buf, place->name);
+    } else {
+        tt_buf_u64(buf, place->index);
+    }
+}
+
+static struct tt_str keep(struct tt_arena *arena, const struct tt_buf *buf)
+{
+    char *copy = buf->len > 0 ? tt_arena_strndup(arena, buf->ptr, buf->len) : NULL;
+    return tt_str_c(copy != NULL ? copy : "/");
+}
+
+void asl_fault(struct asl_check *c, const struct asl_place *place, const char *fmt, ...)
+{
+    struct tt_asl_faults *faults = c->faults;
+    if (faults->items == NULL) {
+        faults->items = tt_arena_alloc(faults->arena, TT_ASL_FAULTS_MAX * sizeof *faults->items);
+    }
+    if (faults->items == NULL || faults->count == TT_ASL_FAULTS_MAX) {
+        faults->dropped++;
+        return;
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    TT_AUTO_BUF struct tt_buf where;
+    tt_buf_init(&text, MESSAGE_SIZE_MAX);
+    tt_buf_init(&where, PLACE_SIZE_MAX);
+    va_list args;
+    va_start(args, fmt);
+    tt_buf_vprintf(&text, fmt, args);
+    va_end(args);
+    write_place(&where, place);
+    size_t value;
+    faults->items[faults->count++] =
+        (struct tt_asl_fault){.place = keep(faults->arena, &where),
+                              .line = line_of(c->text, offset_of(c->text, place, &value)),
+                              .message = keep(faults->arena, &text)};
+}
+
+void asl_new_fault(struct asl_check *c, const struct asl_place *place, const char *message)
+{
+    if (!c->is_kept) {
+        asl_fault(c, place, "%s", message);
+    }
+}
+
+/* ---- members that are there twice ---- */
+
+struct member {
+    yyjson_val *key; /* its name */
+    size_t before;   /* how many of the same name stand in front of it */
+};
+
+static int cmp_members(const void *a, const void *b)
+{
+    const struct member *const *x = a, *const *y = b;
+    int order = tt_str_cmp(tt_json_str_of((*x)->key), tt_json_str_of((*y)->key));
+    return order != 0 ? order : (*x > *y) - (*x < *y); /* then as they stand in the text */
+}
+
+/* In the order of the text; NULL: no memory. */
+static struct member *count_names(struct asl_check *c, yyjson_val *object)
+{
+    size_t i, count = yyjson_obj_size(object);
+    yyjson_val *key, *value;
+    struct member *all = tt_arena_alloc(c->arena, (count + 1) * sizeof *all);
+    struct member **sorted = tt_arena_alloc(c->arena, (count + 1) * sizeof *sorted);
+    if (all == NULL || sorted == NULL) {
+        return NULL;
+    }
+    yyjson_obj_foreach(object, i, count, key, value)
+    {
+        all[i] = (struct member){.key = key};
+        sorted[i] = &all[i];
+    }
+    qsort(sorted, count, sizeof *sorted, cmp_members);
+    for (i = 1; i < count; i++) {
+        bool is_same =
+            tt_str_eq(tt_json_str_of(sorted[i]->key), tt_json_str_of(sorted[i - 1]->key));
+        sorted[i]->before = is_same ? sorted[i - 1]->before + 1 : 0;
+    }
+    return all;
+}
+
+/* As deep as documents may be. */
+static void find_repeated(struct asl_check *c, const struct asl_place *place, yyjson_val *value)
+{
+    size_t i, count;
+    yyjson_val *key, *item;
+    const struct member *members = yyjson_is_obj(value) ? count_names(c, value) : NULL;
+    yyjson_obj_foreach(value, i, count, key, item)
+    {
+        struct asl_place here = {.parent = place,
+                                 .name = tt_json_str_of(key),
+                                 .index = members != NULL ? members[i].before : 0};
+        if (here.index > 0) {
+            asl_fault(c, &here, "it is there already");
+        }
+        find_repeated(c, &here, item);
+    }
+    yyjson_arr_foreach(value, i, count, item)
+    {
+        struct asl_place here = {.parent = place, .index = i};
+        find_repeated(c, &here, item);
+    }
+}
+
+bool asl_find_repeated(struct asl_check *c)
+{
+    yyjson_doc *doc = NULL;
+    size_t count = c->faults->count;
+    if (c->text.len <= TT_ASL_DEFINITION_SIZE_MAX &&
+        tt_json_read(c->arena, c->text, &doc, NULL) == TT_OK) {
+        find_repeated(c, NULL, yyjson_doc_get_root(doc));
+    }
+    return c->faults->count > count;
+}
+
+void asl_unsupported(struct asl_check *c, const struct asl_place *place, const char *message)
+{
+    size_t count = c->faults->count;
+    asl_fault(c, place, "%s", message);
+    if (c->faults->count > count) {
+        c->faults->items[count].is_unsupported = true;
+    }
+}

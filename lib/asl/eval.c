@@ -1,0 +1,98 @@
+#include "lib/asl/eval.h"
+
+#include <stdarg.h>
+
+enum { CAUSE_SIZE_MAX = 4096 };
+
+yyjson_mut_val *asl_fail(struct asl_eval *e, const char *error, const char *fmt, ...)
+{
+    if (asl_has_failed(e)) {
+        return NULL;
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, CAUSE_SIZE_MAX);
+    va_list args;
+    va_start(args, fmt);
+    tt_buf_vprintf(&text, fmt, args);
+    va_end(args);
+    char *cause = text.len > 0 ? tt_arena_strndup(e->arena, text.ptr, text.len) : NULL;
+    e->error = tt_str_c(error);
+    e->cause = cause != NULL ? tt_str_c(cause) : TT_STR("the state needs more memory than allowed");
+    return NULL;
+}
+
+bool asl_spend(struct asl_eval *e, size_t amount)
+{
+    if (amount > e->budget) {
+        e->budget = 0;
+        (void)asl_fail(e, ASL_RUNTIME, "The expressions of the state take more steps than allowed");
+        return false;
+    }
+    e->budget -= amount;
+    return true;
+}
+
+yyjson_mut_val *asl_made(struct asl_eval *e, yyjson_mut_val *val)
+{
+    return val != NULL ? val : asl_fail(e, ASL_RUNTIME, "The state needs more memory than allowed");
+}
+
+yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text)
+{
+    return asl_made(e, yyjson_mut_strncpy(e->doc, text.ptr != NULL ? text.ptr : "", text.len));
+}
+
+size_t asl_count(yyjson_mut_val *val, size_t count_max)
+{
+    size_t total = 1;
+    size_t i, count;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_arr_foreach(val, i, count, item)
+    {
+        if (total >= count_max) {
+            return total;
+        }
+        total += asl_count(item, count_max - total);
+    }
+    yyjson_mut_obj_foreach(val, i, count, key, item)
+    {
+        if (total >= count_max) {
+            return total;
+        }
+        total += asl_count(item, count_max - total);
+    }
+    return total;
+}
+
+size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *item;
+    size_t total = yyjson_mut_is_raw(val)            ? yyjson_mut_get_len(val)
+                   : yyjson_mut_is_str(val)          ? yyjson_mut_get_len(val) + 2
+                   : !unsafe_yyjson_is_ctn(val)      ? 4
+                   : unsafe_yyjson_get_len(val) == 0 ? 2
+                                                     : 1; /* items count what follows them */
+    if (depth > ASL_DEPTH_MAX) {
+        return size_max + 1;
+    }
+    yyjson_mut_arr_foreach(val, i, count, item)
+    {
+        total += total <= size_max ? 1 + asl_size(item, size_max - total, depth + 1) : 0;
+    }
+    yyjson_mut_obj_foreach(val, i, count, key, item)
+    {
+        total += yyjson_mut_get_len(key) + 4;
+        total += total <= size_max ? asl_size(item, size_max - total, depth + 1) : 0;
+    }
+    return total;
+}
+
+struct tt_str asl_text_of(struct tt_arena *arena, yyjson_mut_val *val, size_t size_max)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, size_max);
+    tt_json_mut_write(&text, val); /* what does not fit is left out */
+    char *copy = text.len > 0 ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
+    return tt_str_c(copy != NULL ? copy : "");
+}

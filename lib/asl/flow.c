@@ -1,0 +1,357 @@
+#include "lib/asl/flow.h"
+
+#include <math.h>
+
+#include "lib/asl/expression.h"
+
+enum { RETRIERS_MAX = 4096 };
+
+#define DATA_LIMIT "States.DataLimitExceeded"
+
+/* ---- what goes in ---- */
+
+/* InputPath and OutputPath: not there: all of it; null: an empty object. */
+static yyjson_mut_val *through(struct asl_eval *e, const struct asl_thread *t, const char *field)
+{
+    yyjson_mut_val *path = tt_json_member(t->state, tt_str_c(field));
+    if (path == NULL) {
+        return e->input;
+    }
+    e->field = tt_str_c(field);
+    return yyjson_mut_is_null(path) ? asl_made(e, yyjson_mut_obj(e->doc))
+                                    : asl_evaluate(e, tt_json_mut_str_of(path));
+}
+
+yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread *t)
+{
+    e->input = t->input;
+    return through(e, t, "InputPath");
+}
+
+bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
+                bool *ret_is_there)
+{
+    char path_field[64];
+    (void)snprintf(path_field, sizeof path_field, "%sPath", field);
+    yyjson_mut_val *val = tt_json_member(t->state, tt_str_c(field));
+    struct tt_str path = tt_json_mut_get_str(t->state, path_field);
+    *ret_is_there = val != NULL || path.ptr != NULL;
+    if (val == NULL && path.ptr != NULL) {
+        e->field = tt_str_c(path_field);
+        val = asl_look_up(e, path);
+    }
+    struct tt_str text = tt_json_mut_str_of(val);
+    bool is_number = tt_json_mut_to_i64(val, ret) || (text.ptr != NULL && tt_str_to_i64(text, ret));
+    if (*ret_is_there && !is_number) {
+        struct tt_str shown = asl_text_of(e->arena, val, 256);
+        (void)asl_fail(e, ASL_RUNTIME,
+                       "The %s field refers to value %.*s which is not a valid integer: %.*s",
+                       path_field, TT_STR_ARG(shown), TT_STR_ARG(path));
+    } else if (*ret_is_there && *ret < 0) {
+        (void)asl_fail(e, ASL_RUNTIME, "%s cannot be negative.", field);
+    }
+    return *ret_is_there && !asl_has_failed(e);
+}
+
+bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val)
+{
+    size_t max = x->run->limits->payload_size_max;
+    if (val != NULL && asl_size(val, max, 1) > max) {
+        (void)asl_fail(e, DATA_LIMIT,
+                       "The state/task '%.*s' returned a result with a size exceeding the maximum "
+                       "number of bytes service limit.",
+                       TT_STR_ARG(e->field));
+    }
+    return !asl_has_failed(e);
+}
+
+/* ---- what comes out ---- */
+
+bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
+                yyjson_mut_val *assign, yyjson_mut_val **ret_variables)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *val;
+    *ret_variables = t->scope.variables;
+    t->assigned = NULL;
+    if (assign == NULL) {
+        return !asl_has_failed(e);
+    }
+    yyjson_mut_val *fresh = asl_fill(e, assign);
+    yyjson_mut_val *all = fresh != NULL ? asl_details(x) : NULL;
+    if (all == NULL) {
+        return false;
+    }
+    yyjson_mut_obj_foreach(t->scope.variables, i, count, key, val)
+    {
+        if (tt_json_member(fresh, tt_json_mut_str_of(key)) == NULL &&
+            !yyjson_mut_obj_add(all, tt_json_share(x->doc, key), tt_json_share(x->doc, val))) {
+            return asl_made(e, NULL) != NULL;
+        }
+    }
+    yyjson_mut_obj_foreach(fresh, i, count, key, val)
+    {
+        if (!yyjson_mut_obj_add(all, tt_json_share(x->doc, key), tt_json_share(x->doc, val))) {
+            return asl_made(e, NULL) != NULL;
+        }
+    }
+    e->field = TT_STR("Assign");
+    t->assigned = fresh;
+    *ret_variables = all;
+    return asl_fits(x, e, all);
+}
+
+/* The state's input with the result in its place; field: where the path is. */
+static yyjson_mut_val *place_result(struct asl_eval *e, const struct asl_thread *t,
+                                    yyjson_mut_val *path, yyjson_mut_val *result)
+{
+    const struct asl_expression *x = NULL;
+    struct tt_str text = tt_json_mut_str_of(path);
+    struct tt_err why;
+    yyjson_mut_val *out = NULL;
+    tt_err_init(&why);
+    if (path == NULL || result == NULL) {
+        return result;
+    }
+    if (yyjson_mut_is_null(path)) {
+        return t->input;
+    }
+    yyjson_mut_val *own = asl_made(e, tt_json_share(e->doc, result));
+    if (own == NULL || asl_expression_parse(e->arena, text, &x, &why) != TT_OK) {
+        return asl_fail(e, ASL_RUNTIME, "%s", tt_err_cause(&why));
+    }
+    if (tt_json_path_put(e->doc, asl_expression_path(x), t->input, own, &out, &why) != TT_OK) {
+        return asl_fail(e, "States.ResultPathMatchFailure",
+                        "Unable to apply ReferencePath %.*s to input %.*s", TT_STR_ARG(text),
+                        TT_STR_ARG(asl_text_of(e->arena, t->input, 1024)));
+    }
+    return out;
+}
+
+void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
+               yyjson_mut_val *result)
+{
+    yyjson_mut_val *selector = tt_json_member(t->state, TT_STR("ResultSelector"));
+    yyjson_mut_val *output = NULL, *variables;
+    e->input = result;
+    if (selector != NULL && result != NULL) {
+        e->input = asl_fill(e, selector);
+    }
+    yyjson_mut_val *assign = tt_json_member(t->state, TT_STR("Assign"));
+    if (e->input != NULL && asl_assign(x, t, e, assign, &variables)) {
+        yyjson_mut_val *path = tt_json_member(t->state, TT_STR("ResultPath"));
+        e->input = place_result(e, t, path, e->input);
+        output = e->input != NULL ? through(e, t, "OutputPath") : NULL;
+    }
+    e->field = t->at;
+    if (output == NULL || !asl_fits(x, e, output)) {
+        asl_raise_eval(x, t, e);
+        return;
+    }
+    t->scope.variables = variables;
+    asl_go(x, t, output, tt_json_mut_get_str(t->state, "Next"));
+}
+
+static void end_thread(struct asl_execution *x, struct asl_thread *t)
+{
+    struct asl_thread *parent = t->parent;
+    TT_ASSERT(!t->is_queued);
+    t->phase = ASL_ENDED;
+    t->due_ms = 0;
+    if (parent != NULL) {
+        t->queued = parent->ended;
+        parent->ended = t;
+        asl_ready(x, parent, ASL_FAN);
+    } else {
+        asl_finish(x, t->has_failed ? TT_ASL_FAILED : TT_ASL_SUCCEEDED, t->error, t->cause);
+    }
+}
+
+void asl_go(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
+            struct tt_str next)
+{
+    yyjson_mut_val *details = asl_details(x);
+    asl_put_str(x, details, "name", t->at);
+    asl_put(x, details, "output", output);
+    if (yyjson_mut_obj_size(t->assigned) > 0) {
+        asl_put(x, details, "assignedVariables", t->assigned);
+    }
+    asl_state_event(x, t, "StateExited", "stateExitedEventDetails", details);
+    t->input = output;
+    t->rest = NULL;
+    t->retry_count = 0;
+    t->tries = NULL;
+    t->job = (struct asl_job){.number = 0};
+    if (next.ptr == NULL) {
+        end_thread(x, t);
+        return;
+    }
+    t->at = next;
+    asl_ready(x, t, ASL_ENTER);
+}
+
+void asl_finish(struct asl_execution *x, enum tt_asl_status status, struct tt_str error,
+                struct tt_str cause)
+{
+    static const struct {
+        const char *type;        /* of the event */
+        const char *details_key; /* of the event */
+    } ends[] = {
+        [TT_ASL_SUCCEEDED] = {"ExecutionSucceeded", "executionSucceededEventDetails"},
+        [TT_ASL_FAILED] = {"ExecutionFailed", "executionFailedEventDetails"},
+        [TT_ASL_TIMED_OUT] = {"ExecutionTimedOut", "executionTimedOutEventDetails"},
+        [TT_ASL_ABORTED] = {"ExecutionAborted", "executionAbortedEventDetails"},
+    };
+    yyjson_mut_val *details = asl_details(x);
+    TT_ASSERT(status != TT_ASL_RUNNING);
+    if (status == TT_ASL_SUCCEEDED) {
+        asl_put(x, details, "output", x->root->input);
+    }
+    asl_put_str(x, details, "error", error);
+    asl_put_str(x, details, "cause", cause.len > 0 ? cause : TT_STR_NONE);
+    asl_event(x, x->root, ends[status].type, ends[status].details_key, details);
+    x->status = status;
+    x->root->error = error;
+    x->root->cause = cause;
+}
+
+/* ---- errors ---- */
+
+static bool error_matches(yyjson_mut_val *names, struct tt_str error)
+{
+    size_t i, count;
+    yyjson_mut_val *item;
+    bool is_timeout = tt_str_eq_c(error, "States.Timeout");
+    bool is_special = tt_str_eq_c(error, DATA_LIMIT);
+    if (tt_str_eq_c(error, ASL_RUNTIME)) {
+        return false; /* the definition does not fit its data: nothing helps */
+    }
+    yyjson_mut_arr_foreach(names, i, count, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(item);
+        if ((error.ptr != NULL && tt_str_eq(name, error)) ||
+            (tt_str_eq_c(name, "States.ALL") && !is_special) ||
+            (tt_str_eq_c(name, "States.TaskFailed") && !is_special && !is_timeout)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+yyjson_mut_val *tt_asl_handler(yyjson_mut_val *list, struct tt_str error, size_t *ret_index)
+{
+    size_t i, count;
+    yyjson_mut_val *handler;
+    yyjson_mut_arr_foreach(list, i, count, handler)
+    {
+        if (error_matches(tt_json_member(handler, TT_STR("ErrorEquals")), error)) {
+            *ret_index = i;
+            return handler;
+        }
+    }
+    return NULL;
+}
+
+static uint64_t retry_delay_ms(struct asl_execution *x, yyjson_mut_val *retrier, uint64_t tries)
+{
+    double rate = 2.0;
+    double seconds = (double)tt_json_mut_get_i64(retrier, "IntervalSeconds", 1);
+    int64_t most = tt_json_mut_get_i64(retrier, "MaxDelaySeconds", 31622400);
+    (void)tt_json_to_double(tt_json_member(retrier, TT_STR("BackoffRate")), &rate);
+    seconds = fmin(seconds * pow(rate, (double)tries), (double)most);
+    if (tt_str_eq_c(tt_json_mut_get_str(retrier, "JitterStrategy"), "FULL")) {
+        seconds *= tt_rng_unit(&x->rng);
+    }
+    return (uint64_t)(seconds * 1000);
+}
+
+bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str error)
+{
+    yyjson_mut_val *list = tt_json_member(t->state, TT_STR("Retry"));
+    size_t index = 0;
+    yyjson_mut_val *retrier = tt_asl_handler(list, error, &index);
+    size_t count = yyjson_mut_arr_size(list);
+    if (retrier == NULL || count > RETRIERS_MAX) {
+        return false;
+    }
+    if (t->tries == NULL) {
+        t->tries = asl_alloc(x, count * sizeof *t->tries);
+    }
+    int64_t most = tt_json_mut_get_i64(retrier, "MaxAttempts", 3);
+    if (t->tries == NULL || t->tries[index] >= (uint64_t)most) {
+        return false;
+    }
+    uint64_t delay_ms = retry_delay_ms(x, retrier, t->tries[index]);
+    t->tries[index]++;
+    t->retry_count++;
+    t->job = (struct asl_job){.number = 0};
+    t->phase = ASL_RETRY;
+    t->due_ms = x->run->moment.now_ms + delay_ms;
+    return true;
+}
+
+static yyjson_mut_val *error_value(struct asl_execution *x, struct tt_str error,
+                                   struct tt_str cause)
+{
+    yyjson_mut_val *out = asl_details(x);
+    yyjson_mut_val *null = yyjson_mut_null(x->doc);
+    asl_put(x, out, "Error",
+            error.ptr != NULL ? yyjson_mut_strn(x->doc, error.ptr, error.len) : null);
+    asl_put(x, out, "Cause",
+            cause.ptr != NULL ? yyjson_mut_strn(x->doc, cause.ptr, cause.len) : null);
+    return out;
+}
+
+static void fail_thread(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
+                        struct tt_str cause)
+{
+    t->has_failed = true;
+    t->error = error;
+    t->cause = cause;
+    end_thread(x, t);
+}
+
+void asl_give_up(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
+                 struct tt_str cause)
+{
+    size_t index;
+    yyjson_mut_val *catcher =
+        tt_asl_handler(tt_json_member(t->state, TT_STR("Catch")), error, &index);
+    yyjson_mut_val *variables;
+    struct asl_eval e;
+    if (catcher == NULL) {
+        fail_thread(x, t, error, cause);
+        return;
+    }
+    asl_eval_init(x, t, &e);
+    e.input = error_value(x, error, cause);
+    yyjson_mut_val *output =
+        asl_assign(x, t, &e, tt_json_member(catcher, TT_STR("Assign")), &variables)
+            ? place_result(&e, t, tt_json_member(catcher, TT_STR("ResultPath")), e.input)
+            : NULL;
+    if (output == NULL || !asl_fits(x, &e, output)) {
+        fail_thread(x, t, e.error, e.cause);
+        return;
+    }
+    t->scope.variables = variables;
+    asl_go(x, t, output, tt_json_mut_get_str(catcher, "Next"));
+}
+
+void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
+               struct tt_str cause)
+{
+    if (!asl_retry(x, t, error)) {
+        asl_give_up(x, t, error, cause);
+    }
+}
+
+void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e)
+{
+    const char *cause = tt_arena_printf(
+        x->arena,
+        "An error occurred while executing the state '%.*s' (entered at the event id #%llu). %.*s",
+        TT_STR_ARG(t->at), (unsigned long long)t->entered_event, TT_STR_ARG(e->cause));
+    x->is_full = x->is_full || cause == NULL;
+    TT_ASSERT(asl_has_failed(e) || x->is_full);
+    asl_raise(x, t, e->error, tt_str_c(cause));
+}

@@ -1,0 +1,303 @@
+/* The text an execution is kept as between steps: one JSON object, its threads in a list in which a
+ * parent stands before its kids, so that the depth of payloads is all the depth there is. What a
+ * member means: the names in execution.h. What is given with each step is not in it; states that
+ * were written before ADR 0135 have it, and keep it until their execution ends. */
+#include "base/json.h"
+#include "lib/asl/execution.h"
+
+/* ---- writing ---- */
+
+static void put_value(struct tt_json_writer *w, const char *key, yyjson_mut_val *val)
+{
+    if (val != NULL) {
+        tt_json_raw(w, key, TT_STR(""));
+        tt_json_mut_write(w->buf, val);
+    }
+}
+
+static void put_str(struct tt_json_writer *w, const char *key, struct tt_str text)
+{
+    if (text.ptr != NULL) {
+        tt_json_str(w, key, text);
+    }
+}
+
+static void put_number(struct tt_json_writer *w, const char *key, uint64_t value)
+{
+    if (value != 0) {
+        tt_json_u64(w, key, value);
+    }
+}
+
+static void write_job(struct tt_json_writer *w, const struct asl_job *job)
+{
+    put_number(w, "task", job->number);
+    put_str(w, "token", job->token);
+    put_number(w, "deadline", job->deadline_ms);
+    put_number(w, "heartbeat", job->heartbeat_ms);
+    put_number(w, "silent", job->silent_ms);
+}
+
+static void write_fan(struct tt_json_writer *w, const struct asl_fan *fan)
+{
+    tt_json_u64(w, "count", fan->count);
+    put_number(w, "begun", fan->begun);
+    put_number(w, "done", fan->done);
+    put_number(w, "failed", fan->failed);
+    put_number(w, "concurrency", fan->concurrency);
+    tt_json_array(w, "outputs");
+    for (size_t i = 0; i < fan->begun; i++) {
+        if (fan->outputs[i] != NULL) {
+            tt_json_u64(w, NULL, i);
+            put_value(w, NULL, fan->outputs[i]);
+        }
+    }
+    tt_json_array_end(w);
+}
+
+static void write_tries(struct tt_json_writer *w, const struct asl_thread *t)
+{
+    size_t count = yyjson_mut_arr_size(tt_json_member(t->state, TT_STR("Retry")));
+    if (t->tries != NULL) {
+        tt_json_array(w, "tries");
+        for (size_t i = 0; i < count; i++) {
+            tt_json_u64(w, NULL, t->tries[i]);
+        }
+        tt_json_array_end(w);
+    }
+}
+
+/* The recursion is as deep as the definition. */
+static void write_thread(const struct asl_execution *x, struct tt_json_writer *w,
+                         const struct asl_thread *t, size_t parent, size_t *count)
+{
+    size_t own = (*count)++;
+    tt_json_object(w, NULL);
+    put_number(w, "parent", parent);
+    put_number(w, "index", t->index);
+    put_number(w, "phase", t->phase);
+    put_str(w, "at", t->at);
+    put_value(w, "input", t->input != x->input ? t->input : NULL);        /* it is there already */
+    put_value(w, "item", x->run->machine->uses_context ? t->item : NULL); /* for nothing else */
+    put_value(w, "variables", t->scope.variables);
+    put_number(w, "lastEvent", t->last_event);
+    put_number(w, "enteredEvent", t->entered_event);
+    put_number(w, "entered", t->entered_ms);
+    put_number(w, "due", t->due_ms);
+    put_number(w, "retries", t->retry_count);
+    put_number(w, "quiet", t->is_quiet);
+    write_tries(w, t);
+    if (t->phase == ASL_TASK) {
+        write_job(w, &t->job);
+    } else if (t->phase == ASL_FAN) {
+        write_fan(w, &t->fan);
+    }
+    tt_json_object_end(w);
+    const struct asl_thread *kid = t->kids;
+    while (kid != NULL && kid->next != NULL) {
+        kid = kid->next;
+    }
+    for (; kid != NULL; kid = kid->previous) { /* new ones stand in front: the oldest is the last */
+        write_thread(x, w, kid, own, count);
+    }
+}
+
+static void write_begin(const struct asl_execution *x, struct tt_json_writer *w)
+{
+    put_str(w, "id", x->begin.id);
+    put_str(w, "name", x->begin.name);
+    put_str(w, "role", x->begin.role);
+    put_str(w, "machineId", x->begin.machine_id);
+    put_str(w, "machineName", x->begin.machine_name);
+    put_str(w, "taskPrefix", x->begin.task_prefix);
+    put_value(w, "input", x->input);
+}
+
+int asl_save(struct asl_execution *x, struct tt_str *ret, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf buf;
+    struct tt_json_writer w;
+    size_t count = 0;
+    tt_buf_init(&buf, x->run->limits->state_size_max);
+    tt_json_begin(&w, &buf);
+    tt_json_object(&w, NULL);
+    if (x->is_of_old) {
+        write_begin(x, &w);
+    }
+    put_number(&w, "start", x->start_ms);
+    put_number(&w, "deadline", x->deadline_ms);
+    put_number(&w, "events", x->event_count);
+    put_number(&w, "tasks", x->task_count);
+    tt_json_array(&w, "threads");
+    write_thread(x, &w, x->root, 0, &count);
+    tt_json_array_end(&w);
+    tt_json_object_end(&w);
+    char *copy = tt_buf_ok(&buf) ? tt_arena_strndup(x->arena, buf.ptr, buf.len) : NULL;
+    if (copy == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the execution holds more than %zu bytes",
+                       x->run->limits->state_size_max);
+    }
+    *ret = tt_str(copy, buf.len);
+    return TT_OK;
+}
+
+/* ---- reading ---- */
+
+static uint64_t number(yyjson_mut_val *object, const char *key)
+{
+    int64_t value = tt_json_mut_get_i64(object, key, 0);
+    return value > 0 ? (uint64_t)value : 0;
+}
+
+static void read_job(yyjson_mut_val *saved, struct asl_job *job)
+{
+    job->number = number(saved, "task");
+    job->token = tt_json_mut_get_str(saved, "token");
+    job->deadline_ms = number(saved, "deadline");
+    job->heartbeat_ms = number(saved, "heartbeat");
+    job->silent_ms = number(saved, "silent");
+}
+
+static bool read_fan(struct asl_execution *x, yyjson_mut_val *saved, struct asl_fan *fan)
+{
+    size_t i, count;
+    yyjson_mut_val *item;
+    size_t at = 0;
+    fan->count = number(saved, "count");
+    fan->begun = number(saved, "begun");
+    fan->done = number(saved, "done");
+    fan->failed = number(saved, "failed");
+    fan->concurrency = number(saved, "concurrency");
+    if (fan->begun > fan->count || fan->done > fan->begun || fan->count > TT_JSON_SIZE_MAX) {
+        return false;
+    }
+    fan->outputs = asl_alloc(x, (fan->count + 1) * sizeof(yyjson_mut_val *));
+    yyjson_mut_arr_foreach(tt_json_member(saved, TT_STR("outputs")), i, count, item)
+    {
+        int64_t index;
+        if (i % 2 == 0) {
+            at = tt_json_mut_to_i64(item, &index) && index >= 0 ? (size_t)index : fan->count;
+        } else if (at < fan->count && fan->outputs != NULL) {
+            fan->outputs[at] = item;
+        }
+    }
+    return fan->outputs != NULL;
+}
+
+static bool read_tries(struct asl_execution *x, yyjson_mut_val *saved, struct asl_thread *t)
+{
+    yyjson_mut_val *tries = tt_json_member(saved, TT_STR("tries"));
+    size_t i, count = yyjson_mut_arr_size(tries);
+    yyjson_mut_val *item;
+    if (tries == NULL) {
+        return true;
+    }
+    t->tries = asl_alloc(x, (count + 1) * sizeof *t->tries);
+    yyjson_mut_arr_foreach(tries, i, count, item)
+    {
+        int64_t value = 0;
+        (void)tt_json_mut_to_i64(item, &value);
+        if (t->tries != NULL) {
+            t->tries[i] = (uint64_t)value;
+        }
+    }
+    return t->tries != NULL &&
+           count == yyjson_mut_arr_size(tt_json_member(t->state, TT_STR("Retry")));
+}
+
+/* False: it does not fit the definition. */
+static bool read_thread(struct asl_execution *x, yyjson_mut_val *saved, struct asl_thread *t)
+{
+    t->at = tt_json_mut_get_str(saved, "at");
+    t->state = tt_json_member(tt_json_member(t->machine, TT_STR("States")), t->at);
+    t->input = tt_json_member(saved, TT_STR("input"));
+    t->input = t->input != NULL ? t->input : x->input;
+    t->item = tt_json_member(saved, TT_STR("item"));
+    t->scope.variables = tt_json_member(saved, TT_STR("variables"));
+    t->last_event = number(saved, "lastEvent");
+    t->entered_event = number(saved, "enteredEvent");
+    t->entered_ms = number(saved, "entered");
+    t->retry_count = number(saved, "retries");
+    t->is_quiet = number(saved, "quiet") > 0;
+    t->phase = (enum asl_phase)number(saved, "phase");
+    if (t->state == NULL || t->phase >= ASL_ENDED || !read_tries(x, saved, t)) {
+        return false;
+    }
+    if (t->phase == ASL_ENTER) {
+        asl_ready(x, t, ASL_ENTER);
+    }
+    t->due_ms = number(saved, "due");
+    if (t->phase == ASL_TASK) {
+        read_job(saved, &t->job);
+    }
+    return t->phase != ASL_FAN || read_fan(x, saved, &t->fan);
+}
+
+static bool read_threads(struct asl_execution *x, yyjson_mut_val *list)
+{
+    size_t i, count = yyjson_mut_arr_size(list);
+    yyjson_mut_val *saved;
+    struct asl_thread **threads = asl_alloc(x, (count + 1) * sizeof *threads);
+    yyjson_mut_arr_foreach(list, i, count, saved)
+    {
+        size_t parent = number(saved, "parent");
+        size_t index = number(saved, "index");
+        bool has_parent = i > 0 && parent < i && threads != NULL;
+        if (threads == NULL || (i > 0 && (!has_parent || threads[parent]->phase != ASL_FAN))) {
+            return false;
+        }
+        threads[i] = asl_thread_new(x, has_parent ? threads[parent] : NULL, index);
+        if (threads[i] == NULL || !read_thread(x, saved, threads[i])) {
+            return false;
+        }
+    }
+    x->root = count > 0 ? threads[0] : NULL;
+    return count > 0;
+}
+
+int asl_read_input(struct asl_execution *x, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    struct tt_str input = x->begin.input.len > 0 ? x->begin.input : TT_STR("{}");
+    int r = tt_json_parse(x->arena, input, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    x->input = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
+    return r;
+}
+
+static void read_begin(struct asl_execution *x, yyjson_mut_val *saved)
+{
+    x->is_of_old = true;
+    x->begin = (struct tt_asl_begin){
+        .id = tt_json_mut_get_str(saved, "id"),
+        .name = tt_json_mut_get_str(saved, "name"),
+        .role = tt_json_mut_get_str(saved, "role"),
+        .machine_id = tt_json_mut_get_str(saved, "machineId"),
+        .machine_name = tt_json_mut_get_str(saved, "machineName"),
+        .task_prefix = tt_json_mut_get_str(saved, "taskPrefix"),
+        .redrive_count = x->begin.redrive_count,
+    };
+    x->input = tt_json_member(saved, TT_STR("input"));
+}
+
+int asl_load(struct asl_execution *x, struct tt_str state, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    int r = tt_json_parse(x->arena, state, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    yyjson_mut_val *saved = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
+    if (tt_json_member(saved, TT_STR("input")) != NULL) {
+        read_begin(x, saved);
+    } else if (r == TT_OK) {
+        r = asl_read_input(x, err);
+    }
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "the state of an execution");
+    }
+    x->start_ms = number(saved, "start");
+    x->deadline_ms = number(saved, "deadline");
+    x->event_count = number(saved, "events");
+    x->task_count = number(saved, "tasks");
+    if (x->input == NULL || !read_threads(x, tt_json_member(saved, TT_STR("threads")))) {
+        return TT_FAIL(err, TT_ECORRUPT, "the state of an execution does not fit its definition");
+    }
+    return TT_OK;
+}

@@ -1,0 +1,265 @@
+/* One step: what happened is given to the thread it concerns, then all threads that can go on take
+ * turns until each waits for the outside, or the step has had its share of transitions. */
+#include "lib/asl/flow.h"
+#include "lib/asl/states.h"
+
+const struct tt_asl_limits tt_asl_limits_default = {
+    .payload_size_max = 256 << 10,
+    .state_size_max = TT_JSON_SIZE_MAX,
+    .transitions_max = 1000,
+    .told_size_max = 1 << 20,
+    .budget = 1000000,
+};
+
+const char *tt_asl_status_name(enum tt_asl_status status)
+{
+    static const char *const names[] = {"RUNNING", "SUCCEEDED", "FAILED", "TIMED_OUT", "ABORTED"};
+    return names[status];
+}
+
+/* ---- turns ---- */
+
+static void run_state(struct asl_execution *x, struct asl_thread *t)
+{
+    static const struct {
+        const char *type; /* of the state */
+        /* what it does */
+        void (*run)(struct asl_execution *x, struct asl_thread *t);
+    } types[] = {{"Pass", asl_run_pass},         {"Task", asl_run_task},
+                 {"Choice", asl_run_choice},     {"Wait", asl_run_wait},
+                 {"Fail", asl_run_fail},         {"Succeed", asl_run_succeed},
+                 {"Parallel", asl_run_parallel}, {"Map", asl_run_map}};
+    size_t i = 0;
+    while (!asl_is(t, types[i].type)) {
+        i++;
+        TT_ASSERT(i < sizeof types / sizeof types[0]); /* the definition was checked */
+    }
+    types[i].run(x, t);
+}
+
+/* Has the step had its share? It always goes on by one state. */
+static bool is_over(const struct asl_execution *x, size_t entered)
+{
+    const struct tt_asl_limits *limits = x->run->limits;
+    return entered > 0 &&
+           (entered >= limits->transitions_max || x->told_size >= limits->told_size_max);
+}
+
+static void take_turns(struct asl_execution *x)
+{
+    size_t entered = 0;
+    struct asl_thread *t;
+    while ((t = asl_take_ready(x)) != NULL && x->status == TT_ASL_RUNNING && !x->is_full) {
+        if (t->phase == ASL_ENTER && is_over(x, entered)) {
+            x->is_cut = true; /* it stays as it is: loading puts it into the queue */
+        } else if (t->phase == ASL_ENTER) {
+            entered++;
+            asl_enter(x, t);
+            run_state(x, t);
+        } else if (t->phase == ASL_RUN) {
+            run_state(x, t);
+        } else if (t->phase == ASL_FAN) {
+            asl_go_on_fan(x, t);
+        }
+    }
+}
+
+/* ---- what happened ---- */
+
+/* Kids stand with the youngest first: what was due at the same time happens in their order. */
+static void find_due(struct asl_execution *x, struct asl_thread *t)
+{
+    struct asl_thread *kid = t->kids;
+    while (kid != NULL && kid->next != NULL) {
+        kid = kid->next;
+    }
+    for (; kid != NULL; kid = kid->previous) {
+        find_due(x, kid);
+    }
+    if (t->due_ms == 0 || t->due_ms > x->run->moment.now_ms) {
+        return;
+    }
+    if (t->phase == ASL_RETRY) {
+        asl_ready(x, t, ASL_RUN);
+    } else if (t->phase == ASL_WAIT) {
+        asl_end_wait(x, t);
+    } else if (t->phase == ASL_TASK) {
+        asl_task_due(x, t);
+    }
+}
+
+static struct asl_thread *find_task(struct asl_thread *t, const struct tt_asl_signal *signal)
+{
+    bool is_it = signal->task > 0 ? t->job.number == signal->task
+                                  : signal->token.len > 0 && tt_str_eq(t->job.token, signal->token);
+    if (t->phase == ASL_TASK && is_it) {
+        return t;
+    }
+    struct asl_thread *found = NULL;
+    for (struct asl_thread *kid = t->kids; kid != NULL && found == NULL; kid = kid->next) {
+        found = find_task(kid, signal);
+    }
+    return found;
+}
+
+static void cancel_tasks(struct asl_execution *x, struct asl_thread *t)
+{
+    if (t->phase == ASL_TASK) {
+        asl_cancel_task(x, t);
+    }
+    for (struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
+        cancel_tasks(x, kid);
+    }
+}
+
+static struct tt_str keep(struct asl_execution *x, struct tt_str text)
+{
+    char *copy = text.ptr != NULL ? tt_arena_strndup(x->arena, text.ptr, text.len) : NULL;
+    x->is_full = x->is_full || (text.ptr != NULL && copy == NULL);
+    return tt_str(copy, copy != NULL ? text.len : 0);
+}
+
+static int take_signal(struct asl_execution *x, const struct tt_asl_signal *signal,
+                       struct tt_err *err)
+{
+    struct tt_asl_signal own = *signal;
+    own.error = keep(x, signal->error);
+    own.cause = keep(x, signal->cause);
+    if (own.kind == TT_ASL_STOP) {
+        cancel_tasks(x, x->root);
+        x->root->last_event = 0; /* so Step Functions has it */
+        asl_finish(x, TT_ASL_ABORTED, own.error, own.cause);
+        return TT_OK;
+    }
+    if (own.kind == TT_ASL_REDRIVE) {
+        int64_t timeout_s = tt_json_mut_get_i64(x->run->machine->root, "TimeoutSeconds", 0);
+        x->deadline_ms = timeout_s > 0 ? x->run->moment.now_ms + (uint64_t)timeout_s * 1000 : 0;
+        yyjson_mut_val *details = asl_details(x);
+        asl_put_u64(x, details, "redriveCount", x->begin.redrive_count);
+        asl_event(x, x->root, "ExecutionRedriven", "executionRedrivenEventDetails", details);
+        asl_resume_fan(x, x->root);
+        return TT_OK;
+    }
+    if (own.kind != TT_ASL_TIME) {
+        struct asl_thread *t = find_task(x->root, &own);
+        return t != NULL ? asl_task_signal(x, t, &own, err)
+                         : TT_FAIL(err, TT_ENOTFOUND, "nobody waits for this task any more");
+    }
+    if (x->deadline_ms > 0 && x->deadline_ms <= x->run->moment.now_ms) {
+        cancel_tasks(x, x->root);
+        asl_finish(x, TT_ASL_TIMED_OUT, TT_STR_NONE, TT_STR_NONE);
+    } else {
+        find_due(x, x->root);
+    }
+    return TT_OK;
+}
+
+/* ---- the outcome ---- */
+
+static uint64_t earliest(const struct asl_thread *t, uint64_t so_far)
+{
+    if (t->due_ms > 0 && (so_far == 0 || t->due_ms < so_far)) {
+        so_far = t->due_ms;
+    }
+    for (const struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
+        so_far = earliest(kid, so_far);
+    }
+    return so_far;
+}
+
+/* An execution that has grown too large to be kept fails, whatever its states would catch. */
+static void save(struct asl_execution *x, struct tt_asl_outcome *out)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    if (x->status != TT_ASL_RUNNING && x->status != TT_ASL_SUCCEEDED && x->root->state != NULL) {
+        asl_rewind(x->root);
+        if (asl_save(x, &out->state, &err) != TT_OK) {
+            out->state = TT_STR(""); /* it stays as it ended */
+        }
+    }
+    if (x->status == TT_ASL_RUNNING && asl_save(x, &out->state, &err) != TT_OK) {
+        cancel_tasks(x, x->root);
+        x->tasks.count = 0;
+        asl_finish(x, TT_ASL_FAILED, TT_STR("States.DataLimitExceeded"),
+                   keep(x, tt_str_c(tt_err_cause(&err))));
+    }
+}
+
+static int conclude(struct asl_execution *x, struct tt_asl_outcome *ret, struct tt_err *err)
+{
+    take_turns(x);
+    struct tt_asl_outcome out = {.state = TT_STR("")};
+    save(x, &out);
+    if (x->is_full) {
+        return TT_FAIL(err, TT_ETOOLARGE, "a step of the execution needs more memory than allowed");
+    }
+    out.status = x->status;
+    out.output = x->status == TT_ASL_SUCCEEDED ? x->root->input : NULL;
+    out.error = x->root->error;
+    out.cause = x->root->cause;
+    if (x->status == TT_ASL_RUNNING) {
+        out.wake_ms = x->is_cut ? x->run->moment.now_ms : earliest(x->root, x->deadline_ms);
+    }
+    out.events = x->events.items;
+    out.event_count = x->events.count;
+    out.tasks = x->tasks.items;
+    out.task_count = x->tasks.count;
+    out.cancelled = x->cancelled.items;
+    out.cancelled_count = x->cancelled.count;
+    *ret = out;
+    return TT_OK;
+}
+
+static int begin(struct asl_execution *x, const struct tt_asl_run *run, struct tt_err *err)
+{
+    *x = (struct asl_execution){
+        .run = run, .arena = run->arena, .doc = tt_json_new(run->arena), .begin = run->begin};
+    tt_rng_seed(&x->rng, run->moment.seed);
+    return x->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no memory for an execution");
+}
+
+int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struct tt_err *err)
+{
+    struct asl_execution x;
+    int r = begin(&x, run, err);
+    r = r == TT_OK ? asl_read_input(&x, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    struct asl_eval e = {.arena = run->arena, .doc = x.doc};
+    if (!asl_fits(&x, &e, x.input)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the input has more than %zu bytes or too many levels",
+                       run->limits->payload_size_max);
+    }
+    int64_t timeout_s = tt_json_mut_get_i64(run->machine->root, "TimeoutSeconds", 0);
+    x.start_ms = run->moment.now_ms;
+    x.deadline_ms = timeout_s > 0 ? x.start_ms + (uint64_t)timeout_s * 1000 : 0;
+    x.root = asl_thread_new(&x, NULL, 0);
+    yyjson_mut_val *details = asl_details(&x);
+    if (x.root == NULL || details == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no memory for an execution");
+    }
+    asl_put(&x, details, "input", x.input);
+    asl_put_str(&x, details, "roleArn", x.begin.role);
+    asl_event(&x, x.root, "ExecutionStarted", "executionStartedEventDetails", details);
+    x.root->last_event = 0; /* so Step Functions has it */
+    x.root->input = x.input;
+    x.root->scope.variables = run->variables;
+    x.root->at = tt_json_mut_get_str(run->machine->root, "StartAt");
+    asl_ready(&x, x.root, ASL_ENTER);
+    return conclude(&x, ret, err);
+}
+
+int tt_asl_step(const struct tt_asl_run *run, struct tt_str state,
+                const struct tt_asl_signal *signal, struct tt_asl_outcome *ret, struct tt_err *err)
+{
+    struct asl_execution x;
+    int r = begin(&x, run, err);
+    r = r == TT_OK ? asl_load(&x, state, err) : r;
+    if (r == TT_OK) {
+        asl_look_for_room(&x, x.root);
+    }
+    r = r == TT_OK ? take_signal(&x, signal, err) : r;
+    return r == TT_OK ? conclude(&x, ret, err) : r;
+}

@@ -1,0 +1,303 @@
+/* Tasks: what is wanted of the outside, and what comes back.
+ *
+ * A task is a number, never used twice: a result for a number that nobody waits for any more
+ * changes nothing. Its resource says which events tell of it: those of activities, of Lambda
+ * functions or of service integrations. */
+#include <openssl/evp.h>
+#include <stdio.h>
+
+#include "lib/asl/expression.h"
+#include "lib/asl/flow.h"
+#include "lib/asl/states.h"
+
+enum kind { ACTIVITY, FUNCTION, SERVICE };
+enum news { SCHEDULED, STARTED, SUBMITTED, SUCCEEDED, FAILED, TIMED_OUT };
+
+static const struct {
+    const char *type;        /* NULL: no event tells of it */
+    const char *details_key; /* NULL: the event has no details */
+} events[3][6] = {
+    [ACTIVITY] = {{"ActivityScheduled", "activityScheduledEventDetails"},
+                  {"ActivityStarted", "activityStartedEventDetails"},
+                  {NULL, NULL},
+                  {"ActivitySucceeded", "activitySucceededEventDetails"},
+                  {"ActivityFailed", "activityFailedEventDetails"},
+                  {"ActivityTimedOut", "activityTimedOutEventDetails"}},
+    [FUNCTION] = {{"LambdaFunctionScheduled", "lambdaFunctionScheduledEventDetails"},
+                  {"LambdaFunctionStarted", NULL},
+                  {NULL, NULL},
+                  {"LambdaFunctionSucceeded", "lambdaFunctionSucceededEventDetails"},
+                  {"LambdaFunctionFailed", "lambdaFunctionFailedEventDetails"},
+                  {"LambdaFunctionTimedOut", "lambdaFunctionTimedOutEventDetails"}},
+    [SERVICE] = {{"TaskScheduled", "taskScheduledEventDetails"},
+                 {"TaskStarted", "taskStartedEventDetails"},
+                 {"TaskSubmitted", "taskSubmittedEventDetails"},
+                 {"TaskSucceeded", "taskSucceededEventDetails"},
+                 {"TaskFailed", "taskFailedEventDetails"},
+                 {"TaskTimedOut", "taskTimedOutEventDetails"}},
+};
+
+static struct tt_str resource_of(const struct asl_thread *t)
+{
+    return tt_json_mut_get_str(t->state, "Resource");
+}
+
+/* "arn:aws:states:::lambda:invoke" → "lambda", "invoke". */
+static enum kind kind_of(struct tt_str resource, struct tt_str *ret_type, struct tt_str *ret_name)
+{
+    static const char service[] = "arn:aws:states:::";
+    *ret_name = resource;
+    *ret_type = TT_STR_NONE;
+    if (tt_str_starts(resource, TT_STR("arn:aws:lambda:"))) {
+        return FUNCTION;
+    }
+    if (!tt_str_starts(resource, TT_STR(service))) {
+        return ACTIVITY;
+    }
+    struct tt_str rest = tt_str_skip(resource, sizeof service - 1);
+    size_t colon = 0;
+    bool is_sdk = tt_str_starts(rest, TT_STR("aws-sdk:"));
+    for (size_t i = 0, seen = 0; i < rest.len && colon == 0; i++) {
+        seen += rest.ptr[i] == ':';
+        colon = rest.ptr[i] == ':' && seen == (is_sdk ? 2 : 1) ? i : 0;
+    }
+    *ret_type = tt_str_head(rest, colon);
+    *ret_name = tt_str_skip(rest, colon > 0 ? colon + 1 : 0);
+    return SERVICE;
+}
+
+static void tell(struct asl_execution *x, struct asl_thread *t, enum news news,
+                 yyjson_mut_val *details)
+{
+    struct tt_str type, name;
+    enum kind kind = kind_of(resource_of(t), &type, &name);
+    if (kind == SERVICE) {
+        asl_put_str(x, details, "resourceType", type);
+        asl_put_str(x, details, "resource", name);
+    }
+    if (events[kind][news].type != NULL) {
+        asl_event(x, t, events[kind][news].type, events[kind][news].details_key, details);
+    }
+}
+
+/* ---- starting ---- */
+
+/* It says which task it is of; nobody can guess the rest who does not know the moment's secret. */
+static struct tt_str make_token(struct asl_execution *x, uint64_t number)
+{
+    uint8_t in[sizeof x->run->moment.secret + sizeof number];
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+    struct tt_str prefix = x->begin.task_prefix;
+    size_t out_size = prefix.len + 96;
+    char *out = asl_alloc(x, out_size);
+    memcpy(in, x->run->moment.secret, sizeof x->run->moment.secret);
+    memcpy(in + sizeof x->run->moment.secret, &number, sizeof number);
+    if (out == NULL || EVP_Digest(in, sizeof in, digest, &size, EVP_sha256(), NULL) != 1) {
+        x->is_full = true;
+        return TT_STR_NONE;
+    }
+    int head = prefix.len == 0 ? 0
+                               : snprintf(out, out_size, "%.*s-%llu.", TT_STR_ARG(prefix),
+                                          (unsigned long long)number);
+    TT_ASSERT(head >= 0 && (size_t)head + 48 < out_size);
+    return tt_str(out, (size_t)head + tt_hex_encode(digest, 24, out + head));
+}
+
+/* A limit of the definition in milliseconds; 0: none. */
+static uint64_t limit_of(struct asl_eval *e, const struct asl_thread *t, const char *field)
+{
+    int64_t seconds;
+    bool is_there;
+    return asl_number(e, t, field, &seconds, &is_there) ? (uint64_t)seconds * 1000 : 0;
+}
+
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
+static void schedule(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *input)
+{
+    struct tt_asl_task *task = asl_append(x, &x->tasks, sizeof *task);
+    yyjson_mut_val *details = asl_details(x);
+    struct tt_str type, name;
+    bool is_service = kind_of(resource_of(t), &type, &name) == SERVICE;
+    uint64_t now_ms = x->run->moment.now_ms;
+    if (task == NULL) {
+        return;
+    }
+    *task = (struct tt_asl_task){.number = t->job.number,
+                                 .state = t->at,
+                                 .resource = resource_of(t),
+                                 .token = t->job.token,
+                                 .input = input,
+                                 .deadline_ms = t->job.deadline_ms,
+                                 .heartbeat_ms = t->job.heartbeat_ms};
+    asl_put(x, details, is_service ? "parameters" : "input", input);
+    if (!is_service) {
+        asl_put_str(x, details, "resource", resource_of(t));
+    }
+    if (t->job.deadline_ms > 0) {
+        asl_put_u64(x, details, "timeoutInSeconds", (t->job.deadline_ms - now_ms) / 1000);
+    }
+    if (t->job.heartbeat_ms > 0) {
+        asl_put_u64(x, details, "heartbeatInSeconds", t->job.heartbeat_ms / 1000);
+    }
+    tell(x, t, SCHEDULED, details);
+    t->phase = ASL_TASK;
+    t->due_ms = earlier(t->job.deadline_ms, t->job.silent_ms);
+}
+
+void asl_run_task(struct asl_execution *x, struct asl_thread *t)
+{
+    struct asl_eval e;
+    uint64_t now_ms = x->run->moment.now_ms;
+    t->job = (struct asl_job){.number = ++x->task_count};
+    t->job.token = make_token(x, t->job.number);
+    asl_eval_init(x, t, &e);
+    e.input = asl_effective_input(&e, t);
+    if (e.input != NULL) {
+        uint64_t timeout_ms = limit_of(&e, t, "TimeoutSeconds");
+        t->job.heartbeat_ms = limit_of(&e, t, "HeartbeatSeconds");
+        t->job.deadline_ms = timeout_ms > 0 ? now_ms + timeout_ms : 0;
+        t->job.silent_ms = t->job.heartbeat_ms > 0 ? now_ms + t->job.heartbeat_ms : 0;
+    }
+    yyjson_mut_val *parameters = tt_json_member(t->state, TT_STR("Parameters"));
+    if (parameters != NULL && !asl_has_failed(&e)) {
+        e.input = asl_fill(&e, parameters);
+    }
+    e.field = t->at;
+    if (!asl_has_failed(&e) && x->run->has_resource != NULL &&
+        !x->run->has_resource(x->run->resources, resource_of(t))) {
+        (void)asl_fail(&e, ASL_RUNTIME, "The activity %.*s does not exist.",
+                       TT_STR_ARG(resource_of(t)));
+    }
+    if (asl_has_failed(&e) || !asl_fits(x, &e, e.input)) {
+        asl_raise_eval(x, t, &e);
+        return;
+    }
+    schedule(x, t, e.input);
+}
+
+/* ---- what comes back ---- */
+
+static void fail_task(struct asl_execution *x, struct asl_thread *t, enum news news,
+                      struct tt_str error, struct tt_str cause)
+{
+    yyjson_mut_val *details = asl_details(x);
+    asl_put_str(x, details, "error", error);
+    asl_put_str(x, details, "cause", news != TIMED_OUT ? cause : TT_STR_NONE);
+    tell(x, t, news, details);
+    asl_raise(x, t, error, cause);
+}
+
+/* Does an entry of Retry or Catch ask for this very error? */
+static bool is_named(const struct asl_thread *t, const char *list, const char *error)
+{
+    size_t i, count, n, names;
+    yyjson_mut_val *handler, *name;
+    bool found = false;
+    yyjson_mut_arr_foreach(tt_json_member(t->state, tt_str_c(list)), i, count, handler)
+    {
+        yyjson_mut_arr_foreach(tt_json_member(handler, TT_STR("ErrorEquals")), n, names, name)
+        {
+            found = found || tt_str_eq_c(tt_json_mut_str_of(name), error);
+        }
+    }
+    return found;
+}
+
+/* Silence too is States.Timeout, unless the state knows the name that only silence has. */
+void asl_task_due(struct asl_execution *x, struct asl_thread *t)
+{
+    bool is_late = t->job.deadline_ms > 0 && t->job.deadline_ms <= x->run->moment.now_ms;
+    const char *silence = "States.HeartbeatTimeout";
+    bool has_name = !is_late && (is_named(t, "Retry", silence) || is_named(t, "Catch", silence));
+    asl_cancel_task(x, t);
+    fail_task(x, t, TIMED_OUT, has_name ? tt_str_c(silence) : TT_STR("States.Timeout"), TT_STR(""));
+}
+
+void asl_cancel_task(struct asl_execution *x, struct asl_thread *t)
+{
+    uint64_t *number = asl_append(x, &x->cancelled, sizeof *number);
+    if (number != NULL) {
+        *number = t->job.number;
+    }
+}
+
+static int succeed(struct asl_execution *x, struct asl_thread *t, struct tt_str output,
+                   struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    struct tt_issues repeated; /* the last of equal members counts */
+    struct asl_eval e;
+    tt_issues_init(&repeated, x->arena);
+    int r = tt_json_parse(x->arena, output, TT_JSON_DUPLICATES_REPORT, &repeated, &doc, err);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "the output of task %llu", (unsigned long long)t->job.number);
+    }
+    yyjson_mut_val *result = yyjson_mut_doc_get_root(doc);
+    asl_eval_init(x, t, &e);
+    e.field = t->at;
+    if (!asl_fits(x, &e, result)) {
+        fail_task(x, t, FAILED, e.error, e.cause);
+        return TT_OK;
+    }
+    yyjson_mut_val *details = asl_details(x);
+    asl_put(x, details, "output", result);
+    tell(x, t, SUCCEEDED, details);
+    asl_leave(x, t, &e, result);
+    return TT_OK;
+}
+
+static void start(struct asl_execution *x, struct asl_thread *t, struct tt_str worker)
+{
+    struct tt_str type, name;
+    yyjson_mut_val *details = asl_details(x);
+    if (worker.len > 0 && kind_of(resource_of(t), &type, &name) == ACTIVITY) {
+        asl_put_str(x, details, "workerName", worker);
+    }
+    tell(x, t, STARTED, details);
+}
+
+/* output: what it was handed over with, JSON; "": not known. */
+static void submit(struct asl_execution *x, struct asl_thread *t, struct tt_str output)
+{
+    yyjson_mut_val *details = asl_details(x);
+    yyjson_mut_doc *doc = NULL;
+    if (output.len > 0 &&
+        tt_json_parse(x->arena, output, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) == TT_OK) {
+        asl_put(x, details, "output", yyjson_mut_doc_get_root(doc));
+    }
+    tell(x, t, SUBMITTED, details);
+}
+
+int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
+                    const struct tt_asl_signal *signal, struct tt_err *err)
+{
+    switch (signal->kind) {
+    case TT_ASL_TASK_STARTED:
+        start(x, t, signal->worker);
+        break;
+    case TT_ASL_TASK_SUBMITTED:
+        submit(x, t, signal->output);
+        break;
+    case TT_ASL_TASK_HEARTBEAT:
+        if (t->job.heartbeat_ms > 0) {
+            t->job.silent_ms = x->run->moment.now_ms + t->job.heartbeat_ms;
+            t->due_ms = earlier(t->job.deadline_ms, t->job.silent_ms);
+        }
+        break;
+    case TT_ASL_TASK_SUCCEEDED:
+        return succeed(x, t, signal->output, err);
+    case TT_ASL_TASK_FAILED:
+        fail_task(x, t, FAILED, signal->error, signal->cause);
+        break;
+    case TT_ASL_TIME:
+    case TT_ASL_STOP:
+    case TT_ASL_REDRIVE:
+        break;
+    }
+    return TT_OK;
+}

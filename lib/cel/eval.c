@@ -1,0 +1,558 @@
+/* Working out an expression: one function for each kind of node, found by its number.
+ *
+ * An error is a value that `&&`, `||` and the loops that look for one item can do without: what
+ * they know from the other parts counts. All others pass it on. Each step is counted, so that no
+ * expression takes longer than its run allows, whatever the objects are. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "lib/cel/node.h"
+
+static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret);
+
+int cel_fail(struct cel_run *run, const char *fmt, ...)
+{
+    char text[TT_ERR_MSG_SIZE];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, args); /* cut is fine */
+    va_end(args);
+    tt_err_init(&run->err);
+    return TT_FAIL(&run->err, TT_EINVALID, "%s", text);
+}
+
+int cel_no_overload(struct cel_run *run)
+{
+    return cel_fail(run, "no such overload");
+}
+
+int cel_full(struct cel_run *run)
+{
+    tt_err_init(&run->err);
+    return TT_FAIL(&run->err, TT_ETOOLARGE, "the expression needs too much memory");
+}
+
+int cel_spend(struct cel_run *run, uint64_t steps)
+{
+    if (*run->work <= steps) {
+        *run->work = 0;
+        tt_err_init(&run->err);
+        return TT_FAIL(&run->err, TT_ETOOLARGE, "operation cancelled: actual cost limit exceeded");
+    }
+    *run->work -= steps;
+    return TT_OK;
+}
+
+static int eval_truth(struct cel_run *run, const struct cel_node *node, bool *ret_truth)
+{
+    struct tt_cel_value value;
+    int r = eval(run, node, &value);
+    if (r == TT_OK && value.type != TT_CEL_BOOL) {
+        r = cel_no_overload(run);
+    }
+    *ret_truth = r == TT_OK && value.truth;
+    return r;
+}
+
+/* ---- values ---- */
+
+static int eval_literal(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    (void)run;
+    *ret = node->literal;
+    return TT_OK;
+}
+
+static int eval_name(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    *ret = run->slots[node->slot];
+    return ret->type == TT_CEL_FAILED ? cel_fail(run, "%.*s", TT_STR_ARG(ret->text)) : TT_OK;
+}
+
+/* All children as items; of a map they are keys and values in turn. */
+static int eval_items(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value *items = tt_arena_alloc(run->arena, (node->count + 1) * sizeof *items);
+    size_t count = 0;
+    if (items == NULL) {
+        return cel_full(run);
+    }
+    for (const struct cel_node *child = node->first; child != NULL; child = child->next) {
+        int r = eval(run, child, &items[count++]);
+        if (r) {
+            return r;
+        }
+    }
+    *ret = (struct tt_cel_value){
+        .type = node->op == CEL_MAP ? TT_CEL_MAP : TT_CEL_LIST, .items = items, .count = count};
+    return TT_OK;
+}
+
+static int eval_call(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value args;
+    int r = eval_items(run, node, &args);
+    return r ? r : node->function->call(run, args.items, args.count, ret);
+}
+
+/* ---- members ---- */
+
+static int make_optional(struct cel_run *run, const struct tt_cel_value *value, bool is_there,
+                         struct tt_cel_value *ret)
+{
+    struct tt_cel_value *kept = is_there ? tt_arena_alloc(run->arena, sizeof *kept) : NULL;
+    if (is_there && kept == NULL) {
+        return cel_full(run);
+    }
+    if (kept != NULL) {
+        *kept = *value;
+    }
+    *ret = (struct tt_cel_value){.type = TT_CEL_OPTIONAL, .items = kept, .count = is_there ? 1 : 0};
+    return TT_OK;
+}
+
+static int not_there(struct cel_run *run, const struct tt_cel_value *of,
+                     const struct tt_cel_value *key)
+{
+    if (of->type == TT_CEL_LIST) {
+        return cel_fail(run, "index out of bounds: %lld", (long long)key->i);
+    }
+    return key->type == TT_CEL_STRING
+               ? cel_fail(run, "no such key: %.*s", TT_STR_ARG(tt_str_head(key->text, 64)))
+               : cel_fail(run, "no such key");
+}
+
+/* What follows an optional value is optional, too. */
+static int find(struct cel_run *run, struct tt_cel_value of, const struct tt_cel_value *key,
+                bool is_optional, struct tt_cel_value *ret)
+{
+    struct tt_cel_value found = {.type = TT_CEL_NULL};
+    bool is_there = true;
+    if (of.type == TT_CEL_OPTIONAL) {
+        is_optional = true;
+        is_there = of.count > 0;
+        of = is_there ? *of.items : of;
+    }
+    int r = is_there ? cel_find(run, &of, key, &found, &is_there) : TT_OK;
+    if (r == TT_OK && found.type == TT_CEL_FAILED) {
+        return cel_fail(run, "%.*s", TT_STR_ARG(found.text));
+    }
+    if (r == TT_OK && is_optional) {
+        return make_optional(run, &found, is_there, ret);
+    }
+    *ret = found;
+    return r == TT_OK && !is_there ? not_there(run, &of, key) : r;
+}
+
+static int eval_select(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value of;
+    int r = eval(run, node->first, &of);
+    return r ? r : find(run, of, &node->literal, node->op == CEL_MAYBE_SELECT, ret);
+}
+
+static int eval_has(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value of, found = {.type = TT_CEL_NULL};
+    int r = eval(run, node->first, &of);
+    r = r ? r : find(run, of, &node->literal, true, &found);
+    *ret = cel_bool(r == TT_OK && found.count > 0);
+    return r;
+}
+
+static int eval_index(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value of, key;
+    int r = eval(run, node->first, &of);
+    r = r ? r : eval(run, node->last, &key);
+    return r ? r : find(run, of, &key, node->op == CEL_MAYBE_INDEX, ret);
+}
+
+/* ---- logic ---- */
+
+static int eval_not(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    bool truth;
+    int r = eval_truth(run, node->first, &truth);
+    *ret = cel_bool(!truth);
+    return r;
+}
+
+/* One part that decides is enough, whatever is wrong with the other. */
+static int eval_logic(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    bool deciding = node->op == CEL_OR;
+    bool left, right;
+    int r = eval_truth(run, node->first, &left);
+    if (r == TT_OK && left == deciding) {
+        *ret = cel_bool(deciding);
+        return TT_OK;
+    }
+    int other = eval_truth(run, node->last, &right);
+    bool is_decided = other == TT_OK && right == deciding;
+    *ret = cel_bool(is_decided ? deciding : !deciding);
+    return is_decided ? TT_OK : r ? r : other;
+}
+
+static int eval_if(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    bool truth;
+    int r = eval_truth(run, node->first, &truth);
+    return r ? r : eval(run, truth ? node->first->next : node->last, ret);
+}
+
+static int eval_equal(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value a, b;
+    bool is_equal = false;
+    int r = eval(run, node->first, &a);
+    r = r ? r : eval(run, node->last, &b);
+    r = r ? r : cel_equal(run, &a, &b, &is_equal);
+    *ret = cel_bool(is_equal == (node->op == CEL_EQUAL));
+    return r;
+}
+
+static int eval_order(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value a, b;
+    int order = 0;
+    int r = eval(run, node->first, &a);
+    r = r ? r : eval(run, node->last, &b);
+    r = r ? r : cel_spend(run, a.text.len / 64);
+    if (r) {
+        return r;
+    }
+    if (!cel_compare(&a, &b, &order)) {
+        *ret = cel_bool(false); /* NaN */
+        return cel_is_number(&a) && cel_is_number(&b) ? TT_OK : cel_no_overload(run);
+    }
+    *ret = cel_bool(node->op == CEL_LESS         ? order < 0
+                    : node->op == CEL_LESS_EQUAL ? order <= 0
+                    : node->op == CEL_GREATER    ? order > 0
+                                                 : order >= 0);
+    return TT_OK;
+}
+
+static int eval_in(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value item, of, other;
+    struct cel_cursor cursor;
+    bool is_in = false;
+    int r = eval(run, node->first, &item);
+    r = r ? r : eval(run, node->last, &of);
+    if (r == TT_OK && of.type == TT_CEL_MAP) {
+        r = cel_find(run, &of, &item, &other, &is_in);
+    } else if (r == TT_OK && of.type != TT_CEL_LIST) {
+        r = cel_no_overload(run);
+    } else if (r == TT_OK) {
+        cel_cursor_init(&cursor, &of);
+        while (r == TT_OK && !is_in && cel_next(&cursor, &other)) {
+            r = cel_equal(run, &item, &other, &is_in);
+        }
+    }
+    *ret = cel_bool(is_in);
+    return r;
+}
+
+/* ---- numbers ---- */
+
+static int overflow(struct cel_run *run, bool is_wrong, enum tt_cel_type type)
+{
+    return is_wrong
+               ? cel_fail(run, "%s overflow", type == TT_CEL_INT ? "integer" : "unsigned integer")
+               : TT_OK;
+}
+
+static int calculate_ints(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
+                          const struct tt_cel_value *b, struct tt_cel_value *ret)
+{
+    bool is_wrong = (op == CEL_DIVIDE || op == CEL_MODULO) && a->i == INT64_MIN && b->i == -1;
+    ret->type = TT_CEL_INT;
+    if (op == CEL_ADD) {
+        is_wrong = __builtin_add_overflow(a->i, b->i, &ret->i);
+    } else if (op == CEL_SUBTRACT) {
+        is_wrong = __builtin_sub_overflow(a->i, b->i, &ret->i);
+    } else if (op == CEL_MULTIPLY) {
+        is_wrong = __builtin_mul_overflow(a->i, b->i, &ret->i);
+    } else if (!is_wrong) {
+        ret->i = op == CEL_DIVIDE ? a->i / b->i : a->i % b->i;
+    }
+    return overflow(run, is_wrong, TT_CEL_INT);
+}
+
+static int calculate_uints(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
+                           const struct tt_cel_value *b, struct tt_cel_value *ret)
+{
+    bool is_wrong = false;
+    ret->type = TT_CEL_UINT;
+    if (op == CEL_ADD) {
+        is_wrong = __builtin_add_overflow(a->u, b->u, &ret->u);
+    } else if (op == CEL_SUBTRACT) {
+        is_wrong = __builtin_sub_overflow(a->u, b->u, &ret->u);
+    } else if (op == CEL_MULTIPLY) {
+        is_wrong = __builtin_mul_overflow(a->u, b->u, &ret->u);
+    } else {
+        ret->u = op == CEL_DIVIDE ? a->u / b->u : a->u % b->u;
+    }
+    return overflow(run, is_wrong, TT_CEL_UINT);
+}
+
+static int calculate_doubles(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
+                             const struct tt_cel_value *b, struct tt_cel_value *ret)
+{
+    ret->type = TT_CEL_DOUBLE;
+    ret->d = op == CEL_ADD        ? a->d + b->d
+             : op == CEL_SUBTRACT ? a->d - b->d
+             : op == CEL_MULTIPLY ? a->d * b->d
+                                  : a->d / b->d;
+    return op == CEL_MODULO ? cel_no_overload(run) : TT_OK;
+}
+
+static int join(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
+                struct tt_cel_value *ret)
+{
+    size_t size = a->text.len + b->text.len;
+    char *text = tt_arena_alloc(run->arena, size + 1);
+    if (text == NULL) {
+        return cel_full(run);
+    }
+    if (a->text.len > 0) {
+        memcpy(text, a->text.ptr, a->text.len);
+    }
+    if (b->text.len > 0) {
+        memcpy(text + a->text.len, b->text.ptr, b->text.len);
+    }
+    *ret = (struct tt_cel_value){.type = a->type, .text = tt_str(text, size)};
+    return cel_spend(run, size / 64);
+}
+
+static int join_lists(struct cel_run *run, const struct tt_cel_value *a,
+                      const struct tt_cel_value *b, struct tt_cel_value *ret)
+{
+    size_t count = cel_count(a) + cel_count(b), filled = 0;
+    struct tt_cel_value *items = tt_arena_alloc(run->arena, (count + 1) * sizeof *items);
+    const struct tt_cel_value *parts[] = {a, b};
+    if (items == NULL) {
+        return cel_full(run);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        struct cel_cursor cursor;
+        cel_cursor_init(&cursor, parts[i]);
+        while (filled < count && cel_next(&cursor, &items[filled])) {
+            filled++;
+        }
+    }
+    *ret = (struct tt_cel_value){.type = TT_CEL_LIST, .items = items, .count = filled};
+    return cel_spend(run, count);
+}
+
+static int join_any(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
+                    struct tt_cel_value *ret)
+{
+    if (a->type == TT_CEL_STRING || a->type == TT_CEL_BYTES) {
+        return join(run, a, b, ret);
+    }
+    return a->type == TT_CEL_LIST ? join_lists(run, a, b, ret) : cel_no_overload(run);
+}
+
+static int calculate(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
+                     const struct tt_cel_value *b, struct tt_cel_value *ret)
+{
+    bool is_quotient = op == CEL_DIVIDE || op == CEL_MODULO;
+    if (a->type != b->type) {
+        return cel_no_overload(run);
+    }
+    if (is_quotient && a->type != TT_CEL_DOUBLE && cel_is_number(b) && b->u == 0) {
+        return cel_fail(run, op == CEL_DIVIDE ? "division by zero" : "modulus by zero");
+    }
+    return a->type == TT_CEL_INT      ? calculate_ints(run, op, a, b, ret)
+           : a->type == TT_CEL_UINT   ? calculate_uints(run, op, a, b, ret)
+           : a->type == TT_CEL_DOUBLE ? calculate_doubles(run, op, a, b, ret)
+           : op == CEL_ADD            ? join_any(run, a, b, ret)
+                                      : cel_no_overload(run);
+}
+
+static int eval_arithmetic(struct cel_run *run, const struct cel_node *node,
+                           struct tt_cel_value *ret)
+{
+    struct tt_cel_value a, b, result = {.type = TT_CEL_NULL};
+    int r = eval(run, node->first, &a);
+    r = r ? r : eval(run, node->last, &b);
+    r = r ? r : calculate(run, node->op, &a, &b, &result);
+    *ret = result;
+    return r;
+}
+
+static int eval_negate(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value value;
+    int r = eval(run, node->first, &value);
+    if (r == TT_OK && value.type == TT_CEL_DOUBLE) {
+        *ret = (struct tt_cel_value){.type = TT_CEL_DOUBLE, .d = -value.d};
+        return TT_OK;
+    }
+    const struct tt_cel_value zero = cel_int(0);
+    *ret = zero; /* all of it: functions look at a value's text before its type */
+    return r                          ? r
+           : value.type == TT_CEL_INT ? calculate_ints(run, CEL_SUBTRACT, &zero, &value, ret)
+                                      : cel_no_overload(run);
+}
+
+/* ---- loops ---- */
+
+static int begin_loop(struct cel_run *run, const struct cel_node *node, struct cel_cursor *cursor)
+{
+    struct tt_cel_value range;
+    int r = eval(run, node->first, &range);
+    if (r == TT_OK && range.type != TT_CEL_LIST && range.type != TT_CEL_MAP) {
+        r = cel_no_overload(run);
+    }
+    if (r == TT_OK) {
+        cel_cursor_init(cursor, &range);
+    }
+    return r;
+}
+
+/* all, exists: one item that decides is enough. */
+static int eval_search(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    bool deciding = node->op == CEL_EXISTS;
+    struct cel_cursor cursor;
+    int r = begin_loop(run, node, &cursor), failed = TT_OK;
+    while (r == TT_OK && cel_next(&cursor, &run->slots[node->slot])) {
+        bool truth;
+        int here = eval_truth(run, node->last, &truth);
+        if (here == TT_OK && truth == deciding) {
+            *ret = cel_bool(deciding);
+            return TT_OK;
+        }
+        failed = here ? here : failed;
+        r = here == TT_ETOOLARGE ? here : TT_OK;
+    }
+    *ret = cel_bool(!deciding);
+    return r ? r : failed;
+}
+
+static int eval_exists_one(struct cel_run *run, const struct cel_node *node,
+                           struct tt_cel_value *ret)
+{
+    struct cel_cursor cursor;
+    size_t count = 0;
+    int r = begin_loop(run, node, &cursor);
+    while (r == TT_OK && cel_next(&cursor, &run->slots[node->slot])) {
+        bool truth;
+        r = eval_truth(run, node->last, &truth);
+        count += truth ? 1 : 0;
+    }
+    *ret = cel_bool(count == 1);
+    return r;
+}
+
+/* filter(x, which), map(x, value), map(x, which, value) */
+static int eval_list_of(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    const struct cel_node *which =
+        node->op == CEL_FILTER || node->count == 3 ? node->first->next : NULL;
+    const struct cel_node *value = node->op == CEL_MAPPED ? node->last : NULL;
+    struct cel_cursor cursor;
+    int r = begin_loop(run, node, &cursor);
+    if (r) {
+        return r;
+    }
+    size_t room = cel_count(&cursor.of), count = 0;
+    struct tt_cel_value *items = tt_arena_alloc(run->arena, (room + 1) * sizeof *items);
+    if (items == NULL) {
+        return cel_full(run);
+    }
+    while (r == TT_OK && count < room && cel_next(&cursor, &run->slots[node->slot])) {
+        bool is_wanted = true;
+        r = which != NULL ? eval_truth(run, which, &is_wanted) : TT_OK;
+        if (r == TT_OK && is_wanted) {
+            items[count] = run->slots[node->slot];
+            r = value != NULL ? eval(run, value, &items[count]) : TT_OK;
+            count++;
+        }
+    }
+    *ret = (struct tt_cel_value){.type = TT_CEL_LIST, .items = items, .count = count};
+    return r;
+}
+
+/* optMap, optFlatMap: of no value there is none. */
+static int eval_maybe_mapped(struct cel_run *run, const struct cel_node *node,
+                             struct tt_cel_value *ret)
+{
+    struct tt_cel_value of, made = {.type = TT_CEL_NULL};
+    int r = eval(run, node->first, &of);
+    if (r || of.type != TT_CEL_OPTIONAL || of.count == 0) {
+        *ret = of;
+        return r || of.type == TT_CEL_OPTIONAL ? r : cel_no_overload(run);
+    }
+    run->slots[node->slot] = *of.items;
+    r = eval(run, node->last, &made);
+    if (r || node->op == CEL_MAYBE_MAPPED) {
+        return r ? r : make_optional(run, &made, true, ret);
+    }
+    *ret = made;
+    return made.type == TT_CEL_OPTIONAL ? TT_OK : cel_no_overload(run);
+}
+
+/* ---- all of them ---- */
+
+static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    static int (*const by_op[CEL_OPS])(struct cel_run *, const struct cel_node *,
+                                       struct tt_cel_value *) = {
+        [CEL_LITERAL] = eval_literal,
+        [CEL_NAME] = eval_name,
+        [CEL_SELECT] = eval_select,
+        [CEL_HAS] = eval_has,
+        [CEL_MAYBE_SELECT] = eval_select,
+        [CEL_INDEX] = eval_index,
+        [CEL_MAYBE_INDEX] = eval_index,
+        [CEL_LIST] = eval_items,
+        [CEL_MAP] = eval_items,
+        [CEL_NOT] = eval_not,
+        [CEL_NEGATE] = eval_negate,
+        [CEL_AND] = eval_logic,
+        [CEL_OR] = eval_logic,
+        [CEL_IF] = eval_if,
+        [CEL_EQUAL] = eval_equal,
+        [CEL_DIFFERENT] = eval_equal,
+        [CEL_LESS] = eval_order,
+        [CEL_LESS_EQUAL] = eval_order,
+        [CEL_GREATER] = eval_order,
+        [CEL_GREATER_EQUAL] = eval_order,
+        [CEL_IN] = eval_in,
+        [CEL_ADD] = eval_arithmetic,
+        [CEL_SUBTRACT] = eval_arithmetic,
+        [CEL_MULTIPLY] = eval_arithmetic,
+        [CEL_DIVIDE] = eval_arithmetic,
+        [CEL_MODULO] = eval_arithmetic,
+        [CEL_CALL] = eval_call,
+        [CEL_ALL] = eval_search,
+        [CEL_EXISTS] = eval_search,
+        [CEL_EXISTS_ONE] = eval_exists_one,
+        [CEL_FILTER] = eval_list_of,
+        [CEL_MAPPED] = eval_list_of,
+        [CEL_MAYBE_MAPPED] = eval_maybe_mapped,
+        [CEL_MAYBE_FLAT] = eval_maybe_mapped,
+    };
+    int r = cel_spend(run, 1);
+    return r ? r : by_op[node->op](run, node, ret);
+}
+
+int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *given,
+                struct tt_cel_value *ret_value, struct tt_err *err)
+{
+    struct cel_run run = {.arena = given->arena, .work = given->work};
+    run.slots = tt_arena_alloc(given->arena, (cel->slot_count + 1) * sizeof *run.slots);
+    if (run.slots == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the expression needs too much memory");
+    }
+    memset(run.slots, 0, (cel->slot_count + 1) * sizeof *run.slots);
+    if (cel->given_count > 0) {
+        memcpy(run.slots, given->values, cel->given_count * sizeof *run.slots);
+    }
+    int r = eval(&run, cel->root, ret_value);
+    return r ? TT_FAIL(err, r, "%s", tt_err_cause(&run.err)) : TT_OK;
+}

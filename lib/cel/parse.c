@@ -1,0 +1,646 @@
+/* Reading an expression, by recursive descent:
+ *
+ *   either  := binary ('?' binary ':' either)?
+ *   binary  := unary (operator binary)*         (by the operators' levels, from the left)
+ *   unary   := ('!' | '-')* member
+ *   member  := primary ('.' name | '.' name '(' … ')' | '[' either ']')*
+ *   primary := literal | name | name '(' … ')' | '(' either ')' | '[' … ']' | '{' … '}'
+ *
+ * Names are resolved while they are read: a variable becomes a place in the run, a function its
+ * row. Failure modes: what is not known is refused by name, never guessed at. */
+#include <stdio.h>
+
+#include "lib/cel/node.h"
+#include "lib/cel/token.h"
+
+enum { TEXT_SIZE_MAX = 64 << 10, ARGUMENTS_MAX = 16 };
+
+/* The variable of a loop that is being read. */
+struct scope {
+    const struct scope *outer; /* NULL: the outermost loop */
+    struct tt_str name;        /* hides outer ones and those given */
+    size_t slot;               /* in a run */
+};
+struct parser {
+    struct cel_reader reader;         /* what follows the token */
+    struct cel_token token;           /* the next to be read */
+    struct tt_arena *arena;           /* of nodes */
+    const struct tt_cel_names *names; /* given */
+    const struct scope *scope;        /* NULL: in no loop */
+    size_t loops;                     /* that we are in */
+    size_t slot_count;                /* the most that are needed at a time */
+    unsigned depth;                   /* of calls */
+    struct tt_err *err;               /* may be NULL */
+};
+
+static int read_either(struct parser *p, struct cel_node **ret);
+
+/* As Kubernetes names a place: "ERROR: <input>:1:4: …". */
+static int fail_as(struct parser *p, int code, size_t at, const char *why, struct tt_str what)
+{
+    size_t line = 1, column = 1;
+    for (size_t i = 0; i < at && i < p->reader.text.len; i++) {
+        bool is_end = p->reader.text.ptr[i] == '\n';
+        line += is_end ? 1 : 0;
+        column = is_end ? 1 : column + 1;
+    }
+    what = tt_str_head(what, 64);
+    return TT_FAIL(p->err, code, "ERROR: <input>:%zu:%zu: %s%s%.*s%s", line, column, why,
+                   what.len > 0 ? " '" : "", TT_STR_ARG(what), what.len > 0 ? "'" : "");
+}
+
+static int fail_at(struct parser *p, size_t at, const char *why, struct tt_str what)
+{
+    return fail_as(p, TT_EINVALID, at, why, what);
+}
+
+static int fail(struct parser *p, const char *why, struct tt_str what)
+{
+    return fail_at(p, p->token.at, why, what);
+}
+
+static int unexpected(struct parser *p)
+{
+    bool is_end = p->token.kind == CEL_TOKEN_END;
+    return fail(p, is_end ? "Syntax error: unexpected end" : "Syntax error: unexpected input",
+                is_end ? TT_STR("") : p->token.text);
+}
+
+static int next(struct parser *p)
+{
+    int r = cel_token_read(&p->reader, &p->token);
+    return r ? fail(p, p->reader.why, TT_STR("")) : TT_OK;
+}
+
+static bool is_sign(const struct parser *p, const char *sign)
+{
+    return p->token.kind == CEL_TOKEN_SIGN && tt_str_eq_c(p->token.text, sign);
+}
+
+static int expect(struct parser *p, const char *sign)
+{
+    return is_sign(p, sign) ? next(p) : unexpected(p);
+}
+
+/* ---- nodes ---- */
+
+static int node_new(struct parser *p, enum cel_op op, struct cel_node **ret)
+{
+    *ret = tt_arena_alloc(p->arena, sizeof **ret);
+    if (*ret == NULL) {
+        return TT_FAIL(p->err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
+    }
+    **ret = (struct cel_node){.op = op, .depth = 1};
+    return TT_OK;
+}
+
+static int add(struct parser *p, struct cel_node *parent, struct cel_node *child)
+{
+    TT_ASSERT(parent != NULL && child != NULL);
+    if (parent->last != NULL) {
+        parent->last->next = child;
+    } else {
+        parent->first = child;
+    }
+    parent->last = child;
+    parent->count++;
+    parent->depth = child->depth >= parent->depth ? child->depth + 1 : parent->depth;
+    return parent->depth <= CEL_DEPTH_MAX
+               ? TT_OK
+               : fail(p, "expression recursion limit exceeded", TT_STR(""));
+}
+
+/* *node becomes the first child of a new one. */
+static int wrap(struct parser *p, enum cel_op op, struct cel_node **node)
+{
+    struct cel_node *child = *node;
+    int r = node_new(p, op, node);
+    return r ? r : add(p, *node, child);
+}
+
+/* either, as another child */
+static int read_child(struct parser *p, struct cel_node *parent)
+{
+    struct cel_node *child = NULL;
+    if (is_sign(p, "?") && (parent->op == CEL_LIST || parent->op == CEL_MAP)) {
+        return fail_as(p, TT_ENOTFOUND, p->token.at, "optional entries are not supported",
+                       TT_STR(""));
+    }
+    int r = read_either(p, &child);
+    return r ? r : add(p, parent, child);
+}
+
+/* either (',' either)*, up to the sign `end`, which is taken, too; a comma may precede it. */
+static int read_children(struct parser *p, struct cel_node *parent, const char *end)
+{
+    int r = TT_OK;
+    bool has_more = !is_sign(p, end);
+    while (r == TT_OK && has_more) {
+        r = read_child(p, parent);
+        has_more = r == TT_OK && is_sign(p, ",");
+        r = has_more ? next(p) : r;
+        has_more = has_more && !is_sign(p, end);
+    }
+    return r ? r : expect(p, end);
+}
+
+/* ---- names ---- */
+
+static bool find_variable(const struct parser *p, struct tt_str name, size_t *ret_slot)
+{
+    for (const struct scope *scope = p->scope; scope != NULL; scope = scope->outer) {
+        if (tt_str_eq(scope->name, name)) {
+            *ret_slot = scope->slot;
+            return true;
+        }
+    }
+    for (size_t i = 0; i < p->names->count; i++) {
+        if (tt_str_eq(p->names->items[i], name)) {
+            *ret_slot = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* As in type(x) == string. */
+static bool is_type_name(struct tt_str name)
+{
+    for (int type = TT_CEL_NULL; type <= TT_CEL_TYPE; type++) {
+        if (tt_str_eq_c(name, cel_type_name((enum tt_cel_type)type))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int unknown(struct parser *p, size_t at, struct tt_str name)
+{
+    char text[128];
+    (void)snprintf(text, sizeof text, "undeclared reference to '%.*s' (in container '')",
+                   TT_STR_ARG(tt_str_head(name, 64)));
+    return fail_as(p, cel_is_elsewhere(name) ? TT_ENOTFOUND : TT_EINVALID, at, text, TT_STR(""));
+}
+
+/* call: a node with its arguments. */
+static int resolve(struct parser *p, size_t at, struct tt_str name, bool is_method,
+                   struct cel_node *call)
+{
+    bool is_known = false;
+    if (call->count > ARGUMENTS_MAX) {
+        return fail_at(p, at, "too many arguments", TT_STR(""));
+    }
+    call->function = cel_function(name, is_method, call->count, &is_known);
+    if (!is_known) {
+        return unknown(p, at, name);
+    }
+    if (call->function == NULL) {
+        return fail_at(p, at, "found no matching overload for", name);
+    }
+    return call->function->call != NULL
+               ? TT_OK
+               : fail_as(p, TT_ENOTFOUND, at, "this overload is not supported:", name);
+}
+
+/* ---- macros ---- */
+
+static int read_has(struct parser *p, struct cel_node **ret)
+{
+    size_t at = p->token.at;
+    int r = next(p);
+    r = r ? r : read_either(p, ret);
+    if (r == TT_OK && (*ret)->op != CEL_SELECT) {
+        return fail_at(p, at, "invalid argument to has() macro", TT_STR(""));
+    }
+    if (r == TT_OK) {
+        (*ret)->op = CEL_HAS;
+    }
+    return r ? r : expect(p, ")");
+}
+
+static bool find_loop(struct tt_str name, enum cel_op *ret_op)
+{
+    static const struct {
+        const char *name; /* of the macro */
+        enum cel_op op;   /* what it becomes */
+    } loops[] = {{"all", CEL_ALL},
+                 {"exists", CEL_EXISTS},
+                 {"exists_one", CEL_EXISTS_ONE},
+                 {"existsOne", CEL_EXISTS_ONE},
+                 {"filter", CEL_FILTER},
+                 {"optMap", CEL_MAYBE_MAPPED},
+                 {"optFlatMap", CEL_MAYBE_FLAT},
+                 {"map", CEL_MAPPED}};
+    for (size_t i = 0; i < sizeof loops / sizeof loops[0]; i++) {
+        if (tt_str_eq_c(name, loops[i].name)) {
+            *ret_op = loops[i].op;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* of.all(NAME, NAME, …: the first name and its comma were read. */
+static bool has_two_variables(const struct parser *p, enum cel_op op)
+{
+    struct cel_reader ahead = p->reader;
+    struct cel_token token;
+    return op >= CEL_ALL && op <= CEL_EXISTS_ONE && p->token.kind == CEL_TOKEN_NAME &&
+           cel_token_read(&ahead, &token) == TT_OK && token.kind == CEL_TOKEN_SIGN &&
+           tt_str_eq_c(token.text, ",");
+}
+
+/* of.all(NAME, …: *node is `of`, the token NAME. */
+static int read_loop(struct parser *p, enum cel_op op, struct cel_node **node)
+{
+    size_t at = p->token.at;
+    struct scope scope = {
+        .outer = p->scope, .name = p->token.text, .slot = p->names->count + p->loops};
+    if (p->token.kind != CEL_TOKEN_NAME) {
+        return fail(p, "argument must be a simple name", TT_STR(""));
+    }
+    int r = next(p);
+    r = r ? r : expect(p, ",");
+    if (r == TT_OK && has_two_variables(p, op)) {
+        return fail_as(p, TT_ENOTFOUND, at, "loops with two variables are not supported",
+                       TT_STR(""));
+    }
+    r = r ? r : wrap(p, op, node);
+    if (r) {
+        return r;
+    }
+    (*node)->slot = scope.slot;
+    p->scope = &scope;
+    p->loops++;
+    p->slot_count = scope.slot + 1 > p->slot_count ? scope.slot + 1 : p->slot_count;
+    r = read_children(p, *node, ")");
+    p->loops--;
+    p->scope = scope.outer;
+    if (r == TT_OK && (*node)->count != 2 && !(op == CEL_MAPPED && (*node)->count == 3)) {
+        return fail_at(p, at, "found no matching overload for this macro", TT_STR(""));
+    }
+    return r;
+}
+
+/* ---- primary ---- */
+
+static int read_literal(struct parser *p, struct tt_cel_value value, struct cel_node **ret)
+{
+    int r = node_new(p, CEL_LITERAL, ret);
+    if (r == TT_OK) {
+        (*ret)->literal = value;
+    }
+    return r ? r : next(p);
+}
+
+static int read_int(struct parser *p, bool is_negative, struct cel_node **ret)
+{
+    uint64_t number = p->token.number;
+    if (number > (uint64_t)INT64_MAX + (is_negative ? 1 : 0)) {
+        return fail(p, "invalid int literal", TT_STR(""));
+    }
+    int64_t value = is_negative ? (int64_t)(0 - number) : (int64_t)number;
+    return read_literal(p, cel_int(value), ret);
+}
+
+static int read_map(struct parser *p, struct cel_node *map)
+{
+    int r = TT_OK;
+    bool has_more = !is_sign(p, "}");
+    while (r == TT_OK && has_more) {
+        r = read_child(p, map);
+        r = r ? r : expect(p, ":");
+        r = r ? r : read_child(p, map);
+        has_more = r == TT_OK && is_sign(p, ",");
+        r = has_more ? next(p) : r;
+        has_more = has_more && !is_sign(p, "}");
+    }
+    return r ? r : expect(p, "}");
+}
+
+/* optional.of: the one library whose functions have a prefix. The name was read, a '.' follows. */
+static int read_prefixed(struct parser *p, struct tt_str prefix, struct tt_str *ret_name)
+{
+    int r = next(p);
+    const char *name = tt_arena_printf(p->arena, "%.*s.%.*s", TT_STR_ARG(prefix),
+                                       TT_STR_ARG(tt_str_head(p->token.text, 64)));
+    *ret_name = tt_str_c(name ? name : "");
+    return r ? r : next(p);
+}
+
+/* name '(' … ')': the name was read. */
+static int read_call(struct parser *p, struct tt_str name, size_t at, struct cel_node **ret)
+{
+    if (tt_str_eq_c(name, "has")) {
+        return read_has(p, ret);
+    }
+    int r = next(p);
+    r = r ? r : node_new(p, CEL_CALL, ret);
+    r = r ? r : read_children(p, *ret, ")");
+    return r ? r : resolve(p, at, name, false, *ret);
+}
+
+/* A variable, or the name of a type: it was read. */
+static int read_plain_name(struct parser *p, struct tt_str name, size_t at, struct cel_node **ret)
+{
+    size_t slot = 0;
+    bool is_variable = find_variable(p, name, &slot);
+    if (!is_variable && !is_type_name(name)) {
+        return unknown(p, at, name);
+    }
+    int r = node_new(p, is_variable ? CEL_NAME : CEL_LITERAL, ret);
+    if (r == TT_OK) {
+        (*ret)->slot = slot;
+        (*ret)->literal = (struct tt_cel_value){.type = TT_CEL_TYPE, .text = name};
+    }
+    return r;
+}
+
+static int read_name(struct parser *p, struct cel_node **ret)
+{
+    struct tt_str name = p->token.text;
+    size_t at = p->token.at, slot;
+    if (tt_str_eq_c(name, "true") || tt_str_eq_c(name, "false")) {
+        return read_literal(p, cel_bool(name.len == 4), ret);
+    }
+    if (tt_str_eq_c(name, "null")) {
+        return read_literal(p, tt_cel_json(NULL), ret);
+    }
+    int r = next(p);
+    bool has_prefix = r == TT_OK && tt_str_eq_c(name, "optional") && is_sign(p, ".") &&
+                      !find_variable(p, name, &slot);
+    r = has_prefix ? read_prefixed(p, name, &name) : r;
+    return r                 ? r
+           : is_sign(p, "(") ? read_call(p, name, at, ret)
+                             : read_plain_name(p, name, at, ret);
+}
+
+static int read_brackets(struct parser *p, struct cel_node **ret)
+{
+    bool is_list = is_sign(p, "["), is_map = is_sign(p, "{");
+    if (!is_list && !is_map && !is_sign(p, "(")) {
+        return unexpected(p);
+    }
+    int r = next(p);
+    if (is_list || is_map) {
+        r = r ? r : node_new(p, is_list ? CEL_LIST : CEL_MAP, ret);
+        return r ? r : is_list ? read_children(p, *ret, "]") : read_map(p, *ret);
+    }
+    r = r ? r : read_either(p, ret);
+    return r ? r : expect(p, ")");
+}
+
+static int read_primary(struct parser *p, struct cel_node **ret)
+{
+    struct tt_cel_value value = {.text = p->token.text};
+    switch (p->token.kind) {
+    case CEL_TOKEN_NAME:
+        return read_name(p, ret);
+    case CEL_TOKEN_INT:
+        return read_int(p, false, ret);
+    case CEL_TOKEN_UINT:
+        value = (struct tt_cel_value){.type = TT_CEL_UINT, .u = p->token.number};
+        return read_literal(p, value, ret);
+    case CEL_TOKEN_DOUBLE:
+        value = (struct tt_cel_value){.type = TT_CEL_DOUBLE, .d = p->token.real};
+        return read_literal(p, value, ret);
+    case CEL_TOKEN_STRING:
+        value.type = TT_CEL_STRING;
+        return read_literal(p, value, ret);
+    case CEL_TOKEN_BYTES:
+        value.type = TT_CEL_BYTES;
+        return read_literal(p, value, ret);
+    case CEL_TOKEN_SIGN:
+        return read_brackets(p, ret);
+    case CEL_TOKEN_END:
+        break;
+    }
+    return unexpected(p);
+}
+
+/* ---- member ---- */
+
+static int read_method(struct parser *p, struct tt_str name, size_t at, struct cel_node **node)
+{
+    enum cel_op loop;
+    int r = next(p);
+    if (r == TT_OK && find_loop(name, &loop)) {
+        return read_loop(p, loop, node);
+    }
+    if (r == TT_OK && cel_is_elsewhere(name)) { /* its arguments may name variables of its own */
+        return unknown(p, at, name);
+    }
+    r = r ? r : wrap(p, CEL_CALL, node);
+    r = r ? r : read_children(p, *node, ")");
+    return r ? r : resolve(p, at, name, true, *node);
+}
+
+/* The word between the underscores of __word__; "": it is none that CEL keeps for itself. */
+static struct tt_str reserved_word(struct tt_str name)
+{
+    static const char *const words[] = {
+        "true",     "false",   "null",      "in",       "as",  "break",  "const",
+        "continue", "else",    "for",       "function", "if",  "import", "let",
+        "loop",     "package", "namespace", "return",   "var", "void",   "while"};
+    struct tt_str word =
+        name.len > 4 ? tt_str_head(tt_str_skip(name, 2), name.len - 4) : TT_STR("");
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (tt_str_eq_c(word, words[i]) && tt_str_starts(name, TT_STR("__")) &&
+            tt_str_ends(name, TT_STR("__"))) {
+            return word;
+        }
+    }
+    return TT_STR("");
+}
+
+/* The field that a name stands for, as Kubernetes writes those that are no names of CEL. */
+static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *ret_field)
+{
+    static const struct {
+        const char *text; /* in the expression */
+        const char *as;   /* in the field */
+    } signs[] = {
+        {"__underscores__", "__"}, {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}};
+    struct tt_str word = reserved_word(name);
+    TT_AUTO_BUF struct tt_buf field;
+    tt_buf_init(&field, TEXT_SIZE_MAX);
+    *ret_field = word.len > 0 ? word : name;
+    if (word.len > 0 || tt_str_find_str(name, TT_STR("__")) < 0) {
+        return TT_OK;
+    }
+    while (name.len > 0) {
+        size_t i = 0, count = sizeof signs / sizeof signs[0];
+        while (i < count && !tt_str_starts(name, tt_str_c(signs[i].text))) {
+            i++;
+        }
+        tt_buf_str(&field, i < count ? tt_str_c(signs[i].as) : tt_str_head(name, 1));
+        name = tt_str_skip(name, i < count ? strlen(signs[i].text) : 1);
+    }
+    const char *copy = tt_arena_strndup(p->arena, field.ptr, field.len);
+    *ret_field = tt_str(copy, field.len);
+    return copy != NULL
+               ? TT_OK
+               : TT_FAIL(p->err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
+}
+
+/* Behind the '.'. */
+static int read_select(struct parser *p, struct cel_node **node)
+{
+    bool is_optional = is_sign(p, "?");
+    int r = is_optional ? next(p) : TT_OK;
+    struct tt_str name = p->token.text;
+    size_t at = p->token.at;
+    if (r == TT_OK && p->token.kind != CEL_TOKEN_NAME) {
+        return unexpected(p);
+    }
+    r = r ? r : next(p);
+    if (r == TT_OK && !is_optional && is_sign(p, "(")) {
+        return read_method(p, name, at, node);
+    }
+    r = r ? r : read_field_name(p, name, &name);
+    r = r ? r : wrap(p, is_optional ? CEL_MAYBE_SELECT : CEL_SELECT, node);
+    if (r == TT_OK) {
+        (*node)->literal = tt_cel_text(name);
+    }
+    return r;
+}
+
+/* Behind the '['. */
+static int read_index(struct parser *p, struct cel_node **node)
+{
+    bool is_optional = is_sign(p, "?");
+    int r = is_optional ? next(p) : TT_OK;
+    r = r ? r : wrap(p, is_optional ? CEL_MAYBE_INDEX : CEL_INDEX, node);
+    r = r ? r : read_child(p, *node);
+    return r ? r : expect(p, "]");
+}
+
+static int read_member(struct parser *p, struct cel_node **ret)
+{
+    int r = read_primary(p, ret);
+    while (r == TT_OK && (is_sign(p, ".") || is_sign(p, "["))) {
+        bool is_select = is_sign(p, ".");
+        r = next(p);
+        r = r ? r : is_select ? read_select(p, ret) : read_index(p, ret);
+    }
+    return r;
+}
+
+/* ---- operators ---- */
+
+static int read_unary(struct parser *p, struct cel_node **ret)
+{
+    bool is_not = is_sign(p, "!");
+    if (!is_not && !is_sign(p, "-")) {
+        return read_member(p, ret);
+    }
+    if (++p->depth > CEL_DEPTH_MAX) {
+        return fail(p, "expression recursion limit exceeded", TT_STR(""));
+    }
+    int r = next(p);
+    if (r == TT_OK && !is_not && p->token.kind == CEL_TOKEN_INT) {
+        r = read_int(p, true, ret); /* the smallest int has no positive sibling */
+    } else {
+        r = r ? r : read_unary(p, ret);
+        r = r ? r : wrap(p, is_not ? CEL_NOT : CEL_NEGATE, ret);
+    }
+    p->depth--;
+    return r;
+}
+
+struct infix {
+    const char *text; /* static */
+    enum cel_op op;   /* what it does */
+    unsigned level;   /* higher ones bind closer */
+};
+
+static const struct infix *find_operator(const struct parser *p, unsigned level)
+{
+    static const struct infix operators[] = {
+        {"||", CEL_OR, 1},        {"&&", CEL_AND, 2},           {"==", CEL_EQUAL, 3},
+        {"!=", CEL_DIFFERENT, 3}, {"<", CEL_LESS, 3},           {"<=", CEL_LESS_EQUAL, 3},
+        {">", CEL_GREATER, 3},    {">=", CEL_GREATER_EQUAL, 3}, {"in", CEL_IN, 3},
+        {"+", CEL_ADD, 4},        {"-", CEL_SUBTRACT, 4},       {"*", CEL_MULTIPLY, 5},
+        {"/", CEL_DIVIDE, 5},     {"%", CEL_MODULO, 5}};
+    bool is_word = p->token.kind == CEL_TOKEN_NAME;
+    if (!is_word && p->token.kind != CEL_TOKEN_SIGN) {
+        return NULL;
+    }
+    for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++) {
+        if (operators[i].level >= level && tt_str_eq_c(p->token.text, operators[i].text)) {
+            return &operators[i];
+        }
+    }
+    return NULL;
+}
+
+static int read_binary(struct parser *p, unsigned level, struct cel_node **ret)
+{
+    const struct infix *found;
+    int r = read_unary(p, ret);
+    while (r == TT_OK && (found = find_operator(p, level)) != NULL) {
+        struct cel_node *right = NULL;
+        r = next(p);
+        r = r ? r : wrap(p, found->op, ret);
+        r = r ? r : read_binary(p, found->level + 1, &right);
+        r = r ? r : add(p, *ret, right);
+    }
+    return r;
+}
+
+static int read_either(struct parser *p, struct cel_node **ret)
+{
+    if (++p->depth > CEL_DEPTH_MAX) {
+        return fail(p, "expression recursion limit exceeded", TT_STR(""));
+    }
+    int r = read_binary(p, 1, ret);
+    if (r == TT_OK && is_sign(p, "?")) {
+        struct cel_node *right = NULL;
+        r = next(p);
+        r = r ? r : wrap(p, CEL_IF, ret);
+        r = r ? r : read_binary(p, 1, &right);
+        r = r ? r : add(p, *ret, right);
+        r = r ? r : expect(p, ":");
+        r = r ? r : read_child(p, *ret);
+    }
+    p->depth--;
+    return r;
+}
+
+int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
+                   struct tt_cel **ret_cel, struct tt_err *err)
+{
+    struct parser p = {.reader = {.arena = arena, .text = text},
+                       .arena = arena,
+                       .names = names,
+                       .slot_count = names->count,
+                       .err = err};
+    struct tt_cel *cel = tt_arena_alloc(arena, sizeof *cel);
+    struct cel_node *root = NULL;
+    if (text.len > TEXT_SIZE_MAX || cel == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
+    }
+    int r = next(&p);
+    r = r ? r : read_either(&p, &root);
+    if (r == TT_OK && p.token.kind != CEL_TOKEN_END) {
+        return unexpected(&p);
+    }
+    *cel = (struct tt_cel){.root = root, .slot_count = p.slot_count, .given_count = names->count};
+    *ret_cel = cel;
+    return r;
+}
+
+bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type)
+{
+    const struct cel_node *root = cel->root;
+    bool is_truth = (root->op >= CEL_EQUAL && root->op <= CEL_IN) || root->op == CEL_NOT ||
+                    root->op == CEL_AND || root->op == CEL_OR || root->op == CEL_HAS ||
+                    (root->op >= CEL_ALL && root->op <= CEL_EXISTS_ONE);
+    if (is_truth) {
+        return type == TT_CEL_BOOL;
+    }
+    if (root->op == CEL_CALL && root->function->is_always) {
+        return root->function->returns == type;
+    }
+    return root->op != CEL_LITERAL || root->literal.type == type;
+}

@@ -1,0 +1,46 @@
+/* Which fields of a variable an expression names, as far as it is written in it. */
+#include "lib/cel/node.h"
+
+struct walk {
+    size_t variable;                                                   /* whose fields they are */
+    bool (*look)(void *ctx, const struct tt_str *names, size_t count); /* as given */
+    void *ctx;                                                         /* likewise */
+    struct tt_str names[CEL_DEPTH_MAX];                                /* of the path at hand */
+    size_t count;                                                      /* of names */
+};
+
+/* Is it the variable, or a field of a field … of it? */
+static bool read_path(struct walk *walk, const struct cel_node *node)
+{
+    bool is_select = node->op == CEL_SELECT || node->op == CEL_HAS || node->op == CEL_MAYBE_SELECT;
+    if (node->op == CEL_NAME) {
+        walk->count = 0;
+        return node->slot == walk->variable;
+    }
+    if (!is_select || !read_path(walk, node->first)) {
+        return false;
+    }
+    TT_ASSERT(walk->count < CEL_DEPTH_MAX);
+    walk->names[walk->count++] = node->literal.text;
+    return true;
+}
+
+static bool visit(struct walk *walk, const struct cel_node *node)
+{
+    if (read_path(walk, node)) {
+        return walk->look(walk->ctx, walk->names, walk->count);
+    }
+    for (const struct cel_node *child = node->first; child != NULL; child = child->next) {
+        if (!visit(walk, child)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool tt_cel_each_path(const struct tt_cel *cel, size_t variable,
+                      bool (*look)(void *ctx, const struct tt_str *names, size_t count), void *ctx)
+{
+    struct walk walk = {.variable = variable, .look = look, .ctx = ctx};
+    return visit(&walk, cel->root);
+}

@@ -1,0 +1,231 @@
+/* Values, whether they are JSON or were made by an expression. */
+#include <math.h>
+
+#include "lib/cel/node.h"
+
+const char *cel_type_name(enum tt_cel_type type)
+{
+    static const char *const names[] = {
+        [TT_CEL_NULL] = "null_type", [TT_CEL_BOOL] = "bool",
+        [TT_CEL_INT] = "int",        [TT_CEL_UINT] = "uint",
+        [TT_CEL_DOUBLE] = "double",  [TT_CEL_STRING] = "string",
+        [TT_CEL_BYTES] = "bytes",    [TT_CEL_LIST] = "list",
+        [TT_CEL_MAP] = "map",        [TT_CEL_OPTIONAL] = "optional_type",
+        [TT_CEL_TYPE] = "type",      [TT_CEL_FAILED] = "error"};
+    return names[type];
+}
+
+struct tt_cel_value tt_cel_text(struct tt_str text)
+{
+    return (struct tt_cel_value){.type = TT_CEL_STRING, .text = text};
+}
+
+struct tt_cel_value tt_cel_json(yyjson_mut_val *json)
+{
+    struct tt_cel_value value = {.type = TT_CEL_NULL};
+    if (yyjson_mut_is_bool(json)) {
+        value = cel_bool(yyjson_mut_is_true(json));
+    } else if (yyjson_mut_is_str(json)) {
+        value = tt_cel_text(tt_json_mut_str_of(json));
+    } else if (yyjson_mut_is_arr(json) || yyjson_mut_is_obj(json)) {
+        value.type = yyjson_mut_is_arr(json) ? TT_CEL_LIST : TT_CEL_MAP;
+        value.json = json;
+    } else if (tt_json_mut_to_i64(json, &value.i)) {
+        value.type = TT_CEL_INT;
+    } else if (tt_json_to_double(json, &value.d)) {
+        value.type = TT_CEL_DOUBLE;
+    }
+    return value;
+}
+
+/* ---- lists and maps ---- */
+
+void cel_cursor_init(struct cel_cursor *cursor, const struct tt_cel_value *of)
+{
+    *cursor = (struct cel_cursor){.of = *of};
+    if (of->json != NULL && of->type == TT_CEL_LIST) {
+        (void)yyjson_mut_arr_iter_init(of->json, &cursor->items);
+    } else if (of->json != NULL) {
+        (void)yyjson_mut_obj_iter_init(of->json, &cursor->fields);
+    }
+}
+
+bool cel_next(struct cel_cursor *cursor, struct tt_cel_value *ret_item)
+{
+    bool is_list = cursor->of.type == TT_CEL_LIST;
+    if (cursor->of.json != NULL) {
+        yyjson_mut_val *json = is_list ? yyjson_mut_arr_iter_next(&cursor->items)
+                                       : yyjson_mut_obj_iter_next(&cursor->fields);
+        *ret_item = tt_cel_json(json);
+        return json != NULL;
+    }
+    if (cursor->index >= cursor->of.count) {
+        return false;
+    }
+    *ret_item = cursor->of.items[cursor->index];
+    cursor->index += is_list ? 1 : 2;
+    return true;
+}
+
+size_t cel_count(const struct tt_cel_value *value)
+{
+    if (value->json != NULL) {
+        return value->type == TT_CEL_LIST ? yyjson_mut_arr_size(value->json)
+                                          : yyjson_mut_obj_size(value->json);
+    }
+    return value->type == TT_CEL_MAP ? value->count / 2 : value->count;
+}
+
+static int find_in_list(struct cel_run *run, const struct tt_cel_value *of,
+                        const struct tt_cel_value *key, struct tt_cel_value *ret_value,
+                        bool *ret_found)
+{
+    bool is_index = key->type == TT_CEL_INT || (key->type == TT_CEL_UINT && key->u <= INT64_MAX);
+    size_t index = key->i >= 0 ? (size_t)key->i : SIZE_MAX;
+    if (!is_index) {
+        return cel_no_overload(run);
+    }
+    *ret_found = index < cel_count(of);
+    if (*ret_found) {
+        *ret_value =
+            of->json != NULL ? tt_cel_json(yyjson_mut_arr_get(of->json, index)) : of->items[index];
+    }
+    return of->json != NULL ? cel_spend(run, index / 8) : TT_OK; /* it is a chain */
+}
+
+int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt_cel_value *key,
+             struct tt_cel_value *ret_value, bool *ret_found)
+{
+    int r = TT_OK;
+    *ret_found = false;
+    if (of->type == TT_CEL_LIST) {
+        return find_in_list(run, of, key, ret_value, ret_found);
+    }
+    if (of->type != TT_CEL_MAP) {
+        return cel_no_overload(run);
+    }
+    if (of->json != NULL) {
+        yyjson_mut_val *found =
+            key->type == TT_CEL_STRING ? tt_json_member(of->json, key->text) : NULL;
+        *ret_found = found != NULL;
+        *ret_value = tt_cel_json(found);
+        return cel_spend(run, cel_count(of) / 8);
+    }
+    for (size_t i = 0; r == TT_OK && !*ret_found && i < of->count; i += 2) {
+        r = cel_equal(run, &of->items[i], key, ret_found);
+        *ret_value = of->items[i + 1];
+    }
+    return r;
+}
+
+/* ---- order and equality ---- */
+
+bool cel_is_number(const struct tt_cel_value *value)
+{
+    return value->type == TT_CEL_INT || value->type == TT_CEL_UINT || value->type == TT_CEL_DOUBLE;
+}
+
+static double real_of(const struct tt_cel_value *value)
+{
+    return value->type == TT_CEL_INT    ? (double)value->i
+           : value->type == TT_CEL_UINT ? (double)value->u
+                                        : value->d;
+}
+
+static int sign(bool is_less, bool is_more)
+{
+    return is_less ? -1 : is_more ? 1 : 0;
+}
+
+static bool compare_numbers(const struct tt_cel_value *a, const struct tt_cel_value *b,
+                            int *ret_order)
+{
+    if (a->type == TT_CEL_DOUBLE || b->type == TT_CEL_DOUBLE) {
+        double x = real_of(a), y = real_of(b);
+        *ret_order = sign(x<y, x> y);
+        return !isnan(x) && !isnan(y);
+    }
+    bool a_below = a->type == TT_CEL_INT && a->i < 0, b_below = b->type == TT_CEL_INT && b->i < 0;
+    if (a_below || b_below) {
+        *ret_order = a_below && b_below ? sign(a->i<b->i, a->i> b->i) : sign(a_below, b_below);
+    } else {
+        *ret_order = sign(a->u<b->u, a->u> b->u); /* an int that is not negative reads the same */
+    }
+    return true;
+}
+
+bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int *ret_order)
+{
+    *ret_order = 0;
+    if (cel_is_number(a) && cel_is_number(b)) {
+        return compare_numbers(a, b, ret_order);
+    }
+    if (a->type != b->type) {
+        return false;
+    }
+    if (a->type == TT_CEL_STRING || a->type == TT_CEL_BYTES) {
+        *ret_order = tt_str_cmp(a->text, b->text);
+        return true;
+    }
+    *ret_order = sign(!a->truth && b->truth, a->truth && !b->truth);
+    return a->type == TT_CEL_BOOL;
+}
+
+static int equal_lists(struct cel_run *run, const struct tt_cel_value *a,
+                       const struct tt_cel_value *b, bool *ret_equal)
+{
+    struct cel_cursor left, right;
+    struct tt_cel_value x, y;
+    int r = TT_OK;
+    cel_cursor_init(&left, a);
+    cel_cursor_init(&right, b);
+    *ret_equal = cel_count(a) == cel_count(b);
+    while (r == TT_OK && *ret_equal && cel_next(&left, &x) && cel_next(&right, &y)) {
+        r = cel_equal(run, &x, &y, ret_equal);
+    }
+    return r;
+}
+
+static int equal_maps(struct cel_run *run, const struct tt_cel_value *a,
+                      const struct tt_cel_value *b, bool *ret_equal)
+{
+    struct cel_cursor keys;
+    struct tt_cel_value key, x = {.type = TT_CEL_NULL}, y = x;
+    int r = TT_OK;
+    cel_cursor_init(&keys, a);
+    *ret_equal = cel_count(a) == cel_count(b);
+    while (r == TT_OK && *ret_equal && cel_next(&keys, &key)) {
+        r = cel_find(run, b, &key, &y, ret_equal);
+        if (r == TT_OK && *ret_equal) {
+            r = cel_find(run, a, &key, &x, ret_equal);
+            r = r ? r : cel_equal(run, &x, &y, ret_equal);
+        }
+    }
+    return r;
+}
+
+int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
+              bool *ret_equal)
+{
+    int order = 1;
+    int r = cel_spend(run, 1 + a->text.len / 64);
+    *ret_equal = false;
+    if (r || (cel_is_number(a) != cel_is_number(b)) || (!cel_is_number(a) && a->type != b->type)) {
+        return r;
+    }
+    if (a->type == TT_CEL_LIST) {
+        return equal_lists(run, a, b, ret_equal);
+    }
+    if (a->type == TT_CEL_MAP) {
+        return equal_maps(run, a, b, ret_equal);
+    }
+    if (a->type == TT_CEL_OPTIONAL) {
+        *ret_equal = a->count == b->count;
+        return a->count == 1 && b->count == 1 ? cel_equal(run, a->items, b->items, ret_equal)
+                                              : TT_OK;
+    }
+    *ret_equal = a->type == TT_CEL_NULL ||
+                 (a->type == TT_CEL_TYPE && tt_str_eq(a->text, b->text)) ||
+                 (cel_compare(a, b, &order) && order == 0);
+    return TT_OK;
+}

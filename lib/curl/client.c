@@ -1,0 +1,762 @@
+/* libcurl's multi interface on a libuv loop.
+ *
+ *   curl says which sockets to watch and when to be woken → uv_poll, one timer
+ *   either fires → curl_multi_socket_action → finished transfers → done
+ *
+ * A call: RUNNING ──finished, no redirect to follow──▶ ENDED. A cancelled one is taken from curl at
+ * once and says so in a later turn, by a message to the loop.
+ *
+ * Whether a request may have been carried out is known from curl's last callback before it sends
+ * anything (PREREQ). curl sends a request once more when a connection it had kept turns out to be
+ * closed; a POST could thus happen twice, so only GET and HEAD use kept connections. HTTP/1.1 only:
+ * what ends a connection then ends one call.
+ *
+ * Room for an answer is taken whole, when its body begins: who has begun to read never waits for
+ * others who have, and so all come to an end.
+ *
+ * Looking up a name takes a thread of curl's that cannot be stopped: a call that ends before does
+ * not wait for it (QUICK_EXIT). */
+#include "lib/curl/client.h"
+
+#include <stdio.h>
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "base/sm.h"
+#include "lib/curl/loader.h"
+#include "lib/tls/address.h"
+
+enum {
+    CONNECT_MS_MAX = 10000,
+    HEADERS_SIZE_MAX = 64 << 10, /* of an answer */
+    METHOD_SIZE_MAX = 16,
+    URL_SIZE_MAX = 8 << 10,
+    KEPT_CONNECTIONS_MAX = 64,
+    ANSWER_SIZE_LIMIT = 64 << 20, /* no caller can ask for more */
+};
+enum state { RUNNING, CANCELLED, ENDED };
+
+struct tt_web_client {
+    struct tt_loop *loop;        /* borrowed */
+    struct curl curl;            /* from the first call on */
+    CURLM *multi;                /* owned; NULL: there was no call yet */
+    struct tt_timer timer;       /* when curl wants to be woken */
+    size_t handle_count;         /* open handles of libuv: the timer and one per socket */
+    size_t call_count;           /* started and not done */
+    size_t answers_size;         /* room that their answers have taken */
+    struct tt_list waiting;      /* calls whose answer waits for room */
+    struct tt_web_limits limits; /* as given */
+    bool is_closing;             /* freed with the last handle */
+};
+
+struct watcher {
+    uv_poll_t poll;               /* of one socket of curl's */
+    struct tt_web_client *client; /* borrowed */
+};
+
+struct tt_web_call {
+    struct tt_sm sm;               /* enum state */
+    struct tt_web_client *client;  /* borrowed */
+    CURL *easy;                    /* owned */
+    struct curl_slist *headers;    /* owned; what is sent */
+    struct tt_buf body;            /* of the answer */
+    size_t size_max;               /* of body */
+    size_t room;                   /* taken of answers_size; 0: its body has not begun */
+    struct tt_list turn;           /* in client->waiting; self otherwise */
+    size_t headers_size;           /* of the answer, so far */
+    const char *refusal;           /* static; why we ended it ourselves; NULL: we did not */
+    int refusal_code;              /* of refusal */
+    char message[CURL_ERROR_SIZE]; /* curl's own words */
+    uint64_t deadline_ms;          /* on the loop's clock; 0: none */
+    uint32_t redirects_left;       /* that may be followed */
+    bool is_safe;                  /* GET or HEAD: nothing can have happened */
+    bool is_sent;                  /* it may have arrived */
+    struct tt_msg cancelled;       /* to our own loop */
+    void (*done)(void *ctx, const struct tt_web_end *end); /* the caller's */
+    void *ctx;                                             /* likewise */
+};
+
+static bool is_sane(const struct tt_sm *sm, uint32_t state)
+{
+    const struct tt_web_call *call = TT_CONTAINER_OF(sm, const struct tt_web_call, sm);
+    return state == ENDED || (call->easy != NULL && call->client->call_count > 0);
+}
+static const struct tt_sm_state states[] = {
+    [RUNNING] = {"running", TT_SM_BIT(CANCELLED) | TT_SM_BIT(ENDED), false},
+    [CANCELLED] = {"cancelled", TT_SM_BIT(ENDED), false},
+    [ENDED] = {"ended", 0, true},
+};
+static const struct tt_sm_def machine = {"web", states, 3, is_sane};
+
+/* curl takes its options as variable arguments; none of ours can be refused but for lack of memory,
+ * or by a libcurl that was built without what we need. */
+#define SET(call, option, value)                                                                   \
+    do {                                                                                           \
+        CURLcode set_ = (call)->client->curl.easy_setopt((call)->easy, (option), (value));         \
+        TT_ASSERT(set_ == CURLE_OK);                                                               \
+    } while (0)
+
+/* ---- the end of a call ---- */
+
+static void call_free(struct tt_web_call *call)
+{
+    const struct curl *curl = &call->client->curl;
+    curl->easy_cleanup(call->easy);
+    curl->slist_free_all(call->headers);
+    tt_buf_fini(&call->body);
+    tt_free(call);
+}
+
+/* False: it waits for its turn. */
+static bool take_room(struct tt_web_call *call)
+{
+    struct tt_web_client *client = call->client;
+    size_t most = client->limits.answers_size_max;
+    if (call->room == 0 && most > 0 && most - client->answers_size < call->size_max) {
+        return false;
+    }
+    client->answers_size += call->room == 0 ? call->size_max : 0;
+    call->room = call->size_max;
+    return true;
+}
+
+/* What is resumed goes on within this call, as far as its bytes are here. */
+static void give_back_room(struct tt_web_call *call)
+{
+    struct tt_web_client *client = call->client;
+    tt_list_remove(&call->turn);
+    client->answers_size -= call->room;
+    call->room = 0;
+    while (!tt_list_empty(&client->waiting)) {
+        struct tt_web_call *next = TT_CONTAINER_OF(client->waiting.next, struct tt_web_call, turn);
+        if (!take_room(next)) {
+            break;
+        }
+        tt_list_remove(&next->turn);
+        /* What on_body refuses then, finished() tells. */
+        (void)client->curl.easy_pause(next->easy, CURLPAUSE_CONT);
+    }
+}
+
+static void say(struct tt_web_call *call, struct tt_web_end *end)
+{
+    end->is_too_large = call->refusal_code == TT_ETOOLARGE;
+    if (end->code != TT_OK && call->is_sent && !call->is_safe) {
+        end->code = TT_ETIMEOUT;
+    }
+    end->of = call;
+    tt_sm_move(&call->sm, ENDED);
+    call->client->call_count--;
+    call->done(call->ctx, end);
+    give_back_room(call);
+    tt_sm_fini(&call->sm);
+    call_free(call);
+}
+
+struct tt_str tt_web_header(const struct tt_web_end *end, const char *name)
+{
+    struct curl_header *header = NULL;
+    CURLHcode r =
+        end->of->client->curl.easy_header(end->of->easy, name, 0, CURLH_HEADER, -1, &header);
+    return r == CURLHE_OK ? tt_str_c(header->value) : TT_STR("");
+}
+
+/* Never TT_ETIMEOUT, which is for what may have happened: say() knows. */
+static int code_of(CURLcode result)
+{
+    switch ((int)result) { /* the rest of many */
+    case CURLE_COULDNT_RESOLVE_HOST:
+        return TT_ENOTFOUND;
+    case CURLE_LOGIN_DENIED: /* credentials in the URL */
+    case CURLE_URL_MALFORMAT:
+        return TT_EINVALID;
+    case CURLE_PEER_FAILED_VERIFICATION:
+    case CURLE_SSL_CONNECT_ERROR:
+    case CURLE_SSL_CERTPROBLEM:
+    case CURLE_SSL_CACERT_BADFILE:
+        return TT_ETLS;
+    case CURLE_WEIRD_SERVER_REPLY:
+    case CURLE_UNSUPPORTED_PROTOCOL:
+    case CURLE_HTTP2:
+        return TT_EPROTO;
+    default:
+        return TT_EUNAVAILABLE;
+    }
+}
+
+/* ---- redirects ---- */
+
+static bool is_same_part(const struct curl *curl, CURLU *a, CURLU *b, CURLUPart part)
+{
+    char *of_a = NULL, *of_b = NULL;
+    bool is_same = curl->url_get(a, part, &of_a, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+                   curl->url_get(b, part, &of_b, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+                   tt_str_eq_nocase(tt_str_c(of_a), tt_str_c(of_b));
+    curl->free(of_a);
+    curl->free(of_b);
+    return is_same;
+}
+
+/* Scheme, host and port: only there may credentials go. */
+static bool is_same_origin(const struct curl *curl, const char *from, const char *to)
+{
+    CURLU *a = curl->url(), *b = curl->url();
+    TT_ASSERT(a != NULL && b != NULL);
+    bool is_same = curl->url_set(a, CURLUPART_URL, from, 0) == CURLUE_OK &&
+                   curl->url_set(b, CURLUPART_URL, to, 0) == CURLUE_OK &&
+                   is_same_part(curl, a, b, CURLUPART_SCHEME) &&
+                   is_same_part(curl, a, b, CURLUPART_HOST) &&
+                   is_same_part(curl, a, b, CURLUPART_PORT);
+    curl->url_cleanup(a);
+    curl->url_cleanup(b);
+    return is_same;
+}
+
+/* Begins anew where the answer points to, when that is allowed. */
+static bool follows(struct tt_web_call *call)
+{
+    const char *from = NULL, *to = NULL;
+    const struct curl *curl = &call->client->curl;
+    uint64_t now = tt_loop_now_ms(call->client->loop);
+    CURLcode r = curl->easy_getinfo(call->easy, CURLINFO_REDIRECT_URL, &to);
+    TT_ASSERT(r == CURLE_OK);
+    r = curl->easy_getinfo(call->easy, CURLINFO_EFFECTIVE_URL, &from);
+    TT_ASSERT(r == CURLE_OK);
+    if (to == NULL || call->redirects_left == 0 || !is_same_origin(curl, from, to) ||
+        (call->deadline_ms != 0 && now >= call->deadline_ms)) {
+        return false; /* the answer is the redirect itself */
+    }
+    call->redirects_left--;
+    call->headers_size = 0;
+    give_back_room(call);
+    tt_buf_reset(&call->body);
+    char *copy = tt_xstrdup(to); /* it is the handle's own */
+    SET(call, CURLOPT_URL, copy);
+    tt_free(copy);
+    if (call->deadline_ms != 0) {
+        SET(call, CURLOPT_TIMEOUT_MS, (long)(call->deadline_ms - now));
+    }
+    return curl->multi_add_handle(call->client->multi, call->easy) == CURLM_OK;
+}
+
+static void finished(struct tt_web_call *call, CURLcode result)
+{
+    const struct curl *curl = &call->client->curl;
+    long status = 0;
+    CURLMcode removed = curl->multi_remove_handle(call->client->multi, call->easy);
+    TT_ASSERT(removed == CURLM_OK);
+    bool is_good = result == CURLE_OK && call->refusal == NULL;
+    if (is_good && follows(call)) {
+        return;
+    }
+    struct tt_web_end end = {.code = is_good ? TT_OK : code_of(result)};
+    if (is_good) {
+        CURLcode r = curl->easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
+        TT_ASSERT(r == CURLE_OK);
+        end.status = (uint32_t)status;
+        end.body = tt_buf_view(&call->body);
+    } else if (call->refusal != NULL) {
+        end.code = call->refusal_code;
+        end.message = call->refusal;
+    } else {
+        end.message = call->message[0] != '\0' ? call->message : curl->easy_strerror(result);
+    }
+    say(call, &end);
+}
+
+static void collect(struct tt_web_client *client)
+{
+    const CURLMsg *msg;
+    int left;
+    while ((msg = client->curl.multi_info_read(client->multi, &left)) != NULL) {
+        struct tt_web_call *call = NULL;
+        CURLcode result = msg->data.result;
+        CURLcode r = client->curl.easy_getinfo(msg->easy_handle, CURLINFO_PRIVATE, &call);
+        TT_ASSERT(r == CURLE_OK && msg->msg == CURLMSG_DONE);
+        finished(call, result);
+    }
+}
+
+/* ---- curl on the loop ---- */
+
+static void act(struct tt_web_client *client, curl_socket_t fd, int events)
+{
+    int running;
+    tt_loop_mark(client->loop, "http");
+    CURLMcode r = client->curl.multi_socket_action(client->multi, fd, events, &running);
+    TT_ASSERT(r == CURLM_OK);
+    collect(client);
+}
+
+static void on_timer(struct tt_timer *timer)
+{
+    act(TT_CONTAINER_OF(timer, struct tt_web_client, timer), CURL_SOCKET_TIMEOUT, 0);
+}
+
+static int set_timer(CURLM *multi, long delay_ms, void *ctx)
+{
+    struct tt_web_client *client = ctx;
+    (void)multi;
+    if (delay_ms < 0) {
+        tt_timer_stop(&client->timer);
+    } else {
+        tt_timer_start(&client->timer, (uint64_t)delay_ms, 0);
+    }
+    return 0;
+}
+
+static void on_socket(uv_poll_t *poll, int status, int events)
+{
+    struct watcher *watcher = poll->data;
+    uv_os_fd_t fd;
+    int r = uv_fileno((uv_handle_t *)poll, &fd);
+    TT_ASSERT(r == 0);
+    act(watcher->client, fd,
+        status < 0 ? CURL_CSELECT_ERR
+                   : ((events & UV_READABLE) != 0 ? CURL_CSELECT_IN : 0) |
+                         ((events & UV_WRITABLE) != 0 ? CURL_CSELECT_OUT : 0));
+}
+
+static void let_go(struct tt_web_client *client)
+{
+    if (--client->handle_count == 0) {
+        tt_free(client);
+    }
+}
+
+static void watcher_closed(uv_handle_t *handle)
+{
+    struct watcher *watcher = handle->data;
+    let_go(watcher->client);
+    tt_free(watcher);
+}
+
+static int watch(CURL *easy, curl_socket_t fd, int what, void *ctx, void *known)
+{
+    struct tt_web_client *client = ctx;
+    struct watcher *watcher = known;
+    (void)easy;
+    if (what == CURL_POLL_REMOVE) {
+        if (watcher != NULL) {
+            uv_close((uv_handle_t *)&watcher->poll, watcher_closed);
+        }
+        return 0;
+    }
+    if (watcher == NULL) {
+        watcher = TT_NEW(struct watcher);
+        watcher->client = client;
+        watcher->poll.data = watcher;
+        int r = uv_poll_init(tt_loop_uv(client->loop), &watcher->poll, fd);
+        TT_ASSERT(r == 0); /* a socket of ours that nobody else polls */
+        client->handle_count++;
+        CURLMcode assigned = client->curl.multi_assign(client->multi, fd, watcher);
+        TT_ASSERT(assigned == CURLM_OK);
+    }
+    int r = uv_poll_start(&watcher->poll,
+                          ((what & CURL_POLL_IN) != 0 ? UV_READABLE : 0) |
+                              ((what & CURL_POLL_OUT) != 0 ? UV_WRITABLE : 0),
+                          on_socket);
+    TT_ASSERT(r == 0);
+    return 0;
+}
+
+/* Before the first call. */
+static int start_curl(struct tt_web_client *client, struct tt_err *err)
+{
+    struct curl *curl = &client->curl;
+    tt_loop_mark(client->loop, "libcurl");
+    int r = curl_open(curl, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    CURLcode started = curl->global_init(CURL_GLOBAL_DEFAULT); /* counts, and any thread may */
+    CURLM *multi = started == CURLE_OK ? curl->multi_init() : NULL;
+    if (multi == NULL) {
+        return TT_FAIL(err, TT_EINTERNAL, "libcurl does not start: %s",
+                       curl->easy_strerror(started));
+    }
+    (void)curl->multi_setopt(multi, CURLMOPT_SOCKETFUNCTION, watch); /* known options */
+    (void)curl->multi_setopt(multi, CURLMOPT_SOCKETDATA, client);
+    (void)curl->multi_setopt(multi, CURLMOPT_TIMERFUNCTION, set_timer);
+    (void)curl->multi_setopt(multi, CURLMOPT_TIMERDATA, client);
+    (void)curl->multi_setopt(multi, CURLMOPT_MAXCONNECTS, (long)KEPT_CONNECTIONS_MAX);
+    client->multi = multi;
+    return TT_OK;
+}
+
+struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits)
+{
+    struct tt_web_client *client = TT_NEW(struct tt_web_client);
+    client->loop = loop;
+    client->limits = *limits;
+    client->handle_count = 1;
+    tt_list_init(&client->waiting);
+    tt_timer_init(&client->timer, loop, on_timer);
+    return client;
+}
+
+size_t tt_web_answers_size(const struct tt_web_client *client)
+{
+    return client->answers_size;
+}
+
+static void timer_closed(struct tt_timer *timer)
+{
+    let_go(TT_CONTAINER_OF(timer, struct tt_web_client, timer));
+}
+
+void tt_web_client_close(struct tt_web_client *client)
+{
+    if (client == NULL) {
+        return;
+    }
+    TT_ASSERT(client->call_count == 0);
+    if (client->multi != NULL) { /* closes kept connections, which it tells us */
+        CURLMcode r = client->curl.multi_cleanup(client->multi);
+        TT_ASSERT(r == CURLM_OK);
+        client->curl.global_cleanup();
+    }
+    tt_timer_close(&client->timer, timer_closed);
+}
+
+/* ---- what curl asks us during a call ---- */
+
+static void refuse(struct tt_web_call *call, int code, const char *why)
+{
+    call->refusal = why;
+    call->refusal_code = code;
+}
+
+static size_t on_body(char *bytes, size_t one, size_t size, void *ctx)
+{
+    struct tt_web_call *call = ctx;
+    (void)one;
+    if (!take_room(call)) { /* the same bytes come again */
+        tt_list_push_back(&call->client->waiting, &call->turn);
+        return CURL_WRITEFUNC_PAUSE;
+    }
+    tt_buf_append(&call->body, bytes, size);
+    if (!tt_buf_ok(&call->body)) {
+        refuse(call, TT_ETOOLARGE, "the answer is larger than allowed");
+        return 0;
+    }
+    return size;
+}
+
+static size_t on_header(char *bytes, size_t one, size_t size, void *ctx)
+{
+    struct tt_web_call *call = ctx;
+    (void)bytes;
+    (void)one;
+    call->headers_size += size;
+    if (call->headers_size > HEADERS_SIZE_MAX) {
+        refuse(call, TT_ETOOLARGE, "the answer's headers are larger than allowed");
+        return 0;
+    }
+    return size;
+}
+
+/* The address that was looked up is the one that is connected to: checked here, it cannot change.
+ */
+static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *address)
+{
+    struct tt_web_call *call = ctx;
+    (void)purpose;
+    if (tt_address_is_metadata(&address->addr)) {
+        refuse(call, TT_EFORBIDDEN, "link-local and metadata addresses are never called");
+        return CURL_SOCKET_BAD;
+    }
+    return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+}
+
+static int on_ready(void *ctx, char *to, char *from, int to_port, int from_port)
+{
+    struct tt_web_call *call = ctx;
+    (void)to;
+    (void)from;
+    (void)to_port;
+    (void)from_port;
+    call->is_sent = true;
+    return CURL_PREREQFUNC_OK;
+}
+
+/* ---- the request ---- */
+
+static bool is_token(struct tt_str text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        if (!((c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
+              (c != '\0' && strchr("!#$%&'*+-.^_`|~", c) != NULL))) {
+            return false;
+        }
+    }
+    return text.len > 0;
+}
+
+static bool is_printable(struct tt_str text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if ((unsigned char)text.ptr[i] < ' ' || text.ptr[i] == 0x7f) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* What says where a request ends, or where it goes, is not for callers. */
+static bool is_ours(struct tt_str name)
+{
+    static const char *const ours[] = {"host",    "content-length",      "transfer-encoding",
+                                       "expect",  "connection",          "upgrade",
+                                       "trailer", "proxy-authorization", "te"};
+    for (size_t i = 0; i < sizeof ours / sizeof ours[0]; i++) {
+        if (tt_str_eq_nocase(name, tt_str_c(ours[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int add_header(struct tt_web_call *call, struct tt_str name, struct tt_str value,
+                      struct tt_err *err)
+{
+    if (!is_token(name) || !is_printable(value)) {
+        return TT_FAIL(err, TT_EINVALID, "the header %.*s has characters that headers cannot have",
+                       TT_STR_ARG(tt_str_head(name, 64)));
+    }
+    /* curl leaves out what ends in a colon and sends what ends in a semicolon with no value. */
+    char *text = tt_xasprintf(value.len > 0 ? "%.*s: %.*s" : "%.*s;%.*s", TT_STR_ARG(name),
+                              TT_STR_ARG(value));
+    struct curl_slist *longer = call->client->curl.slist_append(call->headers, text);
+    TT_ASSERT(longer != NULL);
+    call->headers = longer;
+    tt_free(text);
+    return TT_OK;
+}
+
+static int set_headers(struct tt_web_call *call, const struct tt_web_request *request,
+                       struct tt_err *err)
+{
+    int r = TT_OK;
+    bool has_type = false;
+    if (request->header_count > TT_WEB_HEADERS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "more than %d headers", TT_WEB_HEADERS_MAX);
+    }
+    for (size_t i = 0; r == TT_OK && i < request->header_count; i++) {
+        const struct tt_web_header *header = &request->headers[i];
+        has_type = has_type || tt_str_eq_nocase(header->name, TT_STR("content-type"));
+        r = is_ours(header->name) ? TT_FAIL(err, TT_EINVALID, "the header %.*s cannot be set",
+                                            TT_STR_ARG(header->name))
+                                  : add_header(call, header->name, header->value, err);
+    }
+    if (r == TT_OK && request->token.len > 0) {
+        r = add_header(call, TT_STR("Idempotency-Key"), request->token, err);
+    }
+    if (r == TT_OK && !has_type && request->body.len > 0) {
+        r = add_header(call, TT_STR("Content-Type"), TT_STR("application/octet-stream"), err);
+    }
+    SET(call, CURLOPT_HTTPHEADER, call->headers);
+    return r;
+}
+
+static int set_text(struct tt_web_call *call, CURLoption option, struct tt_str text,
+                    struct tt_err *err)
+{
+    if (!is_printable(text)) {
+        return TT_FAIL(err, TT_EINVALID, "the credentials have control characters");
+    }
+    char *copy = tt_str_xdup(text);
+    CURLcode r = call->client->curl.easy_setopt(call->easy, option, copy);
+    explicit_bzero(copy, text.len);
+    tt_free(copy);
+    return r == CURLE_OK
+               ? TT_OK
+               : TT_FAIL(err, TT_EINVALID, "credentials: %s", call->client->curl.easy_strerror(r));
+}
+
+static int set_credentials(struct tt_web_call *call, const struct tt_web_request *request,
+                           struct tt_err *err)
+{
+    bool is_signed = request->auth == TT_WEB_AUTH_SIGV4;
+    if (request->auth == TT_WEB_AUTH_NONE) {
+        return TT_OK;
+    }
+    if (request->user.len + request->secret.len == 0 || (is_signed && request->scope.len == 0)) {
+        return TT_FAIL(err, TT_EINVALID, "the credentials are empty");
+    }
+    if (request->auth == TT_WEB_AUTH_BEARER) {
+        SET(call, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        return set_text(call, CURLOPT_XOAUTH2_BEARER, request->secret, err);
+    }
+    SET(call, CURLOPT_HTTPAUTH, CURLAUTH_BASIC);
+    int r = set_text(call, CURLOPT_USERNAME, request->user, err);
+    if (r == TT_OK) {
+        r = set_text(call, CURLOPT_PASSWORD, request->secret, err);
+    }
+    return r == TT_OK && is_signed ? set_text(call, CURLOPT_AWS_SIGV4, request->scope, err) : r;
+}
+
+static void set_pem(struct tt_web_call *call, CURLoption option, struct tt_str pem)
+{
+    struct curl_blob blob = {.len = pem.len, .flags = CURL_BLOB_COPY};
+    memcpy(&blob.data, &pem.ptr, sizeof blob.data); /* not written to */
+    if (pem.len > 0) {
+        SET(call, option, &blob);
+    }
+}
+
+static void set_tls(struct tt_web_call *call, const struct tt_web_request *request)
+{
+    SET(call, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+    SET(call, CURLOPT_SSL_VERIFYPEER, 1L);
+    SET(call, CURLOPT_SSL_VERIFYHOST, 2L);
+    SET(call, CURLOPT_CAPATH, NULL); /* or the system's count beside those that are given */
+    SET(call, CURLOPT_SSLCERTTYPE, "PEM");
+    SET(call, CURLOPT_SSLKEYTYPE, "PEM");
+    set_pem(call, CURLOPT_CAINFO_BLOB, request->ca_pem);
+    set_pem(call, CURLOPT_SSLCERT_BLOB, request->cert_pem);
+    set_pem(call, CURLOPT_SSLKEY_BLOB, request->key_pem);
+}
+
+static int set_target(struct tt_web_call *call, const struct tt_web_request *request,
+                      struct tt_err *err)
+{
+    bool is_plain =
+        request->url.len > 7 && tt_str_eq_nocase(tt_str_head(request->url, 7), TT_STR("http://"));
+    bool is_secure =
+        request->url.len > 8 && tt_str_eq_nocase(tt_str_head(request->url, 8), TT_STR("https://"));
+    if (request->url.len > URL_SIZE_MAX || !is_printable(request->url) ||
+        !(is_secure || is_plain)) {
+        return TT_FAIL(err, TT_EINVALID, "the URL must begin with https:// and be at most %d KiB",
+                       URL_SIZE_MAX >> 10);
+    }
+    if (is_plain && !request->allows_plain) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "the URL must begin with https://");
+    }
+    char *url = tt_str_xdup(request->url);
+    SET(call, CURLOPT_URL, url);
+    tt_free(url);
+    SET(call, CURLOPT_PROTOCOLS_STR, request->allows_plain ? "http,https" : "https");
+    SET(call, CURLOPT_DISALLOW_USERNAME_IN_URL, 1L);
+    SET(call, CURLOPT_FOLLOWLOCATION, 0L);
+    SET(call, CURLOPT_PROXY, ""); /* whatever the environment says */
+    SET(call, CURLOPT_OPENSOCKETFUNCTION, open_socket);
+    SET(call, CURLOPT_OPENSOCKETDATA, call);
+    return TT_OK;
+}
+
+static int set_method(struct tt_web_call *call, const struct tt_web_request *request,
+                      struct tt_err *err)
+{
+    struct tt_str method = request->method;
+    char text[METHOD_SIZE_MAX + 1];
+    if (method.len > METHOD_SIZE_MAX || !is_token(method)) {
+        return TT_FAIL(err, TT_EINVALID, "this is no HTTP method");
+    }
+    bool is_head = tt_str_eq_c(method, "HEAD");
+    call->is_safe = is_head || tt_str_eq_c(method, "GET");
+    call->redirects_left = call->is_safe ? request->redirects_max : 0;
+    if (is_head) {
+        SET(call, CURLOPT_NOBODY, 1L);
+        return TT_OK;
+    }
+    if (request->body.len > 0 || !call->is_safe) {
+        SET(call, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.len);
+        SET(call, CURLOPT_POSTFIELDS, request->body.len > 0 ? request->body.ptr : "");
+    }
+    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(method)); /* it fits */
+    SET(call, CURLOPT_CUSTOMREQUEST, text);
+    SET(call, CURLOPT_FRESH_CONNECT, call->is_safe ? 0L : 1L);
+    return TT_OK;
+}
+
+static void set_hooks(struct tt_web_call *call, const struct tt_web_request *request)
+{
+    SET(call, CURLOPT_PRIVATE, call);
+    SET(call, CURLOPT_ERRORBUFFER, call->message);
+    SET(call, CURLOPT_NOSIGNAL, 1L);
+    SET(call, CURLOPT_QUICK_EXIT, 1L);
+    SET(call, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    SET(call, CURLOPT_WRITEFUNCTION, on_body);
+    SET(call, CURLOPT_WRITEDATA, call);
+    SET(call, CURLOPT_HEADERFUNCTION, on_header);
+    SET(call, CURLOPT_HEADERDATA, call);
+    SET(call, CURLOPT_PREREQFUNCTION, on_ready);
+    SET(call, CURLOPT_PREREQDATA, call);
+    SET(call, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS_MAX);
+    SET(call, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
+}
+
+int tt_web_start(struct tt_web_client *client, const struct tt_web_request *request,
+                 struct tt_web_call **ret_call, struct tt_err *err)
+{
+    size_t size_max =
+        request->answer_size_max > 0 ? request->answer_size_max : TT_WEB_ANSWER_SIZE_DEFAULT;
+    TT_ASSERT(request->done != NULL && size_max <= ANSWER_SIZE_LIMIT);
+    TT_ASSERT(client->limits.answers_size_max == 0 || size_max <= client->limits.answers_size_max);
+    if (client->call_count == client->limits.calls_max) {
+        return TT_FAIL(err, TT_EBUSY, "too many requests at a time");
+    }
+    int r = client->multi != NULL ? TT_OK : start_curl(client, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_web_call *call = TT_NEW(struct tt_web_call);
+    call->client = client;
+    call->done = request->done;
+    call->ctx = request->ctx;
+    call->deadline_ms =
+        request->timeout_ms > 0 ? tt_loop_now_ms(client->loop) + request->timeout_ms : 0;
+    call->easy = client->curl.easy_init();
+    TT_ASSERT(call->easy != NULL);
+    tt_buf_init(&call->body, size_max);
+    call->size_max = size_max;
+    tt_list_init(&call->turn);
+    set_hooks(call, request);
+    set_tls(call, request);
+    r = set_method(call, request, err);
+    if (r == TT_OK) {
+        r = set_target(call, request, err);
+    }
+    if (r == TT_OK) {
+        r = set_headers(call, request, err);
+    }
+    if (r == TT_OK) {
+        r = set_credentials(call, request, err);
+    }
+    if (r != TT_OK) {
+        call_free(call);
+        return r;
+    }
+    client->call_count++;
+    tt_sm_init(&call->sm, &machine, RUNNING);
+    CURLMcode added = client->curl.multi_add_handle(client->multi, call->easy);
+    TT_ASSERT(added == CURLM_OK);
+    *ret_call = call;
+    return TT_OK;
+}
+
+/* ---- cancelling ---- */
+
+static void on_cancelled(struct tt_msg *msg)
+{
+    struct tt_web_call *call = TT_CONTAINER_OF(msg, struct tt_web_call, cancelled);
+    struct tt_web_end end = {.code = TT_ECANCELED,
+                             .message = "cancelled before there was an answer"};
+    say(call, &end);
+}
+
+void tt_web_cancel(struct tt_web_call *call)
+{
+    if (tt_sm_state(&call->sm) != RUNNING) {
+        return; /* done is on its way */
+    }
+    tt_sm_move(&call->sm, CANCELLED);
+    tt_list_remove(&call->turn);
+    CURLMcode removed = call->client->curl.multi_remove_handle(call->client->multi, call->easy);
+    TT_ASSERT(removed == CURLM_OK);
+    call->cancelled.run = on_cancelled;
+    int r = tt_mailbox_post_answer(tt_loop_mailbox(call->client->loop), &call->cancelled);
+    TT_ASSERT(r == TT_OK); /* the loop stays while there are calls */
+}

@@ -1,0 +1,35 @@
+#include "lib/curl/loader.h"
+
+#include <dlfcn.h>
+#include <string.h>
+
+#define LIBRARY "libcurl.so.4" /* the package libcurl4 has it */
+
+static const struct {
+    const char *name; /* as the library has it */
+    size_t offset;    /* of its pointer in struct curl */
+} functions[] = {
+#define CURL_ROW(name) {"curl_" #name, offsetof(struct curl, name)},
+    CURL_FUNCTIONS(CURL_ROW)
+#undef CURL_ROW
+};
+
+int curl_open(struct curl *ret_curl, struct tt_err *err)
+{
+    struct curl curl;
+    void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
+    if (library == NULL) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "requests need the package libcurl4: %s", dlerror());
+    }
+    _Static_assert(sizeof curl == sizeof functions / sizeof functions[0] * sizeof(void *),
+                   "it holds the functions, and nothing else");
+    for (size_t i = 0; i < sizeof functions / sizeof functions[0]; i++) {
+        void *function = dlsym(library, functions[i].name);
+        if (function == NULL) {
+            return TT_FAIL(err, TT_EUNAVAILABLE, "libcurl is too old: %s", dlerror());
+        }
+        memcpy((char *)&curl + functions[i].offset, &function, sizeof function);
+    }
+    *ret_curl = curl;
+    return TT_OK;
+}

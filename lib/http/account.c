@@ -1,0 +1,78 @@
+/* Accounts live as long as a connection of their client does. A request only ever runs on a
+ * connection, so an account without connections has no requests either. Whatever an account counts
+ * its share counts, too: that of all known clients, or that of all strangers. */
+#include "lib/http/server_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "lib/tls/address.h"
+
+static struct http_account *account_ref(struct tt_http_server *server, struct http_share *share,
+                                        const char *name)
+{
+    struct tt_str view = tt_str_c(name);
+    struct http_account *account = tt_map_get(server->accounts, view);
+    if (!account) {
+        account = TT_NEW(struct http_account);
+        TT_ASSERT(view.len < sizeof account->key);
+        memcpy(account->key, name, view.len + 1);
+        account->share = share;
+        int r = tt_map_set(server->accounts, view, account, NULL);
+        TT_ASSERT(r == 0); /* bounded by the connections */
+    }
+    account->refs++;
+    share->connections++;
+    return account;
+}
+
+struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri)
+{
+    char name[sizeof((struct http_account *)NULL)->key];
+    (void)snprintf(name, sizeof name, "id:%.*s", TT_STR_ARG(uri)); /* cut: two would share one */
+    return account_ref(server, &server->known, name);
+}
+
+struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote)
+{
+    char name[32];
+    (void)snprintf(name, sizeof name, "ip:%" PRIx64, tt_remote_network(remote)); /* fits */
+    return account_ref(server, &server->unknown, name);
+}
+
+void http_account_unref(struct tt_http_server *server, struct http_account *account)
+{
+    TT_ASSERT(account->refs > 0 && account->share->connections > 0);
+    account->share->connections--;
+    if (--account->refs > 0) {
+        return;
+    }
+    TT_ASSERT(account->requests == 0);
+    TT_ASSERT(account->body_bytes == 0);
+    TT_ASSERT(account->out_bytes == 0);
+    bool removed = tt_map_remove(server->accounts, tt_str_c(account->key));
+    TT_ASSERT(removed);
+    tt_free(account);
+}
+
+void http_account_move(struct http_conn *conn, struct tt_str uri)
+{
+    struct http_account *old = conn->account;
+    struct http_account *new = http_account_ref_identity(conn->server, uri);
+    for (struct tt_list *n = conn->exchanges.next; n != &conn->exchanges; n = n->next) {
+        struct tt_http_exchange *ex = TT_CONTAINER_OF(n, struct tt_http_exchange, link);
+        http_account_body(old, 0, ex->body_len);
+        http_account_body(new, ex->body_len, 0);
+        http_account_out(old, 0, ex->out_bytes);
+        http_account_out(new, ex->out_bytes, 0);
+        if (ex->account) {
+            ex->account->requests--;
+            ex->account = new;
+            new->requests++;
+        }
+    }
+    old->share->exchanges -= conn->exchange_count;
+    new->share->exchanges += conn->exchange_count;
+    conn->account = new;
+    http_account_unref(conn->server, old);
+}

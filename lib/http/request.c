@@ -1,0 +1,295 @@
+/* What HTTP/1.1 and HTTP/2 do alike with an incoming request: keep the headers that routes care
+ * for, collect the body, apply the limits, hand it to the handler.
+ *
+ * Limits answer before the request is whole: the exchange then ends, what still comes of the body
+ * is thrown away. 431 for headers, 413 for the body, 429 for a client with too much in flight. */
+#include "lib/http/server_internal.h"
+
+#include "base/intmath.h"
+
+enum { BODY_START = 4 * 1024, BODY_GROW_ALIGN = 1024 };
+
+static struct tt_str keep(struct tt_http_exchange *ex, struct tt_str text)
+{
+    char *copy = tt_arena_strndup(ex->arena, text.ptr, text.len);
+    if (!copy) {
+        ex->reject_status = 431;
+        return TT_STR_NONE;
+    }
+    return tt_str(copy, text.len);
+}
+
+/* Counts a header against the limits; false when it must be dropped. */
+static bool count_header(struct tt_http_exchange *ex, size_t name_len, size_t value_len)
+{
+    ex->header_count++;
+    ex->header_bytes += name_len + value_len + 32;
+    if (ex->header_count > HTTP_HEADERS_MAX ||
+        ex->header_bytes > ex->conn->account->share->header_bytes_max) {
+        ex->reject_status = 431;
+        return false;
+    }
+    return true;
+}
+
+void http_request_target(struct tt_http_exchange *ex, struct tt_str target)
+{
+    if (!count_header(ex, 0, target.len)) {
+        return;
+    }
+    struct tt_str kept = keep(ex, target);
+    ptrdiff_t split = tt_str_find(kept, '?');
+    if (split < 0) {
+        ex->request.path = kept;
+        ex->request.query = TT_STR_NONE;
+    } else {
+        ex->request.path = tt_str_head(kept, (size_t)split);
+        ex->request.query = tt_str_skip(kept, (size_t)split + 1);
+    }
+}
+
+enum tt_http_method http_request_method(struct tt_str text)
+{
+    static const struct {
+        struct tt_str name;         /* upper case, as it comes */
+        enum tt_http_method method; /* OTHER is in no row */
+    } methods[] = {{{"GET", 3}, TT_HTTP_GET},         {{"POST", 4}, TT_HTTP_POST},
+                   {{"PUT", 3}, TT_HTTP_PUT},         {{"PATCH", 5}, TT_HTTP_PATCH},
+                   {{"DELETE", 6}, TT_HTTP_DELETE},   {{"HEAD", 4}, TT_HTTP_HEAD},
+                   {{"OPTIONS", 7}, TT_HTTP_OPTIONS}, {{"LOCK", 4}, TT_HTTP_LOCK},
+                   {{"UNLOCK", 6}, TT_HTTP_UNLOCK}};
+    for (size_t i = 0; i < sizeof methods / sizeof *methods; i++) {
+        if (tt_str_eq(text, methods[i].name)) {
+            return methods[i].method;
+        }
+    }
+    return TT_HTTP_OTHER;
+}
+
+static void header_content_length(struct tt_http_exchange *ex, struct tt_str value)
+{
+    uint64_t length;
+    bool is_repeat = ex->content_length != UINT64_MAX;
+    if (!tt_str_to_u64(value, &length) || (is_repeat && length != ex->content_length)) {
+        ex->reject_status = 400;
+        return;
+    }
+    ex->content_length = length;
+}
+
+/* The header's place in the request; NULL when routes do not care for it. Names are lower case. */
+static struct tt_str *header_slot(struct tt_http_request *request, struct tt_str name)
+{
+    const struct {
+        struct tt_str name;  /* lower case */
+        struct tt_str *slot; /* in request */
+    } slots[] = {
+        {{"accept", 6}, &request->accept},
+        {{"content-type", 12}, &request->content_type},
+        {{":authority", 10}, &request->authority},
+        {{"host", 4}, &request->authority},
+        {{"authorization", 13}, &request->authorization},
+        {{"if-none-match", 13}, &request->if_none_match},
+        {{"tutti-request-id", 16}, &request->request_key},
+    };
+    for (size_t i = 0; i < sizeof slots / sizeof *slots; i++) {
+        if (tt_str_eq(name, slots[i].name)) {
+            return slots[i].slot;
+        }
+    }
+    return NULL;
+}
+
+/* Each counts, so each is kept. */
+static void keep_each(struct tt_http_exchange *ex, struct http_headers *list, struct tt_str name,
+                      struct tt_str value)
+{
+    struct tt_http_repeated *kept = tt_arena_alloc(ex->arena, sizeof *kept);
+    if (!kept) {
+        ex->reject_status = 431;
+        return;
+    }
+    *kept = (struct tt_http_repeated){{keep(ex, name), keep(ex, value)}, NULL};
+    if (list->last) {
+        list->last->next = kept;
+    } else {
+        list->first = kept;
+    }
+    list->last = kept;
+}
+
+bool tt_http_is_handshake(struct tt_str name)
+{
+    return tt_str_starts(name, TT_STR("sec-websocket-")) ||
+           tt_str_eq(name, TT_STR("x-stream-protocol-version"));
+}
+
+struct tt_str tt_http_handshake(const struct tt_http_request *request, const char *name)
+{
+    const struct tt_http_repeated *header = request->handshake;
+    while (header && !tt_str_eq_c(header->header.name, name)) {
+        header = header->next;
+    }
+    return header ? header->header.value : TT_STR("");
+}
+
+void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value)
+{
+    if (!count_header(ex, name.len, value.len)) {
+        return;
+    }
+    struct tt_str *slot = header_slot(&ex->request, name);
+    if (ex->server->keeps_headers) {
+        keep_each(ex, &ex->headers, name, value);
+    }
+    if (slot) {
+        if (!slot->ptr) { /* of a repeated header the first counts; :authority comes before host */
+            *slot = keep(ex, value);
+        }
+    } else if (tt_str_starts(name, TT_STR("impersonate-"))) {
+        keep_each(ex, &ex->impersonation, name, value);
+    } else if (tt_http_is_handshake(name)) {
+        keep_each(ex, &ex->handshake, name, value);
+    } else if (tt_str_eq(name, TT_STR("content-length"))) {
+        header_content_length(ex, value);
+    } else if (tt_str_eq(name, TT_STR("expect"))) {
+        ex->expect_continue = tt_str_eq_nocase(value, TT_STR("100-continue"));
+    }
+}
+
+void http_request_reject(struct tt_http_exchange *ex, int status, const char *message)
+{
+    TT_ASSERT(ex->state == HTTP_EX_RECEIVING);
+    ex->server->stats.rejected++;
+    tt_http_respond_status(ex, status, NULL, tt_str_c(message));
+}
+
+static void reject_body(struct tt_http_exchange *ex)
+{
+    bool is_stranger = ex->conn->account->share == &ex->server->unknown;
+    http_request_reject(ex, 413,
+                        is_stranger ? "the request's body is too large for a client that showed "
+                                      "neither a certificate nor a token that counts"
+                                    : "the request's body is too large");
+}
+
+static size_t body_size_max(const struct tt_http_exchange *ex)
+{
+    const struct tt_http_limits *limits = &ex->server->limits;
+    const struct http_share *share = ex->conn->account->share;
+    bool is_large = limits->large_path && share == &ex->server->known &&
+                    tt_str_starts(ex->request.path, tt_str_c(limits->large_path));
+    return is_large         ? limits->large_body_size_max
+           : ex->is_allowed ? limits->body_size_max
+                            : share->body_size_max;
+}
+
+void tt_http_allow(struct tt_http_exchange *ex)
+{
+    TT_ASSERT(ex->state == HTTP_EX_RECEIVING);
+    ex->is_allowed = true;
+}
+
+/* Of a body without a length (UINT64_MAX) nobody knows yet. */
+static void announce(struct tt_http_exchange *ex)
+{
+    const struct tt_http_server *server = ex->server;
+    if (server->announced && ex->conn->account->share == &server->unknown &&
+        ex->request.authorization.len > 0 && ex->content_length > body_size_max(ex)) {
+        server->announced(server->handler.ctx, ex);
+    }
+}
+
+void http_request_headers_done(struct tt_http_exchange *ex)
+{
+    if (ex->state != HTTP_EX_RECEIVING) {
+        return;
+    }
+    if (ex->reject_status == 0 && ex->request.path.len > 0) {
+        announce(ex);
+    }
+    if (ex->reject_status == 431) {
+        http_request_reject(ex, 431, "the request's headers are too large");
+    } else if (ex->reject_status != 0 || ex->request.path.len == 0) {
+        http_request_reject(ex, 400, "malformed request");
+    } else if (ex->content_length != UINT64_MAX && ex->content_length > body_size_max(ex)) {
+        reject_body(ex);
+    }
+}
+
+/* Room for `more` bytes and the padding. */
+static void grow_body(struct tt_http_exchange *ex, size_t more)
+{
+    size_t needed = ex->body_len + more;
+    if (needed <= ex->body_cap) {
+        return;
+    }
+    size_t cap = tt_size_max(ex->body_cap * 2, BODY_START);
+    if (ex->content_length != UINT64_MAX && ex->content_length <= HTTP_KEEP_MAX) {
+        cap = tt_size_max(cap, (size_t)ex->content_length);
+    }
+    cap = tt_size_max(cap, needed);
+    cap = (cap + BODY_GROW_ALIGN - 1) / BODY_GROW_ALIGN * BODY_GROW_ALIGN;
+    ex->body = tt_xrealloc(ex->body, cap + HTTP_BODY_PADDING);
+    ex->body_cap = cap;
+}
+
+void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes)
+{
+    if (ex->state != HTTP_EX_RECEIVING || bytes.len == 0) {
+        return;
+    }
+    struct http_account *account = ex->conn->account;
+    const struct tt_http_limits *limits = &ex->server->limits;
+    struct http_share *share = account->share;
+    if (bytes.len > body_size_max(ex) - ex->body_len) {
+        reject_body(ex);
+        return;
+    }
+    if (account->body_bytes + bytes.len > limits->body_bytes_per_client_max) {
+        http_request_reject(ex, 429, "too many request bytes of this client are in flight");
+        return;
+    }
+    if (share->body_bytes + bytes.len > share->body_bytes_max) {
+        http_request_reject(ex, 429, "too many request bytes of all clients are in flight");
+        return;
+    }
+    grow_body(ex, bytes.len);
+    memcpy(ex->body + ex->body_len, bytes.ptr, bytes.len);
+    ex->body_len += bytes.len;
+    http_account_body(account, bytes.len, 0);
+    TT_ASSERT(ex->body_len <= ex->body_cap);
+}
+
+void http_request_complete(struct tt_http_exchange *ex)
+{
+    ex->request_complete = true;
+    if (ex->state != HTTP_EX_RECEIVING) {
+        return;
+    }
+    struct tt_http_server *server = ex->server;
+    struct http_account *account = ex->conn->account;
+    if (account->out_bytes >= server->limits.response_bytes_per_client_max) {
+        http_request_reject(ex, 429, "too much that this client asked for was not read yet");
+        return;
+    }
+    if (account->requests >= server->limits.requests_per_client_max) {
+        http_request_reject(ex, 429, "too many requests of this client are in flight");
+        return;
+    }
+    if (ex->body_len > 0) {
+        memset(ex->body + ex->body_len, 0, HTTP_BODY_PADDING);
+        ex->request.body = tt_str(ex->body, ex->body_len);
+    } else {
+        static const char nothing[HTTP_BODY_PADDING];
+        ex->request.body = tt_str(nothing, 0);
+    }
+    ex->request.impersonation = ex->impersonation.first;
+    ex->request.headers = ex->headers.first;
+    ex->request.handshake = ex->handshake.first;
+    account->requests++;
+    ex->account = account;
+    ex->state = HTTP_EX_HANDLING;
+    server->stats.requests++;
+    server->handler.request(server->handler.ctx, ex);
+}

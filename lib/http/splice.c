@@ -1,0 +1,181 @@
+/* Towards the tunnel: its queue takes what came, and beyond half of it the exchange is paused.
+ * Towards the client: what the exchange refuses is held, and the tunnel is paused meanwhile; what
+ * came when the tunnel ended is still written before `ended`. */
+#include "lib/http/splice.h"
+
+enum { HELD_MAX = 1 << 20 }; /* one read of the tunnel; a pause takes effect with the next */
+
+struct tt_http_splice {
+    struct tt_http_tunnel *tunnel;       /* frees itself after closed; NULL after that */
+    struct tt_http_exchange *ex;         /* NULL: dropped */
+    struct tt_http_splice_events events; /* the user's */
+    void *ctx;                           /* of events */
+    struct tt_buf held;                  /* for the client, not yet taken */
+    struct tt_buf sent;                  /* of the filter, for the tunnel; empty between calls */
+    bool is_accepted;                    /* the exchange was upgraded */
+};
+
+static void splice_free(struct tt_http_splice *splice)
+{
+    tt_buf_fini(&splice->held);
+    tt_buf_fini(&splice->sent);
+    tt_free(splice);
+}
+
+/* What the filter has for the tunnel. */
+static void send_filtered(struct tt_http_splice *splice, int code)
+{
+    if (splice->tunnel && splice->sent.len > 0 &&
+        tt_http_tunnel_write(splice->tunnel, tt_buf_view(&splice->sent)) != TT_OK) {
+        code = TT_ECLOSED;
+    }
+    tt_buf_reset(&splice->sent);
+    if (code != TT_OK && splice->tunnel) {
+        tt_http_tunnel_close(splice->tunnel);
+    }
+}
+
+static void end(struct tt_http_splice *splice, const struct tt_err *err)
+{
+    splice->events.ended(splice->ctx, err);
+    splice_free(splice);
+}
+
+static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
+{
+    struct tt_http_splice *splice = ctx;
+    const struct tt_http_filter *filter = splice->events.filter;
+    struct tt_http_header own[4];
+    if (!splice->ex) {
+        return;
+    }
+    splice->is_accepted = true;
+    if (filter) {
+        header_count = filter->begin(splice->events.filter_ctx, &splice->sent, own);
+        headers = own;
+        send_filtered(splice, TT_OK);
+    }
+    splice->events.accepted(splice->ctx, headers, header_count);
+}
+
+/* False: the client has to read first. */
+static bool write_held(struct tt_http_splice *splice)
+{
+    const struct tt_http_part part = {.bytes = tt_buf_view(&splice->held)};
+    if (splice->held.len > 0 && tt_http_stream_write(splice->ex, &part, 1) != TT_OK) {
+        return false;
+    }
+    tt_buf_reset(&splice->held);
+    return true;
+}
+
+static void tunnel_data(void *ctx, struct tt_str bytes)
+{
+    struct tt_http_splice *splice = ctx;
+    if (!splice->ex) {
+        return;
+    }
+    const struct tt_http_filter *filter = splice->events.filter;
+    if (filter) {
+        int r = filter->from_tunnel(splice->events.filter_ctx, bytes, &splice->sent, &splice->held);
+        send_filtered(splice, r);
+    } else {
+        tt_buf_str(&splice->held, bytes);
+    }
+    if (!tt_buf_ok(&splice->held)) {
+        tt_http_tunnel_close(splice->tunnel); /* cannot be: it was paused long before */
+    } else if (!write_held(splice)) {
+        tt_http_tunnel_pause(splice->tunnel, true);
+    }
+}
+
+static void tunnel_writable(void *ctx)
+{
+    struct tt_http_splice *splice = ctx;
+    if (splice->ex && !tt_http_tunnel_is_full(splice->tunnel)) {
+        tt_http_upgrade_pause(splice->ex, false);
+    }
+}
+
+static void tunnel_closed(void *ctx, const struct tt_err *err)
+{
+    struct tt_http_splice *splice = ctx;
+    splice->tunnel = NULL;
+    if (splice->ex && splice->is_accepted && splice->events.filter) {
+        splice->events.filter->end(splice->events.filter_ctx, &splice->held);
+    }
+    if (!splice->ex) {
+        splice_free(splice);
+    } else if (!splice->is_accepted || write_held(splice)) {
+        end(splice, err);
+    } /* else the client reads the rest first: drained */
+}
+
+int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunnel_config *tunnel,
+                         const struct tt_http_splice_events *events, void *ctx,
+                         struct tt_http_splice **ret_splice, struct tt_err *err)
+{
+    const struct tt_http_request *request = tt_http_request(ex);
+    struct tt_http_splice *splice = TT_NEW(struct tt_http_splice);
+    struct tt_http_tunnel_config config = *tunnel;
+    splice->ex = ex;
+    splice->events = *events;
+    splice->ctx = ctx;
+    tt_buf_init(&splice->held, HELD_MAX);
+    tt_buf_init(&splice->sent, HELD_MAX);
+    if (!events->filter) {
+        config.method = request->method == TT_HTTP_POST ? "POST" : "GET";
+        config.upgrade = request->upgrade;
+        config.handshake = request->handshake;
+    }
+    config.events =
+        (struct tt_http_tunnel_events){tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed};
+    config.ctx = splice;
+    int r = tt_http_tunnel_open(&config, &splice->tunnel, err);
+    if (r) {
+        splice_free(splice);
+        return r;
+    }
+    *ret_splice = splice;
+    return TT_OK;
+}
+
+void tt_http_splice_data(struct tt_http_splice *splice, struct tt_str bytes)
+{
+    if (!splice->tunnel) {
+        return; /* the other side is gone; its last bytes are on their way */
+    }
+    const struct tt_http_filter *filter = splice->events.filter;
+    if (filter) {
+        int r = filter->from_client(splice->events.filter_ctx, bytes, &splice->sent, &splice->held);
+        send_filtered(splice, r);
+        (void)write_held(splice); /* else with the next, or when the client has read */
+    } else if (tt_http_tunnel_write(splice->tunnel, bytes) != TT_OK) {
+        tt_http_tunnel_close(splice->tunnel);
+    }
+    if (tt_http_tunnel_is_full(splice->tunnel)) {
+        tt_http_upgrade_pause(splice->ex, true);
+    }
+}
+
+void tt_http_splice_drained(struct tt_http_splice *splice)
+{
+    if (!write_held(splice)) {
+        return;
+    }
+    if (splice->tunnel) {
+        tt_http_tunnel_pause(splice->tunnel, false);
+    } else {
+        end(splice, NULL);
+    }
+}
+
+void tt_http_splice_drop(struct tt_http_splice *splice)
+{
+    splice->ex = NULL;
+    if (splice->tunnel) {
+        tt_http_tunnel_close(splice->tunnel);
+    } else {
+        splice_free(splice);
+    }
+}

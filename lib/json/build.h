@@ -1,0 +1,76 @@
+/* JSON values from a template with holes:
+ *
+ *   TT_JSON_BUILD(doc, "{metadata: {name: %, labels: %?}, replicas: %}",
+ *                 TT_IN(name), TT_IN(labels), TT_IN(replicas))
+ *
+ * Names stand without quotes; values but `true` come through holes, in order. The type of what is
+ * put in decides what comes out: text, whole number, boolean, a value of the same document (put
+ * there) or a parsed one (copied). A hole with "?" and its name are left out when there is nothing
+ * to say:
+ * "", 0, false, no parsed value.
+ * Ownership: texts are copied into the document; the template is a literal. Thread: one per arena.
+ * Errors: NULL when the arena is full, or when a value of the document is NULL: so builds nest, and
+ * one check at the end is enough. */
+#ifndef LIB_JSON_BUILD_H
+#define LIB_JSON_BUILD_H
+
+#include "lib/json/json.h"
+
+enum tt_json_in_type {
+    TT_JSON_IN_TEXT,
+    TT_JSON_IN_NUMBER,
+    TT_JSON_IN_BOOL,
+    TT_JSON_IN_OWN,
+    TT_JSON_IN_COPY,
+};
+struct tt_json_in {
+    enum tt_json_in_type type; /* which of the members counts */
+    struct tt_str text;        /* copied */
+    int64_t number;            /* of BOOL, too: 0 or 1 */
+    yyjson_mut_val *own;       /* of the same document, and nowhere in it yet */
+    yyjson_val *copy;          /* NULL: none */
+};
+static inline struct tt_json_in tt_json_in_text(struct tt_str text)
+{
+    return (struct tt_json_in){.type = TT_JSON_IN_TEXT, .text = text};
+}
+static inline struct tt_json_in tt_json_in_c(const char *text)
+{
+    return tt_json_in_text(tt_str_c(text));
+}
+static inline struct tt_json_in tt_json_in_number(int64_t number)
+{
+    return (struct tt_json_in){.type = TT_JSON_IN_NUMBER, .number = number};
+}
+static inline struct tt_json_in tt_json_in_bool(bool boolean)
+{
+    return (struct tt_json_in){.type = TT_JSON_IN_BOOL, .number = boolean};
+}
+static inline struct tt_json_in tt_json_in_own(yyjson_mut_val *own)
+{
+    return (struct tt_json_in){.type = TT_JSON_IN_OWN, .own = own};
+}
+static inline struct tt_json_in tt_json_in_copy(yyjson_val *copy)
+{
+    return (struct tt_json_in){.type = TT_JSON_IN_COPY, .copy = copy};
+}
+#define TT_IN(value)                                                                               \
+    _Generic((value), struct tt_str                                                                \
+             : tt_json_in_text, const char *                                                       \
+             : tt_json_in_c, char *                                                                \
+             : tt_json_in_c, int                                                                   \
+             : tt_json_in_number, int64_t                                                          \
+             : tt_json_in_number, bool                                                             \
+             : tt_json_in_bool, yyjson_mut_val *                                                   \
+             : tt_json_in_own, yyjson_val *                                                        \
+             : tt_json_in_copy)(value)
+
+/* doc may be NULL: the arena was full already. */
+#define TT_JSON_BUILD(doc, template, ...)                                                          \
+    tt_json_build_from((doc), (template), (const struct tt_json_in[]){__VA_ARGS__},                \
+                       sizeof((const struct tt_json_in[]){__VA_ARGS__}) /                          \
+                           sizeof(struct tt_json_in))
+yyjson_mut_val *tt_json_build_from(yyjson_mut_doc *doc, const char *template,
+                                   const struct tt_json_in *in, size_t count) TT_MUST_USE;
+
+#endif

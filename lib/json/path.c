@@ -1,0 +1,739 @@
+/* JSONPath. A path is a chain of steps; a look-up takes a set of values through them one by one.
+ *
+ * Names and indexes lead from each value to one at most; the other steps may lead to many, and ".."
+ * first adds all that lies below. Recursion is bounded: filters by FILTER_DEPTH_MAX, documents by
+ * TT_JSON_DEPTH_MAX, look-ups as a whole by their budget. */
+#include "lib/json/path.h"
+
+enum { FILTER_DEPTH_MAX = 16, FOUND_FIRST = 8 };
+
+enum step_kind { STEP_NAME, STEP_INDEX, STEP_ALL, STEP_SLICE, STEP_FILTER };
+
+struct step {
+    enum step_kind kind;         /* says which of the members below count */
+    bool is_deep;                /* after "..": from the value and from all below it */
+    struct tt_str name;          /* STEP_NAME */
+    int64_t index;               /* STEP_INDEX; below 0: from the end. STEP_SLICE: the first */
+    int64_t end;                 /* STEP_SLICE: the first that is left out; INT64_MAX: none */
+    int64_t stride;              /* STEP_SLICE: above 0 */
+    const struct filter *filter; /* STEP_FILTER */
+    struct step *also;           /* ['a','b']: another step from the same value, NULL none */
+    struct step *next;           /* NULL: the last */
+};
+
+struct tt_json_path {
+    struct step *first; /* NULL: the root itself */
+};
+
+enum filter_kind { FILTER_OR, FILTER_AND, FILTER_NOT, FILTER_THERE, FILTER_COMPARE };
+enum compare { COMPARE_EQ, COMPARE_NE, COMPARE_LE, COMPARE_GE, COMPARE_LT, COMPARE_GT };
+
+struct operand {
+    const struct tt_json_path *path; /* NULL: a constant */
+    bool is_from_root;               /* "$": of the document, not of the element */
+    yyjson_mut_val *constant;        /* NULL: a path */
+};
+
+struct filter {
+    enum filter_kind kind;       /* says which of the members below count */
+    enum compare compare;        /* FILTER_COMPARE */
+    const struct filter *first;  /* FILTER_OR, _AND, _NOT */
+    const struct filter *second; /* FILTER_OR, _AND */
+    struct operand left;         /* FILTER_THERE, _COMPARE */
+    struct operand right;        /* FILTER_COMPARE */
+};
+
+/* ---- parsing ---- */
+
+struct parser {
+    struct tt_arena *arena; /* borrowed; receives the steps */
+    struct tt_str text;     /* the whole path, for messages */
+    struct tt_str rest;     /* what is still to read */
+    unsigned depth;         /* filters open */
+    struct tt_err *err;     /* the caller's; may be NULL */
+};
+
+static int parse_path(struct parser *p, const struct tt_json_path **ret);
+static int parse_filter(struct parser *p, const struct filter **ret);
+
+static int fail_here(struct parser *p, const char *what)
+{
+    size_t at = p->text.len - p->rest.len;
+    return TT_FAIL(p->err, TT_EBADREQUEST, "\"%.*s\": %s at character %zu", TT_STR_ARG(p->text),
+                   what, at + 1);
+}
+
+static void *make(struct parser *p, size_t size, int *ret_code)
+{
+    void *made = tt_arena_alloc(p->arena, size);
+    if (made == NULL) {
+        *ret_code = TT_FAIL(p->err, TT_ETOOLARGE, "a path needs more memory than it may use");
+        return NULL;
+    }
+    *ret_code = TT_OK;
+    return memset(made, 0, size);
+}
+
+static char peek(const struct parser *p)
+{
+    return p->rest.len > 0 ? p->rest.ptr[0] : '\0';
+}
+
+static bool take(struct parser *p, const char *word)
+{
+    struct tt_str wanted = tt_str_c(word);
+    bool is_there = tt_str_starts(p->rest, wanted);
+    p->rest = tt_str_skip(p->rest, is_there ? wanted.len : 0);
+    return is_there;
+}
+
+static void skip_space(struct parser *p)
+{
+    while (peek(p) == ' ' || peek(p) == '\t') {
+        p->rest = tt_str_skip(p->rest, 1);
+    }
+}
+
+static bool ends_name(char c)
+{
+    return c == '\0' || strchr(" \t\r\n.[]*?@(){}'\"<>=!&|,", c) != NULL;
+}
+
+/* 'text' or "text"; a backslash takes the next character as it is. */
+static int parse_quoted(struct parser *p, struct tt_str *ret)
+{
+    char quote = peek(p);
+    int r;
+    char *out = make(p, p->rest.len, &r);
+    if (out == NULL) {
+        return r;
+    }
+    size_t size = 0;
+    for (size_t i = 1; i < p->rest.len; i++) {
+        char c = p->rest.ptr[i];
+        if (c == quote) {
+            p->rest = tt_str_skip(p->rest, i + 1);
+            *ret = tt_str(out, size);
+            return TT_OK;
+        }
+        if (c == '\\' && i + 1 < p->rest.len) {
+            c = p->rest.ptr[++i];
+        }
+        out[size++] = c;
+    }
+    return fail_here(p, "a quote without its end");
+}
+
+static bool parse_number(struct parser *p, int64_t *ret)
+{
+    size_t size = peek(p) == '-' ? 1 : 0;
+    while (size < p->rest.len && p->rest.ptr[size] >= '0' && p->rest.ptr[size] <= '9') {
+        size++;
+    }
+    bool is_number = tt_str_to_i64(tt_str_head(p->rest, size), ret);
+    p->rest = tt_str_skip(p->rest, is_number ? size : 0);
+    return is_number;
+}
+
+/* "3", "1:", ":3", "1:9:2". */
+static int parse_index(struct parser *p, struct step *step)
+{
+    bool has_first = parse_number(p, &step->index);
+    step->kind = STEP_INDEX;
+    skip_space(p);
+    if (!take(p, ":")) {
+        return has_first ? TT_OK : fail_here(p, "an index, a quoted name, * or ?() is missing");
+    }
+    step->kind = STEP_SLICE;
+    step->index = has_first ? step->index : 0;
+    step->stride = 1;
+    skip_space(p);
+    if (!parse_number(p, &step->end)) {
+        step->end = INT64_MAX;
+    }
+    skip_space(p);
+    if (take(p, ":") && (!parse_number(p, &step->stride) || step->stride < 1)) {
+        return fail_here(p, "a stride above 0 is missing");
+    }
+    return TT_OK;
+}
+
+static int parse_selector(struct parser *p, struct step *step)
+{
+    skip_space(p);
+    if (peek(p) == '\'' || peek(p) == '"') {
+        step->kind = STEP_NAME;
+        return parse_quoted(p, &step->name);
+    }
+    if (take(p, "*")) {
+        step->kind = STEP_ALL;
+        return TT_OK;
+    }
+    if (!take(p, "?")) {
+        return parse_index(p, step);
+    }
+    step->kind = STEP_FILTER;
+    skip_space(p);
+    if (peek(p) != '(') {
+        return fail_here(p, "( is missing");
+    }
+    return parse_filter(p, &step->filter);
+}
+
+/* Behind the "[": one selector or several with commas. */
+static int parse_brackets(struct parser *p, struct step *first)
+{
+    struct step *step = first;
+    for (;;) {
+        int r = parse_selector(p, step);
+        if (r != TT_OK) {
+            return r;
+        }
+        skip_space(p);
+        if (take(p, "]")) {
+            return TT_OK;
+        }
+        if (!take(p, ",")) {
+            return fail_here(p, "] is missing");
+        }
+        step->also = make(p, sizeof *step, &r);
+        if (step->also == NULL) {
+            return r;
+        }
+        step = step->also;
+    }
+}
+
+/* tls\.crt: a backslash takes the next character as it is, as between quotes. */
+static int parse_name(struct parser *p, struct tt_str *ret)
+{
+    size_t size = 0;
+    size_t at = 0;
+    int r;
+    char *out = make(p, p->rest.len + 1, &r);
+    if (out == NULL) {
+        return r;
+    }
+    while (at < p->rest.len && !ends_name(p->rest.ptr[at])) {
+        at += p->rest.ptr[at] == '\\' && at + 1 < p->rest.len;
+        out[size++] = p->rest.ptr[at++];
+    }
+    if (size == 0) {
+        return fail_here(p, "a name is missing");
+    }
+    *ret = tt_str(out, size);
+    p->rest = tt_str_skip(p->rest, at);
+    return TT_OK;
+}
+
+static int parse_step(struct parser *p, struct step *step)
+{
+    step->is_deep = take(p, "..");
+    bool is_dotted = step->is_deep || take(p, ".");
+    if ((step->is_deep || !is_dotted) && take(p, "[")) {
+        return parse_brackets(p, step);
+    }
+    if (!is_dotted) {
+        return fail_here(p, "a dot or [ is missing");
+    }
+    if (take(p, "*")) {
+        step->kind = STEP_ALL;
+        return TT_OK;
+    }
+    step->kind = STEP_NAME;
+    return parse_name(p, &step->name);
+}
+
+static int parse_path(struct parser *p, const struct tt_json_path **ret)
+{
+    int r;
+    struct tt_json_path *path = make(p, sizeof *path, &r);
+    if (path == NULL) {
+        return r;
+    }
+    struct step **end = &path->first;
+    for (int i = 0; r == TT_OK && (peek(p) == '.' || peek(p) == '['); i++) {
+        if (i == TT_JSON_PATH_STEPS_MAX) {
+            return fail_here(p, "too many steps");
+        }
+        struct step *step = make(p, sizeof *step, &r);
+        r = step != NULL ? parse_step(p, step) : r;
+        *end = step;
+        end = step != NULL ? &step->next : end;
+    }
+    *ret = path;
+    return r;
+}
+
+/* ---- parsing filters ---- */
+
+/* Numbers, true, false and null are written as in JSON. */
+static int parse_constant(struct parser *p, struct operand *ret)
+{
+    int r = TT_OK;
+    yyjson_mut_doc *doc = NULL;
+    if (peek(p) == '\'' || peek(p) == '"') {
+        struct tt_str text = TT_STR_NONE;
+        r = parse_quoted(p, &text);
+        doc = r == TT_OK ? tt_json_new(p->arena) : NULL;
+        ret->constant = doc != NULL ? yyjson_mut_strn(doc, text.ptr, text.len) : NULL;
+    } else {
+        size_t size = 0;
+        while (size < p->rest.len && strchr(" \t<>=!&|()]", p->rest.ptr[size]) == NULL) {
+            size++;
+        }
+        struct tt_str text = tt_str_head(p->rest, size);
+        if (size == 0 ||
+            tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK) {
+            return fail_here(p, "a path or a constant is missing");
+        }
+        p->rest = tt_str_skip(p->rest, size);
+        ret->constant = yyjson_mut_doc_get_root(doc);
+    }
+    if (r == TT_OK && ret->constant == NULL) {
+        r = TT_FAIL(p->err, TT_ETOOLARGE, "a path needs more memory than it may use");
+    }
+    return r;
+}
+
+static int parse_operand(struct parser *p, struct operand *ret)
+{
+    skip_space(p);
+    ret->is_from_root = peek(p) == '$';
+    bool is_path = take(p, "@") || take(p, "$");
+    int r = is_path ? parse_path(p, &ret->path) : parse_constant(p, ret);
+    skip_space(p);
+    return r;
+}
+
+static int parse_comparison(struct parser *p, struct filter *filter)
+{
+    static const char *const words[] = {"==", "!=", "<=", ">=", "<", ">"};
+    int r = parse_operand(p, &filter->left);
+    filter->kind = FILTER_THERE;
+    for (size_t i = 0; r == TT_OK && i < sizeof words / sizeof words[0]; i++) {
+        if (take(p, words[i])) {
+            filter->kind = FILTER_COMPARE;
+            filter->compare = (enum compare)i;
+            return parse_operand(p, &filter->right);
+        }
+    }
+    if (r == TT_OK && filter->left.path == NULL) {
+        r = fail_here(p, "a comparison is missing");
+    }
+    return r;
+}
+
+static int parse_term(struct parser *p, const struct filter **ret)
+{
+    int r;
+    skip_space(p);
+    if (peek(p) == '(') {
+        return parse_filter(p, ret);
+    }
+    struct filter *filter = make(p, sizeof *filter, &r);
+    if (filter == NULL) {
+        return r;
+    }
+    *ret = filter;
+    if (peek(p) != '!') {
+        return parse_comparison(p, filter);
+    }
+    if (++p->depth > FILTER_DEPTH_MAX) {
+        return fail_here(p, "too deep a filter");
+    }
+    p->rest = tt_str_skip(p->rest, 1);
+    filter->kind = FILTER_NOT;
+    r = parse_term(p, &filter->first);
+    p->depth--;
+    return r;
+}
+
+/* Terms with one operator between them; "&&" binds tighter than "||". */
+static int parse_chain(struct parser *p, enum filter_kind kind, const struct filter **ret)
+{
+    bool is_or = kind == FILTER_OR;
+    int r = is_or ? parse_chain(p, FILTER_AND, ret) : parse_term(p, ret);
+    skip_space(p);
+    while (r == TT_OK && take(p, is_or ? "||" : "&&")) {
+        struct filter *both = make(p, sizeof *both, &r);
+        if (both == NULL) {
+            return r;
+        }
+        both->kind = kind;
+        both->first = *ret;
+        r = is_or ? parse_chain(p, FILTER_AND, &both->second) : parse_term(p, &both->second);
+        *ret = both;
+        skip_space(p);
+    }
+    return r;
+}
+
+static int parse_filter(struct parser *p, const struct filter **ret)
+{
+    if (++p->depth > FILTER_DEPTH_MAX) {
+        return fail_here(p, "too deep a filter");
+    }
+    p->rest = tt_str_skip(p->rest, 1);
+    int r = parse_chain(p, FILTER_OR, ret);
+    p->depth--;
+    if (r == TT_OK && !take(p, ")")) {
+        r = fail_here(p, ") is missing");
+    }
+    return r;
+}
+
+int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct tt_json_path **ret,
+                       struct tt_err *err)
+{
+    struct parser p = {.arena = arena, .text = text, .rest = text, .err = err};
+    const struct tt_json_path *path = NULL;
+    int r = parse_path(&p, &path);
+    if (r == TT_OK && p.rest.len > 0) {
+        r = fail_here(&p, "a dot or [ is missing");
+    }
+    if (r == TT_OK) {
+        *ret = path;
+    }
+    return r;
+}
+
+bool tt_json_path_is_definite(const struct tt_json_path *path)
+{
+    for (const struct step *step = path->first; step != NULL; step = step->next) {
+        if (step->is_deep || step->also != NULL ||
+            (step->kind != STEP_NAME && step->kind != STEP_INDEX)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool tt_json_path_is_reference(const struct tt_json_path *path)
+{
+    for (const struct step *step = path->first; step != NULL; step = step->next) {
+        if (step->kind == STEP_INDEX && step->index < 0) {
+            return false;
+        }
+    }
+    return tt_json_path_is_definite(path);
+}
+
+/* ---- looking up ---- */
+
+struct search {
+    struct tt_arena *arena; /* borrowed; receives the lists */
+    yyjson_mut_val *root;   /* what "$" means in filters */
+    size_t *budget;         /* values that may still be looked at */
+    bool is_full;           /* the budget or the arena ended */
+};
+
+/* A list that grows in the arena. */
+struct list {
+    struct tt_json_found found; /* the values so far */
+    size_t room;                /* for items */
+};
+
+static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val *val);
+
+static void add(struct search *s, struct list *list, yyjson_mut_val *val)
+{
+    if (val == NULL || s->is_full) {
+        return;
+    }
+    if (*s->budget == 0) {
+        s->is_full = true;
+        return;
+    }
+    (*s->budget)--;
+    if (list->found.count == list->room) {
+        size_t room = list->room > 0 ? 2 * list->room : FOUND_FIRST;
+        yyjson_mut_val **items = tt_arena_alloc(s->arena, room * sizeof *items);
+        if (items == NULL) {
+            s->is_full = true;
+            return;
+        }
+        if (list->room > 0) {
+            memcpy(items, list->found.items, list->room * sizeof *items);
+        }
+        list->found.items = items;
+        list->room = room;
+    }
+    list->found.items[list->found.count++] = val;
+}
+
+static void add_children(struct search *s, struct list *list, yyjson_mut_val *val)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_arr_foreach(val, i, count, item)
+    {
+        add(s, list, item);
+    }
+    yyjson_mut_obj_foreach(val, i, count, key, item)
+    {
+        add(s, list, item);
+    }
+}
+
+static void add_all_below(struct search *s, struct list *list, yyjson_mut_val *val, unsigned depth)
+{
+    struct list children = {.room = 0};
+    add(s, list, val);
+    add_children(s, &children, val);
+    for (size_t i = 0; i < children.found.count && depth < TT_JSON_DEPTH_MAX; i++) {
+        add_all_below(s, list, children.found.items[i], depth + 1);
+    }
+}
+
+static yyjson_mut_val *element(yyjson_mut_val *val, int64_t index)
+{
+    int64_t count = (int64_t)yyjson_mut_arr_size(val);
+    index = index < 0 ? index + count : index;
+    return index >= 0 && index < count ? yyjson_mut_arr_get(val, (size_t)index) : NULL;
+}
+
+static void add_slice(struct search *s, struct list *list, yyjson_mut_val *val,
+                      const struct step *step)
+{
+    int64_t size = (int64_t)yyjson_mut_arr_size(val);
+    int64_t begin = step->index < 0 ? step->index + size : step->index;
+    int64_t end = step->end < 0 ? step->end + size : step->end;
+    begin = begin < 0 ? 0 : begin;
+    size_t i, count;
+    yyjson_mut_val *item;
+    yyjson_mut_arr_foreach(val, i, count, item)
+    {
+        int64_t at = (int64_t)i;
+        if (at >= begin && at < end && (at - begin) % step->stride == 0) {
+            add(s, list, item);
+        }
+    }
+}
+
+static void add_passing(struct search *s, struct list *list, yyjson_mut_val *val,
+                        const struct filter *filter)
+{
+    size_t i, count;
+    yyjson_mut_val *item;
+    if (yyjson_mut_is_obj(val) && passes(s, filter, val)) {
+        add(s, list, val); /* an object is asked itself: what the JSONPath of others does */
+    }
+    yyjson_mut_arr_foreach(val, i, count, item)
+    {
+        if (passes(s, filter, item)) {
+            add(s, list, item);
+        }
+    }
+}
+
+static void take_step(struct search *s, struct list *list, yyjson_mut_val *val,
+                      const struct step *step)
+{
+    switch (step->kind) {
+    case STEP_NAME:
+        add(s, list, tt_json_member(val, step->name));
+        break;
+    case STEP_INDEX:
+        add(s, list, element(val, step->index));
+        break;
+    case STEP_ALL:
+        add_children(s, list, val);
+        break;
+    case STEP_SLICE:
+        add_slice(s, list, val, step);
+        break;
+    case STEP_FILTER:
+        add_passing(s, list, val, step->filter);
+        break;
+    }
+}
+
+static struct tt_json_found search_from(struct search *s, const struct tt_json_path *path,
+                                        yyjson_mut_val *from)
+{
+    struct list now = {.room = 0};
+    add(s, &now, from);
+    for (const struct step *step = path->first; step != NULL; step = step->next) {
+        struct list origins = {.room = 0};
+        for (size_t i = 0; step->is_deep && i < now.found.count; i++) {
+            add_all_below(s, &origins, now.found.items[i], 0);
+        }
+        origins = step->is_deep ? origins : now;
+        now = (struct list){.room = 0};
+        for (size_t i = 0; i < origins.found.count && !s->is_full; i++) {
+            for (const struct step *one = step; one != NULL; one = one->also) {
+                take_step(s, &now, origins.found.items[i], one);
+            }
+        }
+    }
+    return now.found;
+}
+
+/* The value of an operand; NULL when it leads nowhere. */
+static yyjson_mut_val *operand_value(struct search *s, const struct operand *operand,
+                                     yyjson_mut_val *val)
+{
+    if (operand->path == NULL) {
+        return operand->constant;
+    }
+    struct tt_json_found found =
+        search_from(s, operand->path, operand->is_from_root ? s->root : val);
+    return found.count > 0 ? found.items[0] : NULL;
+}
+
+bool tt_json_compare(yyjson_mut_val *a, yyjson_mut_val *b, int *ret)
+{
+    int64_t x, y;
+    double u, v;
+    if (yyjson_mut_is_str(a) && yyjson_mut_is_str(b)) {
+        *ret = tt_str_cmp(tt_json_mut_str_of(a), tt_json_mut_str_of(b));
+        return true;
+    }
+    if (tt_json_mut_to_i64(a, &x) && tt_json_mut_to_i64(b, &y)) {
+        *ret = (x > y) - (x < y);
+        return true;
+    }
+    if (!tt_json_to_double(a, &u) || !tt_json_to_double(b, &v)) {
+        return false;
+    }
+    *ret = (u > v) - (u < v);
+    return true;
+}
+
+static bool compares(const struct filter *filter, yyjson_mut_val *left, yyjson_mut_val *right)
+{
+    int order = 0;
+    bool has_order = tt_json_compare(left, right, &order);
+    bool is_equal = has_order ? order == 0 : tt_json_equal(left, right);
+    switch (filter->compare) {
+    case COMPARE_EQ:
+        return is_equal;
+    case COMPARE_NE:
+        return !is_equal;
+    case COMPARE_LE:
+        return has_order && order <= 0;
+    case COMPARE_GE:
+        return has_order && order >= 0;
+    case COMPARE_LT:
+        return has_order && order < 0;
+    case COMPARE_GT:
+        return has_order && order > 0;
+    }
+    return false;
+}
+
+static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val *val)
+{
+    if (s->is_full) {
+        return false;
+    }
+    switch (filter->kind) {
+    case FILTER_OR:
+        return passes(s, filter->first, val) || passes(s, filter->second, val);
+    case FILTER_AND:
+        return passes(s, filter->first, val) && passes(s, filter->second, val);
+    case FILTER_NOT:
+        return !passes(s, filter->first, val);
+    case FILTER_THERE:
+        return operand_value(s, &filter->left, val) != NULL;
+    case FILTER_COMPARE:
+        return compares(filter, operand_value(s, &filter->left, val),
+                        operand_value(s, &filter->right, val));
+    }
+    return false;
+}
+
+yyjson_mut_val *tt_json_path_get(const struct tt_json_path *path, yyjson_mut_val *root)
+{
+    yyjson_mut_val *val = root;
+    for (const struct step *step = path->first; step != NULL && val != NULL; step = step->next) {
+        val = step->kind == STEP_NAME ? tt_json_member(val, step->name) : element(val, step->index);
+    }
+    return val;
+}
+
+int tt_json_path_find(struct tt_arena *arena, const struct tt_json_path *path, yyjson_mut_val *root,
+                      size_t *budget, struct tt_json_found *ret, struct tt_err *err)
+{
+    struct search s = {.arena = arena, .root = root, .budget = budget};
+    struct tt_json_found found = search_from(&s, path, root);
+    if (s.is_full) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the path leads to more values than may be looked at");
+    }
+    *ret = found;
+    return TT_OK;
+}
+
+/* ---- building ---- */
+
+yyjson_mut_val *tt_json_share(yyjson_mut_doc *doc, yyjson_mut_val *val)
+{
+    yyjson_mut_val *out = val != NULL ? yyjson_mut_null(doc) : NULL;
+    if (out != NULL) {
+        out->tag = val->tag;
+        out->uni = val->uni;
+    }
+    return out;
+}
+
+/* An object or a list like `of` with one entry replaced or, in objects, added. */
+static yyjson_mut_val *with_entry(yyjson_mut_doc *doc, yyjson_mut_val *of, const struct step *step,
+                                  yyjson_mut_val *val)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *item;
+    bool is_there = false;
+    yyjson_mut_val *out = step->kind == STEP_NAME ? yyjson_mut_obj(doc) : yyjson_mut_arr(doc);
+    yyjson_mut_arr_foreach(of, i, count, item)
+    {
+        yyjson_mut_val *put = (int64_t)i == step->index ? val : tt_json_share(doc, item);
+        if (!yyjson_mut_arr_append(out, put)) {
+            return NULL;
+        }
+    }
+    yyjson_mut_obj_foreach(of, i, count, key, item)
+    {
+        bool is_it = tt_str_eq(tt_json_mut_str_of(key), step->name);
+        is_there = is_there || is_it;
+        if (!yyjson_mut_obj_add(out, tt_json_share(doc, key),
+                                is_it ? val : tt_json_share(doc, item))) {
+            return NULL;
+        }
+    }
+    if (step->kind == STEP_NAME && !is_there &&
+        !yyjson_mut_obj_add(out, yyjson_mut_strncpy(doc, step->name.ptr, step->name.len), val)) {
+        return NULL;
+    }
+    return out;
+}
+
+int tt_json_path_put(yyjson_mut_doc *doc, const struct tt_json_path *path, yyjson_mut_val *root,
+                     yyjson_mut_val *val, yyjson_mut_val **ret_root, struct tt_err *err)
+{
+    yyjson_mut_val *on_way[TT_JSON_PATH_STEPS_MAX];
+    const struct step *steps[TT_JSON_PATH_STEPS_MAX];
+    size_t count = 0;
+    yyjson_mut_val *at = root;
+    TT_ASSERT(tt_json_path_is_reference(path));
+    for (const struct step *step = path->first; step != NULL; step = step->next) {
+        bool is_name = step->kind == STEP_NAME;
+        yyjson_mut_val *child = is_name ? tt_json_member(at, step->name) : element(at, step->index);
+        if ((is_name && at != NULL && !yyjson_mut_is_obj(at)) || (!is_name && child == NULL)) {
+            return TT_FAIL(err, TT_ECONFLICT, "there is no place for it in the value");
+        }
+        TT_ASSERT(count < TT_JSON_PATH_STEPS_MAX);
+        on_way[count] = at;
+        steps[count++] = step;
+        at = child;
+    }
+    while (count > 0 && val != NULL) {
+        count--;
+        val = with_entry(doc, on_way[count], steps[count], val);
+    }
+    if (val == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "JSON needs more memory than it may use");
+    }
+    *ret_root = val;
+    return TT_OK;
+}

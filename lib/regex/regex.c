@@ -1,0 +1,295 @@
+/* Thompson's construction and simulation: the tree becomes a program of small steps; all steps that
+ * the text may have led to are followed at once, each at most once a character.
+ *
+ * Failure modes: a program longer than STEPS_MAX (counted repetitions write their part out) is
+ * refused; work that runs out ends the match. */
+#include "lib/regex/regex.h"
+
+#include "lib/regex/regex_tree.h"
+
+enum {
+    STEPS_MAX = 16 << 10,
+    VISITS_MAX = 256 << 10, /* of tree nodes while it is made: repeated nothings count, too */
+    TEXT_SIZE_MAX = 4096,
+    NO_CHARACTER = -1,
+};
+
+enum step_kind {
+    STEP_SET,   /* takes a character, goes on behind itself */
+    STEP_SPLIT, /* goes on at both */
+    STEP_JUMP,  /* goes on at a */
+    STEP_PLACE, /* goes on behind itself where the place is right */
+    STEP_MATCH,
+};
+struct step {
+    enum step_kind kind;      /* says which members below count */
+    uint16_t a, b;            /* steps: SPLIT, JUMP */
+    enum pattern_place place; /* PLACE */
+    struct pattern_set set;   /* SET */
+};
+struct tt_pattern {
+    struct step *steps; /* in the arena; begins with the first, MATCH is the last */
+    uint32_t count;     /* of steps */
+    uint32_t visits;    /* of tree nodes while it was made */
+};
+
+struct writer {
+    struct step *steps; /* STEPS_MAX of them */
+    uint32_t count;     /* written */
+    uint32_t visits;    /* of nodes */
+    bool is_full;       /* a step or a visit found no room: the rest is not written */
+};
+
+static uint32_t write_step(struct writer *w, enum step_kind kind)
+{
+    if (w->count == STEPS_MAX) {
+        w->is_full = true;
+        return 0;
+    }
+    w->steps[w->count] = (struct step){.kind = kind};
+    return w->count++;
+}
+
+static void write_node(struct writer *w, const struct pattern_node *node);
+
+/* left, or nothing and on behind it. */
+static void write_optional(struct writer *w, const struct pattern_node *node)
+{
+    uint32_t split = write_step(w, STEP_SPLIT);
+    write_node(w, node);
+    w->steps[split].a = (uint16_t)(split + 1);
+    w->steps[split].b = (uint16_t)w->count;
+}
+
+static void write_endless(struct writer *w, const struct pattern_node *node)
+{
+    uint32_t split = write_step(w, STEP_SPLIT);
+    write_node(w, node);
+    uint32_t jump = write_step(w, STEP_JUMP);
+    w->steps[jump].a = (uint16_t)split;
+    w->steps[split].a = (uint16_t)(split + 1);
+    w->steps[split].b = (uint16_t)w->count;
+}
+
+static void write_repeat(struct writer *w, const struct pattern_node *node)
+{
+    for (int i = 0; i < node->min && !w->is_full; i++) {
+        write_node(w, node->left);
+    }
+    if (node->max == PATTERN_ENDLESS) {
+        write_endless(w, node->left);
+    }
+    for (int i = node->min; i < node->max && !w->is_full; i++) {
+        write_optional(w, node->left);
+    }
+}
+
+static void write_either(struct writer *w, const struct pattern_node *node)
+{
+    uint32_t split = write_step(w, STEP_SPLIT);
+    write_node(w, node->left);
+    uint32_t jump = write_step(w, STEP_JUMP);
+    w->steps[split].a = (uint16_t)(split + 1);
+    w->steps[split].b = (uint16_t)w->count;
+    write_node(w, node->right);
+    w->steps[jump].a = (uint16_t)w->count;
+}
+
+/* Recursion is bounded by the depth of the tree, which the parser bounds. */
+static void write_node(struct writer *w, const struct pattern_node *node)
+{
+    w->is_full |= ++w->visits > VISITS_MAX;
+    if (w->is_full) {
+        return;
+    }
+    switch (node->kind) {
+    case PATTERN_EMPTY:
+        break;
+    case PATTERN_SET:
+        w->steps[write_step(w, STEP_SET)].set = node->set;
+        break;
+    case PATTERN_PLACE:
+        w->steps[write_step(w, STEP_PLACE)].place = node->place;
+        break;
+    case PATTERN_THEN:
+        write_node(w, node->left);
+        write_node(w, node->right);
+        break;
+    case PATTERN_EITHER:
+        write_either(w, node);
+        break;
+    case PATTERN_REPEAT:
+        write_repeat(w, node);
+        break;
+    }
+}
+
+int tt_pattern_new(struct tt_arena *arena, struct tt_str text, struct tt_pattern **ret_pattern,
+                   struct tt_err *err)
+{
+    const struct pattern_node *root = NULL;
+    if (text.len > TEXT_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "a pattern may have %d characters", TEXT_SIZE_MAX);
+    }
+    int r = pattern_parse(arena, text, &root, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    TT_AUTO_FREE struct step *steps = tt_xcalloc(STEPS_MAX, sizeof *steps);
+    struct writer w = {.steps = steps};
+    write_node(&w, root);
+    (void)write_step(&w, STEP_MATCH); /* is_full tells */
+    struct tt_pattern *pattern =
+        w.is_full ? NULL : tt_arena_alloc(arena, sizeof *pattern + w.count * sizeof *steps);
+    if (pattern == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the pattern repeats too much");
+    }
+    pattern->steps = (struct step *)(void *)(pattern + 1);
+    pattern->count = w.count;
+    pattern->visits = w.visits;
+    memcpy(pattern->steps, steps, w.count * sizeof *steps);
+    *ret_pattern = pattern;
+    return TT_OK;
+}
+
+uint64_t tt_pattern_work(const struct tt_pattern *pattern)
+{
+    return pattern->visits / 8;
+}
+
+/* ---- matching ---- */
+
+/* Steps that the text has led to: `at` says where a step stands in `members`. */
+struct crowd {
+    uint16_t *members; /* `count` of them */
+    uint16_t *at;      /* of every step; holds only when members agrees */
+    uint32_t count;    /* of members */
+};
+struct match {
+    const struct tt_pattern *pattern; /* borrowed */
+    int32_t before, behind;           /* the characters around the place; NO_CHARACTER: none */
+    uint64_t work;                    /* steps that are left */
+    bool is_found;                    /* STEP_MATCH was reached */
+};
+
+static bool crowd_has(const struct crowd *crowd, uint32_t step)
+{
+    return crowd->at[step] < crowd->count && crowd->members[crowd->at[step]] == step;
+}
+
+static void crowd_add(struct crowd *crowd, uint32_t step)
+{
+    if (!crowd_has(crowd, step)) {
+        crowd->at[step] = (uint16_t)crowd->count;
+        crowd->members[crowd->count++] = (uint16_t)step;
+    }
+}
+
+static bool is_word(int32_t c)
+{
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
+}
+
+static bool is_place(const struct match *match, enum pattern_place place)
+{
+    switch (place) {
+    case PATTERN_TEXT_BEGIN:
+        return match->before == NO_CHARACTER;
+    case PATTERN_TEXT_END:
+        return match->behind == NO_CHARACTER;
+    case PATTERN_LINE_BEGIN:
+        return match->before == NO_CHARACTER || match->before == '\n';
+    case PATTERN_LINE_END:
+        return match->behind == NO_CHARACTER || match->behind == '\n';
+    case PATTERN_WORD_EDGE:
+        return is_word(match->before) != is_word(match->behind);
+    case PATTERN_WORD_INSIDE:
+        return is_word(match->before) == is_word(match->behind);
+    }
+    return false;
+}
+
+static bool set_has(const struct pattern_set *set, uint32_t c)
+{
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (c >= set->ranges[i].first && c <= set->ranges[i].last) {
+            return !set->is_negated;
+        }
+    }
+    return set->is_negated;
+}
+
+/* What follows from the members without a character; the crowd grows while it is walked. */
+static void spread(struct match *match, struct crowd *crowd)
+{
+    for (uint32_t i = 0; i < crowd->count && match->work > 0; i++, match->work--) {
+        uint32_t at = crowd->members[i];
+        const struct step *step = &match->pattern->steps[at];
+        if (step->kind == STEP_SPLIT || step->kind == STEP_JUMP) {
+            crowd_add(crowd, step->a);
+        }
+        if (step->kind == STEP_SPLIT) {
+            crowd_add(crowd, step->b);
+        }
+        if (step->kind == STEP_PLACE && is_place(match, step->place)) {
+            crowd_add(crowd, at + 1);
+        }
+        match->is_found |= step->kind == STEP_MATCH;
+    }
+}
+
+static void take(struct match *match, const struct crowd *from, struct crowd *to)
+{
+    to->count = 0;
+    for (uint32_t i = 0; i < from->count && match->work > 0; i++) {
+        const struct step *step = &match->pattern->steps[from->members[i]];
+        if (step->kind != STEP_SET) {
+            continue;
+        }
+        match->work -= match->work > step->set.count ? step->set.count : match->work;
+        if (set_has(&step->set, (uint32_t)match->behind)) {
+            crowd_add(to, from->members[i] + 1u);
+        }
+    }
+}
+
+/* The character at *at, which moves behind it; NO_CHARACTER at the end. */
+static int32_t next_character(struct tt_str text, size_t *at)
+{
+    if (*at >= text.len) {
+        return NO_CHARACTER;
+    }
+    uint8_t lead = (uint8_t)text.ptr[(*at)++];
+    unsigned more = lead >= 0xf0 ? 3 : lead >= 0xe0 ? 2 : lead >= 0xc0 ? 1 : 0;
+    uint32_t c = more == 0 ? lead : lead & (0x3fu >> more);
+    for (; more > 0 && *at < text.len; more--) {
+        c = c << 6 | ((uint8_t)text.ptr[(*at)++] & 0x3fu);
+    }
+    return (int32_t)c;
+}
+
+bool tt_pattern_matches(const struct tt_pattern *pattern, struct tt_str text, uint64_t *work)
+{
+    uint32_t count = pattern->count;
+    TT_AUTO_FREE uint16_t *room = tt_xcalloc((size_t)4 * count, sizeof *room);
+    struct crowd here = {room, room + count, 0};
+    struct crowd next = {room + (size_t)2 * count, room + (size_t)3 * count, 0};
+    size_t at = 0;
+    struct match match = {.pattern = pattern, .before = NO_CHARACTER, .work = *work};
+    match.behind = next_character(text, &at);
+    while (match.work > 0) {
+        crowd_add(&here, 0); /* a match may begin anywhere */
+        spread(&match, &here);
+        if (match.is_found || match.behind == NO_CHARACTER) {
+            break;
+        }
+        take(&match, &here, &next);
+        struct crowd other = here;
+        here = next;
+        next = other;
+        match.before = match.behind;
+        match.behind = next_character(text, &at);
+    }
+    *work = match.work;
+    return match.is_found;
+}

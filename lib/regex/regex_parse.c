@@ -1,0 +1,540 @@
+/* Reading a regular expression, by recursive descent:
+ *
+ *   either := then ('|' then)*      then := repeat*
+ *   repeat := atom ('*' | '+' | '?' | '{n}' | '{n,}' | '{n,m}') '?'?   (lazy ones match the same
+ * texts) atom   := '(' flags? either ')' | '[' set ']' | '.' | '^' | '$' | '\' escape | character
+ * Failure modes: what RE2 has and this has not is named, never read as something else. */
+#include <stdio.h>
+
+#include "lib/regex/regex_tree.h"
+
+enum { DEPTH_MAX = 64, RANGES_MAX = 256, CODE_POINT_MAX = 0x10ffff };
+
+struct flags {
+    bool any_case, dot_all, by_line; /* i, s, m */
+};
+struct reader {
+    struct tt_arena *arena; /* borrowed; of the tree */
+    struct tt_str rest;     /* not read yet */
+    struct flags flags;     /* in force */
+    unsigned depth;         /* of groups */
+    struct tt_err *err;     /* borrowed */
+};
+/* A set under construction. */
+struct ranges {
+    struct pattern_range items[RANGES_MAX]; /* the first `count` */
+    uint32_t count;                         /* of items; beyond RANGES_MAX: too many */
+};
+
+static int read_either(struct reader *r, const struct pattern_node **ret);
+
+static int refuse(struct reader *r, const char *why)
+{
+    return TT_FAIL(r->err, TT_EINVALID, "%s, before \"%.*s\"", why,
+                   TT_STR_ARG(tt_str_head(r->rest, 16)));
+}
+
+static struct pattern_node *node_new(struct reader *r, enum pattern_kind kind)
+{
+    struct pattern_node *node = tt_arena_alloc(r->arena, sizeof *node);
+    if (node != NULL) {
+        *node = (struct pattern_node){.kind = kind};
+    }
+    return node;
+}
+
+static int full(struct reader *r)
+{
+    return TT_FAIL(r->err, TT_ETOOLARGE, "no room for the pattern");
+}
+
+static int join(struct reader *r, enum pattern_kind kind, const struct pattern_node *left,
+                const struct pattern_node *right, const struct pattern_node **ret)
+{
+    struct pattern_node *node = node_new(r, kind);
+    if (node == NULL) {
+        return full(r);
+    }
+    node->left = left;
+    node->right = right;
+    *ret = node;
+    return TT_OK;
+}
+
+static bool take(struct reader *r, const char *text)
+{
+    struct tt_str wanted = tt_str_c(text);
+    if (!tt_str_starts(r->rest, wanted)) {
+        return false;
+    }
+    r->rest = tt_str_skip(r->rest, wanted.len);
+    return true;
+}
+
+/* The next character; only when there is one. */
+static uint32_t take_character(struct reader *r)
+{
+    uint8_t lead = (uint8_t)r->rest.ptr[0];
+    size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : lead >= 0xc0 ? 2 : 1;
+    uint32_t c = size == 1 ? lead : lead & (0x7fu >> size);
+    size = size < r->rest.len ? size : r->rest.len;
+    for (size_t i = 1; i < size; i++) {
+        c = c << 6 | ((uint8_t)r->rest.ptr[i] & 0x3fu);
+    }
+    r->rest = tt_str_skip(r->rest, size);
+    return c;
+}
+
+/* ---- sets ---- */
+
+static void add(struct ranges *set, uint32_t first, uint32_t last)
+{
+    if (set->count < RANGES_MAX) {
+        set->items[set->count] = (struct pattern_range){first, last};
+    }
+    set->count++;
+}
+
+/* The part of first…last that lies in from…to, moved by `by`. */
+static void add_moved(struct ranges *set, const struct pattern_range *range,
+                      const struct pattern_range *letters, int by)
+{
+    uint32_t first = range->first > letters->first ? range->first : letters->first;
+    uint32_t last = range->last < letters->last ? range->last : letters->last;
+    if (first <= last) {
+        add(set, (uint32_t)((int)first + by), (uint32_t)((int)last + by));
+    }
+}
+
+static void add_other_case(struct ranges *set)
+{
+    static const struct pattern_range lower = {'a', 'z'}, upper = {'A', 'Z'};
+    uint32_t count = set->count < RANGES_MAX ? set->count : RANGES_MAX;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct pattern_range range = set->items[i];
+        add_moved(set, &range, &lower, 'A' - 'a');
+        add_moved(set, &range, &upper, 'a' - 'A');
+    }
+}
+
+static int finish_set(struct reader *r, struct ranges *set, bool is_negated,
+                      const struct pattern_node **ret)
+{
+    if (r->flags.any_case) {
+        add_other_case(set);
+    }
+    if (set->count > RANGES_MAX) {
+        return refuse(r, "a set with too many parts");
+    }
+    struct pattern_node *node = node_new(r, PATTERN_SET);
+    struct pattern_range *ranges =
+        tt_arena_alloc(r->arena, (set->count + 1) * sizeof(struct pattern_range));
+    if (node == NULL || ranges == NULL) {
+        return full(r);
+    }
+    memcpy(ranges, set->items, set->count * sizeof *ranges);
+    node->set = (struct pattern_set){ranges, set->count, is_negated};
+    *ret = node;
+    return TT_OK;
+}
+
+/* \d, \w, \s and their opposites; false: c names none. */
+static bool add_class(struct ranges *set, uint32_t c)
+{
+    static const struct {
+        char name;                   /* lower case: the class; upper case: all but it */
+        unsigned count;              /* of ranges */
+        struct pattern_range all[4]; /* in order */
+    } classes[] = {
+        {'d', 1, {{'0', '9'}}},
+        {'w', 4, {{'0', '9'}, {'A', 'Z'}, {'_', '_'}, {'a', 'z'}}},
+        {'s', 3, {{'\t', '\n'}, {'\f', '\r'}, {' ', ' '}}},
+    };
+    for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
+        bool is_opposite = c == (uint32_t)(classes[i].name - 'a' + 'A');
+        uint32_t from = 0;
+        for (unsigned k = 0; k < classes[i].count && (is_opposite || c == (uint8_t)classes[i].name);
+             k++) {
+            const struct pattern_range *range = &classes[i].all[k];
+            add(set, is_opposite ? from : range->first,
+                is_opposite ? range->first - 1 : range->last);
+            from = range->last + 1;
+        }
+        if (is_opposite) {
+            add(set, from, CODE_POINT_MAX);
+        }
+        if (is_opposite || c == (uint8_t)classes[i].name) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int read_hex(struct reader *r, uint32_t *ret)
+{
+    bool is_long = take(r, "{");
+    uint32_t value = 0;
+    unsigned digits = 0;
+    for (; r->rest.len > 0 && digits < (is_long ? 6u : 2u); digits++) {
+        char c = r->rest.ptr[0];
+        int digit = c >= '0' && c <= '9'   ? c - '0'
+                    : c >= 'a' && c <= 'f' ? c - 'a' + 10
+                    : c >= 'A' && c <= 'F' ? c - 'A' + 10
+                                           : -1;
+        if (digit < 0) {
+            break;
+        }
+        value = value << 4 | (uint32_t)digit;
+        r->rest = tt_str_skip(r->rest, 1);
+    }
+    bool ok = is_long ? digits > 0 && take(r, "}") : digits == 2;
+    *ret = value;
+    return ok && value <= CODE_POINT_MAX ? TT_OK : refuse(r, "invalid escape sequence");
+}
+
+/* Behind a backslash: one character, as it is meant. */
+static int read_escape(struct reader *r, uint32_t *ret)
+{
+    static const char names[] = "tnrfva", meant[] = "\t\n\r\f\v\a";
+    uint32_t c = take_character(r);
+    if (c == 'x') {
+        return read_hex(r, ret);
+    }
+    const char *at = c < 0x80 && c != 0 ? strchr(names, (int)c) : NULL;
+    bool is_letter = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+    if (c >= 0x80 || (is_letter && at == NULL)) {
+        return refuse(r, "an escape sequence that is not supported");
+    }
+    *ret = at != NULL ? (uint32_t)meant[at - names] : c;
+    return TT_OK;
+}
+
+static bool add_named(struct reader *r, struct ranges *set)
+{
+    static const struct {
+        const char *name;            /* as written */
+        struct pattern_range all[4]; /* {0, 0}: the end */
+    } classes[] = {
+        {"[:alnum:]", {{'0', '9'}, {'A', 'Z'}, {'a', 'z'}}},
+        {"[:alpha:]", {{'A', 'Z'}, {'a', 'z'}}},
+        {"[:ascii:]", {{1, 127}}},
+        {"[:blank:]", {{'\t', '\t'}, {' ', ' '}}},
+        {"[:cntrl:]", {{1, 31}, {127, 127}}},
+        {"[:digit:]", {{'0', '9'}}},
+        {"[:graph:]", {{'!', '~'}}},
+        {"[:lower:]", {{'a', 'z'}}},
+        {"[:print:]", {{' ', '~'}}},
+        {"[:punct:]", {{'!', '/'}, {':', '@'}, {'[', '`'}, {'{', '~'}}},
+        {"[:space:]", {{'\t', '\r'}, {' ', ' '}}},
+        {"[:upper:]", {{'A', 'Z'}}},
+        {"[:word:]", {{'0', '9'}, {'A', 'Z'}, {'_', '_'}, {'a', 'z'}}},
+        {"[:xdigit:]", {{'0', '9'}, {'A', 'F'}, {'a', 'f'}}},
+    };
+    for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
+        if (take(r, classes[i].name)) {
+            for (unsigned k = 0; k < 4 && classes[i].all[k].last > 0; k++) {
+                add(set, classes[i].all[k].first, classes[i].all[k].last);
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+static int read_member(struct reader *r, uint32_t *ret)
+{
+    if (r->rest.len == 0) {
+        return refuse(r, "missing closing ]");
+    }
+    if (take(r, "\\")) {
+        return r->rest.len > 0 ? read_escape(r, ret) : refuse(r, "trailing backslash");
+    }
+    *ret = take_character(r);
+    return TT_OK;
+}
+
+/* One class, character or range of a set. */
+static int read_part(struct reader *r, struct ranges *set)
+{
+    uint32_t first = 0;
+    if (tt_str_starts(r->rest, TT_STR("[:"))) {
+        return add_named(r, set) ? TT_OK : refuse(r, "invalid character class");
+    }
+    if (r->rest.len > 1 && r->rest.ptr[0] == '\\' && add_class(set, (uint8_t)r->rest.ptr[1])) {
+        r->rest = tt_str_skip(r->rest, 2);
+        return TT_OK;
+    }
+    int code = read_member(r, &first);
+    uint32_t last = first;
+    if (code == TT_OK && r->rest.len > 1 && r->rest.ptr[0] == '-' && r->rest.ptr[1] != ']') {
+        r->rest = tt_str_skip(r->rest, 1);
+        code = read_member(r, &last);
+    }
+    if (code == TT_OK && last < first) {
+        return refuse(r, "invalid character class range");
+    }
+    add(set, first, last);
+    return code;
+}
+
+static int read_set(struct reader *r, const struct pattern_node **ret)
+{
+    struct ranges set = {.count = 0};
+    bool is_negated = take(r, "^");
+    int code = TT_OK;
+    for (bool is_first = true; code == TT_OK && (is_first || !take(r, "]")); is_first = false) {
+        code = read_part(r, &set); /* a ] that comes first is one of them */
+    }
+    return code == TT_OK ? finish_set(r, &set, is_negated, ret) : code;
+}
+
+/* ---- atoms ---- */
+
+static int place(struct reader *r, enum pattern_place where, const struct pattern_node **ret)
+{
+    struct pattern_node *node = node_new(r, PATTERN_PLACE);
+    if (node == NULL) {
+        return full(r);
+    }
+    node->place = where;
+    *ret = node;
+    return TT_OK;
+}
+
+static int read_escaped(struct reader *r, const struct pattern_node **ret)
+{
+    static const struct {
+        const char *name;         /* behind the backslash */
+        enum pattern_place where; /* what it stands for */
+    } places[] = {{"A", PATTERN_TEXT_BEGIN},
+                  {"z", PATTERN_TEXT_END},
+                  {"b", PATTERN_WORD_EDGE},
+                  {"B", PATTERN_WORD_INSIDE}};
+    struct ranges set = {.count = 0};
+    uint32_t c = 0;
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        if (take(r, places[i].name)) {
+            return place(r, places[i].where, ret);
+        }
+    }
+    if (r->rest.len == 0) {
+        return refuse(r, "trailing backslash");
+    }
+    if (add_class(&set, (uint8_t)r->rest.ptr[0])) {
+        r->rest = tt_str_skip(r->rest, 1);
+        return finish_set(r, &set, false, ret);
+    }
+    int code = read_escape(r, &c);
+    add(&set, c, c);
+    return code == TT_OK ? finish_set(r, &set, false, ret) : code;
+}
+
+/* Behind "(?": flags, then ':' for this group or ')' for the rest of the one around it. */
+static int read_flags(struct reader *r, bool *ret_is_group)
+{
+    bool on = true;
+    while (r->rest.len > 0) {
+        char c = r->rest.ptr[0];
+        r->rest = tt_str_skip(r->rest, 1);
+        if (c == ':' || c == ')') {
+            *ret_is_group = c == ':';
+            return TT_OK;
+        }
+        switch (c) {
+        case '-':
+            on = false;
+            break;
+        case 'i':
+            r->flags.any_case = on;
+            break;
+        case 's':
+            r->flags.dot_all = on;
+            break;
+        case 'm':
+            r->flags.by_line = on;
+            break;
+        case 'U': /* prefers shorter matches: the same texts match */
+            break;
+        default:
+            return refuse(r, "invalid or unsupported Perl syntax");
+        }
+    }
+    return refuse(r, "missing closing )");
+}
+
+static int read_group(struct reader *r, const struct pattern_node **ret)
+{
+    struct flags outer = r->flags;
+    bool is_group = true;
+    int code = TT_OK;
+    if (take(r, "?P<") || take(r, "?<")) {
+        ptrdiff_t end = tt_str_find(r->rest, '>');
+        if (end <= 0 || r->rest.ptr[0] == '=' || r->rest.ptr[0] == '!') {
+            return refuse(r, "invalid or unsupported Perl syntax");
+        }
+        r->rest = tt_str_skip(r->rest, (size_t)end + 1);
+    } else if (take(r, "?")) {
+        code = read_flags(r, &is_group);
+    }
+    if (code == TT_OK && !is_group) {
+        *ret = node_new(r, PATTERN_EMPTY);
+        return *ret != NULL ? TT_OK : full(r);
+    }
+    if (code == TT_OK && ++r->depth > DEPTH_MAX) {
+        return refuse(r, "groups nest too deeply");
+    }
+    code = code == TT_OK ? read_either(r, ret) : code;
+    r->depth--;
+    r->flags = outer;
+    return code != TT_OK || take(r, ")") ? code : refuse(r, "missing closing )");
+}
+
+static int read_atom(struct reader *r, const struct pattern_node **ret)
+{
+    struct ranges set = {.count = 0};
+    if (take(r, "(")) {
+        return read_group(r, ret);
+    }
+    if (take(r, "[")) {
+        return read_set(r, ret);
+    }
+    if (take(r, "\\")) {
+        return read_escaped(r, ret);
+    }
+    if (take(r, "^")) {
+        return place(r, r->flags.by_line ? PATTERN_LINE_BEGIN : PATTERN_TEXT_BEGIN, ret);
+    }
+    if (take(r, "$")) {
+        return place(r, r->flags.by_line ? PATTERN_LINE_END : PATTERN_TEXT_END, ret);
+    }
+    if (take(r, ".")) {
+        if (!r->flags.dot_all) {
+            add(&set, '\n', '\n');
+        }
+        return finish_set(r, &set, true, ret);
+    }
+    if (strchr("*+?", r->rest.ptr[0]) != NULL && r->rest.ptr[0] != '\0') {
+        return refuse(r, "missing argument to repetition operator");
+    }
+    uint32_t c = take_character(r);
+    add(&set, c, c);
+    return finish_set(r, &set, false, ret);
+}
+
+/* ---- repetitions ---- */
+
+static bool read_number(struct tt_str *text, int *ret)
+{
+    int value = 0;
+    size_t digits = 0;
+    while (digits < text->len && text->ptr[digits] >= '0' && text->ptr[digits] <= '9') {
+        value = value > PATTERN_REPEAT_MAX ? value : value * 10 + (text->ptr[digits] - '0');
+        digits++;
+    }
+    *text = tt_str_skip(*text, digits);
+    *ret = value;
+    return digits > 0;
+}
+
+/* "{2,5}"; false: it is no count, and the brace stands for itself. */
+static bool read_count(struct reader *r, int *min, int *max)
+{
+    struct tt_str text = tt_str_skip(r->rest, 1);
+    if (r->rest.len < 3 || r->rest.ptr[0] != '{' || !read_number(&text, min)) {
+        return false;
+    }
+    *max = *min;
+    if (text.len > 0 && text.ptr[0] == ',') {
+        text = tt_str_skip(text, 1);
+        *max = read_number(&text, max) ? *max : PATTERN_ENDLESS;
+    }
+    if (text.len == 0 || text.ptr[0] != '}') {
+        return false;
+    }
+    r->rest = tt_str_skip(text, 1);
+    return true;
+}
+
+static int read_repeat(struct reader *r, const struct pattern_node **ret)
+{
+    int code = read_atom(r, ret);
+    int min = 0, max = PATTERN_ENDLESS;
+    if (code != TT_OK || r->rest.len == 0) {
+        return code;
+    }
+    if (take(r, "+")) {
+        min = 1;
+    } else if (take(r, "?")) {
+        max = 1;
+    } else if (!take(r, "*") && !read_count(r, &min, &max)) {
+        return TT_OK;
+    }
+    (void)take(r, "?"); /* lazy: the same texts match */
+    if (r->rest.len > 0 && strchr("*+?", r->rest.ptr[0]) != NULL) {
+        return refuse(r, "invalid nested repetition operator");
+    }
+    if (min > PATTERN_REPEAT_MAX || max > PATTERN_REPEAT_MAX ||
+        (max != PATTERN_ENDLESS && max < min)) {
+        return refuse(r, "invalid repeat count");
+    }
+    struct pattern_node *node = node_new(r, PATTERN_REPEAT);
+    if (node == NULL) {
+        return full(r);
+    }
+    node->left = *ret;
+    node->min = min;
+    node->max = max;
+    *ret = node;
+    return TT_OK;
+}
+
+static bool is_end(const struct reader *r)
+{
+    return r->rest.len == 0 || r->rest.ptr[0] == '|' || r->rest.ptr[0] == ')';
+}
+
+/* Balanced, so that the depth of the tree is that of the groups: read as a list, joined in pairs.
+ */
+static int read_then(struct reader *r, const struct pattern_node **ret)
+{
+    const struct pattern_node *levels[32] = {NULL}; /* [i]: 2^i parts, or NULL */
+    const struct pattern_node *part = NULL;
+    int code = TT_OK;
+    while (code == TT_OK && !is_end(r)) {
+        code = read_repeat(r, &part);
+        for (unsigned i = 0; code == TT_OK && i < 32; i++) {
+            if (levels[i] == NULL) {
+                levels[i] = part;
+                break;
+            }
+            code = join(r, PATTERN_THEN, levels[i], part, &part);
+            levels[i] = NULL;
+        }
+    }
+    *ret = node_new(r, PATTERN_EMPTY);
+    for (unsigned i = 0; code == TT_OK && i < 32; i++) {
+        if (levels[i] != NULL) {
+            code = join(r, PATTERN_THEN, levels[i], *ret, ret);
+        }
+    }
+    return code == TT_OK && *ret == NULL ? full(r) : code;
+}
+
+static int read_either(struct reader *r, const struct pattern_node **ret)
+{
+    const struct pattern_node *other = NULL;
+    int code = read_then(r, ret);
+    for (unsigned count = 0; code == TT_OK && take(r, "|"); count++) {
+        code = count < RANGES_MAX ? read_then(r, &other) : refuse(r, "too many alternatives");
+        code = code == TT_OK ? join(r, PATTERN_EITHER, *ret, other, ret) : code;
+    }
+    return code;
+}
+
+int pattern_parse(struct tt_arena *arena, struct tt_str text, const struct pattern_node **ret_root,
+                  struct tt_err *err)
+{
+    struct reader r = {.arena = arena, .rest = text, .err = err};
+    int code = read_either(&r, ret_root);
+    return code == TT_OK && r.rest.len > 0 ? refuse(&r, "unexpected )") : code;
+}

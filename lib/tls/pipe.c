@@ -1,0 +1,124 @@
+#include "lib/tls/pipe.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "base/mem.h"
+#include "lib/tls/openssl_err.h"
+
+enum { PIECE_SIZE = 1024 };
+
+struct tt_tls_pipe {
+    SSL *ssl;              /* owned; owns both BIOs */
+    BIO *in;               /* what came and was not read yet */
+    BIO *out;              /* what is to be sent */
+    struct tt_str request; /* borrowed; empty once it was written */
+};
+
+/* The authorities of the text; without one nobody is trusted. */
+static void trust(SSL_CTX *context, struct tt_str pem)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(context);
+    BIO *text = BIO_new_mem_buf(pem.ptr, (int)pem.len);
+    X509 *authority;
+    while (text != NULL && (authority = PEM_read_bio_X509(text, NULL, NULL, NULL)) != NULL) {
+        TT_IGNORE(X509_STORE_add_cert(store, authority)); /* what is missing vouches for nobody */
+        X509_free(authority);
+    }
+    BIO_free(text);
+    ERR_clear_error(); /* the end of the text is one */
+}
+
+/* A certificate counts that was signed by one of these, or is one of them. */
+static bool verify(SSL_CTX *context, SSL *ssl, const struct tt_tls_pipe_config *config)
+{
+    X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
+    SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+    if (config->ca_pem.len > 0) {
+        trust(context, config->ca_pem);
+    } else if (SSL_CTX_set_default_verify_paths(context) != 1) {
+        return false;
+    }
+    X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
+                                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    return X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_PARTIAL_CHAIN) == 1 &&
+           (X509_VERIFY_PARAM_set1_ip_asc(param, config->server_name) == 1 ||
+            (X509_VERIFY_PARAM_set1_host(param, config->server_name, 0) == 1 &&
+             SSL_set_tlsext_host_name(ssl, config->server_name) == 1));
+}
+
+int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe **ret_pipe,
+                    struct tt_err *err)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = context != NULL ? SSL_new(context) : NULL;
+    BIO *in = BIO_new(BIO_s_mem());
+    BIO *out = BIO_new(BIO_s_mem());
+    bool is_ready = ssl != NULL && in != NULL && out != NULL &&
+                    (config->server_name == NULL || verify(context, ssl, config));
+    SSL_CTX_free(context); /* ssl holds it */
+    if (!is_ready) {
+        SSL_free(ssl);
+        BIO_free(in);
+        BIO_free(out);
+        return TT_FAIL_SSL(err, TT_ETLS, "no TLS for a client");
+    }
+    SSL_set_bio(ssl, in, out);
+    SSL_set_connect_state(ssl);
+    struct tt_tls_pipe *pipe = TT_NEW(struct tt_tls_pipe);
+    *pipe = (struct tt_tls_pipe){.ssl = ssl, .in = in, .out = out, .request = config->request};
+    *ret_pipe = pipe;
+    return TT_OK;
+}
+
+void tt_tls_pipe_free(struct tt_tls_pipe *pipe)
+{
+    if (pipe != NULL) {
+        SSL_free(pipe->ssl);
+        tt_free(pipe);
+    }
+}
+
+static void drain(struct tt_tls_pipe *pipe, struct tt_buf *send)
+{
+    char piece[PIECE_SIZE];
+    int size;
+    while ((size = BIO_read(pipe->out, piece, sizeof piece)) > 0) {
+        tt_buf_append(send, piece, (size_t)size);
+    }
+}
+
+static void read_answer(struct tt_tls_pipe *pipe, struct tt_buf *answer)
+{
+    char piece[PIECE_SIZE];
+    int size;
+    while (tt_buf_ok(answer) && (size = SSL_read(pipe->ssl, piece, sizeof piece)) > 0) {
+        tt_buf_append(answer, piece, (size_t)size);
+    }
+}
+
+int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt_buf *send,
+                     struct tt_buf *answer, struct tt_err *err)
+{
+    if (received.len > 0 && BIO_write(pipe->in, received.ptr, (int)received.len) <= 0) {
+        return TT_FAIL_SSL(err, TT_ETLS, "TLS");
+    }
+    int r = SSL_do_handshake(pipe->ssl); /* 1 once it is done, and ever after */
+    if (r != 1 && SSL_get_error(pipe->ssl, r) != SSL_ERROR_WANT_READ) {
+        long judged = SSL_get_verify_result(pipe->ssl);
+        drain(pipe, send); /* the other side hears why */
+        return judged == X509_V_OK ? TT_FAIL_SSL(err, TT_ETLS, "TLS handshake failed")
+                                   : TT_FAIL(err, TT_ETLS, "failed to verify certificate: %s",
+                                             X509_verify_cert_error_string(judged));
+    }
+    if (r == 1 && pipe->request.len > 0) {
+        r = SSL_write(pipe->ssl, pipe->request.ptr, (int)pipe->request.len);
+        pipe->request = TT_STR_NONE;
+    }
+    if (r > 0) {
+        read_answer(pipe, answer);
+    }
+    drain(pipe, send);
+    return TT_OK;
+}

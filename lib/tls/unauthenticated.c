@@ -1,0 +1,144 @@
+/* One list in the order of progress, and a count for each network. Looking for who goes walks the
+ * list: it is short, and a walk costs less than the handshake it makes room for. */
+#include "lib/tls/unauthenticated.h"
+
+#include "base/map.h"
+#include "base/mem.h"
+#include "lib/tls/address.h"
+
+/* Three take about a millisecond of a core. */
+enum { STEPS_PER_MS = 4 };
+
+struct crowd {
+    uint64_t network; /* tt_remote_network; key in crowds */
+    uint32_t count;   /* strangers from there; freed at 0 */
+};
+struct tt_strangers {
+    struct tt_list list;   /* by link; the front made no progress for longest */
+    struct tt_map *crowds; /* network → struct crowd, owned */
+    uint32_t count;        /* in list */
+    uint32_t count_max;    /* beyond it one goes for each newcomer */
+    uint64_t step_ms;      /* the millisecond that step_count is of */
+    uint32_t step_count;   /* steps done in it */
+};
+
+static struct tt_str key_of(const struct crowd *crowd)
+{
+    return tt_str((const char *)&crowd->network, sizeof crowd->network);
+}
+
+struct tt_strangers *tt_strangers_new(uint32_t count_max)
+{
+    TT_ASSERT(count_max > 0);
+    struct tt_strangers *strangers = TT_NEW(struct tt_strangers);
+    tt_list_init(&strangers->list);
+    strangers->crowds = tt_map_new((size_t)count_max + 1, NULL);
+    strangers->count_max = count_max;
+    return strangers;
+}
+
+void tt_strangers_free(struct tt_strangers *strangers)
+{
+    if (!strangers) {
+        return;
+    }
+    TT_ASSERT(strangers->count == 0);
+    tt_map_free(strangers->crowds);
+    tt_free(strangers);
+}
+
+static struct crowd *crowd_join(struct tt_strangers *strangers, const char *remote)
+{
+    const struct crowd wanted = {tt_remote_network(remote), 0};
+    struct crowd *crowd = tt_map_get(strangers->crowds, key_of(&wanted));
+    if (!crowd) {
+        crowd = TT_NEW(struct crowd);
+        crowd->network = wanted.network;
+        int r = tt_map_set(strangers->crowds, key_of(crowd), crowd, NULL);
+        TT_ASSERT(r == 0); /* no more crowds than strangers */
+    }
+    crowd->count++;
+    return crowd;
+}
+
+static bool goes_before(const struct tt_stranger *one, const struct tt_stranger *other)
+{
+    return one->has_spoken != other->has_spoken ? !one->has_spoken
+                                                : one->crowd->count > other->crowd->count;
+}
+
+/* Of the half that got on least recently: the others may just be on their way. */
+static struct tt_stranger *find_leaver(const struct tt_strangers *strangers)
+{
+    struct tt_stranger *found = NULL;
+    struct tt_list *node = strangers->list.next;
+    for (uint32_t left = (strangers->count + 1) / 2; left > 0; left--) {
+        struct tt_stranger *stranger = TT_CONTAINER_OF(node, struct tt_stranger, link);
+        if (!found || goes_before(stranger, found)) {
+            found = stranger;
+        }
+        node = node->next;
+    }
+    return found;
+}
+
+struct tt_stranger *tt_strangers_add(struct tt_strangers *strangers, struct tt_stranger *stranger,
+                                     const char *remote)
+{
+    TT_ASSERT(!stranger->all);
+    struct tt_stranger *leaver = NULL;
+    if (strangers->count >= strangers->count_max) {
+        leaver = find_leaver(strangers);
+        tt_stranger_remove(leaver);
+    }
+    stranger->all = strangers;
+    stranger->crowd = crowd_join(strangers, remote);
+    tt_list_push_back(&strangers->list, &stranger->link);
+    strangers->count++;
+    TT_ASSERT(strangers->count <= strangers->count_max);
+    return leaver;
+}
+
+void tt_stranger_progress(struct tt_stranger *stranger)
+{
+    if (stranger->all) {
+        tt_list_remove(&stranger->link);
+        tt_list_push_back(&stranger->all->list, &stranger->link);
+    }
+}
+
+void tt_stranger_remove(struct tt_stranger *stranger)
+{
+    struct tt_strangers *strangers = stranger->all;
+    struct crowd *crowd = stranger->crowd;
+    if (!strangers) {
+        return;
+    }
+    TT_ASSERT(strangers->count > 0 && crowd->count > 0);
+    tt_list_remove(&stranger->link);
+    stranger->all = NULL;
+    strangers->count--;
+    if (--crowd->count == 0) {
+        (void)tt_map_remove(strangers->crowds, key_of(crowd)); /* it is there */
+        tt_free(crowd);
+    }
+}
+
+uint32_t tt_strangers_count(const struct tt_strangers *strangers)
+{
+    return strangers->count;
+}
+
+bool tt_stranger_may_step(struct tt_stranger *stranger, uint64_t now_ms)
+{
+    struct tt_strangers *strangers = stranger->all;
+    stranger->has_spoken = true;
+    if (!strangers) {
+        return true;
+    }
+    if (strangers->step_ms != now_ms) {
+        strangers->step_ms = now_ms;
+        strangers->step_count = 0;
+    }
+    return strangers->step_count++ < STEPS_PER_MS;
+}

@@ -1,0 +1,151 @@
+#include "lib/xml/xml.h"
+
+#include <expat.h>
+
+struct reading {
+    struct tt_arena *arena;               /* of the tree */
+    XML_Parser parser;                    /* libexpat's */
+    struct xml_node *root;                /* NULL before the first tag */
+    struct xml_node *open[XML_DEPTH_MAX]; /* elements that have not ended, the root first */
+    struct xml_node *last[XML_DEPTH_MAX]; /* the newest element in each of them */
+    size_t depth;                         /* of open */
+    struct tt_buf text;                   /* since the last tag */
+    const char *refusal;                  /* NULL: none; static */
+};
+
+static void refuse(struct reading *in, const char *why)
+{
+    in->refusal = why;
+    (void)XML_StopParser(in->parser, XML_FALSE); /* it fails only when it has stopped */
+}
+
+static struct tt_str copy(struct reading *in, struct tt_str text)
+{
+    const char *to = tt_arena_strndup(in->arena, text.ptr != NULL ? text.ptr : "", text.len);
+    if (to == NULL) {
+        refuse(in, "it is larger than allowed");
+    }
+    return tt_str(to, to != NULL ? text.len : 0);
+}
+
+static void on_begin(void *ctx, const char *name, const char **attributes)
+{
+    struct reading *in = ctx;
+    struct xml_node *node = tt_arena_alloc(in->arena, sizeof *node);
+    (void)attributes;
+    if (in->depth == XML_DEPTH_MAX || node == NULL) {
+        refuse(in, "it is larger than allowed");
+        return;
+    }
+    *node = (struct xml_node){.name = copy(in, tt_str_c(name))};
+    if (in->depth == 0) {
+        in->root = node;
+    } else if (in->last[in->depth - 1] != NULL) {
+        in->last[in->depth - 1]->next = node;
+    } else {
+        in->open[in->depth - 1]->first = node;
+    }
+    if (in->depth > 0) {
+        in->last[in->depth - 1] = node;
+    }
+    in->last[in->depth] = NULL;
+    in->open[in->depth++] = node;
+    tt_buf_reset(&in->text);
+}
+
+static void on_end(void *ctx, const char *name)
+{
+    struct reading *in = ctx;
+    (void)name;
+    TT_ASSERT(in->depth > 0);
+    struct xml_node *node = in->open[--in->depth];
+    if (node->first == NULL) {
+        node->text = copy(in, tt_str_trim(tt_buf_view(&in->text)));
+    }
+    tt_buf_reset(&in->text);
+}
+
+static void on_text(void *ctx, const char *text, int size)
+{
+    tt_buf_append(&((struct reading *)ctx)->text, text, (size_t)size);
+}
+
+static void on_doctype(void *ctx, const char *name, const char *system, const char *public, int has)
+{
+    (void)name;
+    (void)system;
+    (void)public;
+    (void)has;
+    refuse(ctx, "it has a document type");
+}
+
+int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node **ret_root,
+             struct tt_err *err)
+{
+    struct reading in = {.arena = arena, .parser = XML_ParserCreate(NULL)};
+    if (in.parser == NULL || text.len > INT32_MAX) {
+        XML_ParserFree(in.parser);
+        return TT_FAIL(err, TT_ETOOLARGE, "no room to read XML");
+    }
+    tt_buf_init(&in.text, text.len);
+    XML_SetUserData(in.parser, &in);
+    XML_SetElementHandler(in.parser, on_begin, on_end);
+    XML_SetCharacterDataHandler(in.parser, on_text);
+    XML_SetStartDoctypeDeclHandler(in.parser, on_doctype);
+    enum XML_Status status = XML_Parse(in.parser, text.ptr, (int)text.len, 1);
+    int r = TT_OK;
+    if (in.refusal != NULL) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "XML: %s", in.refusal);
+    } else if (status != XML_STATUS_OK) {
+        r = TT_FAIL(err, TT_EPROTO, "this is no XML: %s",
+                    XML_ErrorString(XML_GetErrorCode(in.parser)));
+    } else {
+        *ret_root = in.root;
+    }
+    XML_ParserFree(in.parser);
+    tt_buf_fini(&in.text);
+    return r;
+}
+
+static const struct xml_node *child(const struct xml_node *node, struct tt_str name)
+{
+    const struct xml_node *one = node->first;
+    while (one != NULL && !tt_str_eq(one->name, name)) {
+        one = one->next;
+    }
+    return one;
+}
+
+const struct xml_node *xml_get(const struct xml_node *node, const char *dotted)
+{
+    struct tt_str rest = tt_str_c(dotted), name;
+    while (node != NULL && rest.len > 0) {
+        (void)tt_str_cut(&rest, '.', &name); /* the last part has no dot behind it */
+        node = child(node, name);
+    }
+    return node;
+}
+
+struct tt_str xml_text(const struct xml_node *node, const char *dotted)
+{
+    const struct xml_node *found = xml_get(node, dotted);
+    return found != NULL ? found->text : TT_STR("");
+}
+
+const struct xml_node *xml_first(const struct xml_node *node, const char *dotted)
+{
+    const struct xml_node *found = xml_get(node, dotted);
+    return found != NULL ? found->first : NULL;
+}
+
+void xml_escape(struct tt_buf *buf, struct tt_str text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        if (c == '&' || c == '<' || c == '>') {
+            tt_buf_c(buf, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
+        } else {
+            tt_buf_char(buf, c);
+        }
+    }
+}

@@ -1,0 +1,382 @@
+/* libfyaml builds one document after the other, aliases unresolved; the tree is copied into a JSON
+ * document. The copy is bounded by depth and by a budget of values, so an alias bomb or a cycle
+ * ends as an error after the budget, whatever it would grow to. Plain scalars become numbers,
+ * booleans or null by their looks (scalar.h); everything quoted is text. */
+#include "lib/yaml/yaml.h"
+
+#include <libfyaml.h>
+
+#include "base/map.h"
+#include "lib/yaml/scalar.h"
+
+enum { MARKS_FIRST = 64, KEY_SIZE_MAX = 4096 };
+
+struct tt_yaml {
+    struct tt_arena *arena;     /* kept; holds the documents and their marks */
+    struct fy_diag *diag;       /* owned; collects the errors of syntax */
+    struct fy_parser *parser;   /* owned; reads the caller's text, which stays */
+    yyjson_mut_doc *doc;        /* the one under construction */
+    struct tt_yaml_mark *marks; /* grows in the arena */
+    size_t mark_count;          /* of marks in use, of this document */
+    size_t mark_capacity;       /* marks there is room for */
+    size_t value_count;         /* of this document */
+    size_t anchor_count;        /* likewise */
+    unsigned line;              /* of what is being copied */
+};
+
+struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
+{
+    struct tt_yaml *yaml = TT_NEW(struct tt_yaml);
+    struct fy_diag_cfg diag_config;
+    fy_diag_cfg_default(&diag_config);
+    diag_config.fp = NULL;
+    yaml->arena = arena;
+    yaml->diag = fy_diag_create(&diag_config);
+    TT_ASSERT(yaml->diag != NULL);
+    fy_diag_set_collect_errors(yaml->diag, true);
+    const struct fy_parse_cfg config = {.flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG |
+                                                 FYPCF_ALLOW_DUPLICATE_KEYS, /* we say it */
+                                        .diag = yaml->diag};
+    yaml->parser = fy_parser_create(&config);
+    TT_ASSERT(yaml->parser != NULL);
+    int r = fy_parser_set_string(yaml->parser, text.ptr, text.len);
+    TT_ASSERT(r == 0);
+    return yaml;
+}
+
+void tt_yaml_free(struct tt_yaml *yaml)
+{
+    if (yaml != NULL) {
+        fy_parser_destroy(yaml->parser);
+        fy_diag_destroy(yaml->diag);
+        tt_free(yaml);
+    }
+}
+
+static int refuse(const struct tt_yaml *yaml, struct tt_err *err, const char *what)
+{
+    return TT_FAIL(err, TT_EBADREQUEST, "%u: %s", yaml->line, what);
+}
+
+static int arena_full(const struct tt_yaml *yaml, struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "%u: the document is too large", yaml->line);
+}
+
+static void note_line(struct tt_yaml *yaml, struct fy_token *token)
+{
+    const struct fy_mark *mark = token != NULL ? fy_token_start_mark(token) : NULL;
+    if (mark != NULL && mark->line >= 0) {
+        yaml->line = (unsigned)mark->line + 1;
+    }
+}
+
+static int add_mark(struct tt_yaml *yaml, const yyjson_mut_val *val, unsigned line,
+                    struct tt_err *err)
+{
+    if (yaml->mark_count == yaml->mark_capacity) {
+        size_t capacity = yaml->mark_capacity > 0 ? yaml->mark_capacity * 2 : MARKS_FIRST;
+        struct tt_yaml_mark *marks = tt_arena_alloc(yaml->arena, capacity * sizeof *marks);
+        if (marks == NULL) {
+            return arena_full(yaml, err);
+        }
+        if (yaml->mark_count > 0) {
+            memcpy(marks, yaml->marks, yaml->mark_count * sizeof *marks);
+        }
+        yaml->marks = marks;
+        yaml->mark_capacity = capacity;
+    }
+    yaml->marks[yaml->mark_count++] = (struct tt_yaml_mark){val, line};
+    return TT_OK;
+}
+
+/* ---- scalars ---- */
+
+static int disputed(const struct tt_yaml *yaml, struct tt_str s, struct tt_err *err)
+{
+    return TT_FAIL(err, TT_EBADREQUEST, "%u: %.*s is %s: %s, or quote it", yaml->line,
+                   TT_STR_ARG(tt_str_head(s, 60)),
+                   yaml_scalar_is_word(s) ? "a boolean to some YAML readers and text to others"
+                                          : "a different number, or text, to other YAML readers",
+                   yaml_scalar_is_word(s) ? "write true or false" : "write it in decimal");
+}
+
+static int plain_scalar(struct tt_yaml *yaml, struct tt_str s, yyjson_mut_val **ret,
+                        struct tt_err *err)
+{
+    char number[YAML_SCALAR_NUMBER_SIZE];
+    switch (yaml_scalar_read(s, number)) {
+    case YAML_SCALAR_DISPUTED:
+        return disputed(yaml, s, err);
+    case YAML_SCALAR_ENDLESS:
+        return refuse(yaml, err, "JSON has no infinity and no NaN");
+    case YAML_SCALAR_NULL:
+        *ret = yyjson_mut_null(yaml->doc);
+        break;
+    case YAML_SCALAR_BOOL:
+        *ret = yyjson_mut_bool(yaml->doc, s.ptr[0] == 't' || s.ptr[0] == 'T');
+        break;
+    case YAML_SCALAR_JSON_NUMBER:
+        *ret = yyjson_mut_rawncpy(yaml->doc, s.ptr, s.len);
+        break;
+    case YAML_SCALAR_NUMBER:
+        *ret = yyjson_mut_rawcpy(yaml->doc, number);
+        break;
+    case YAML_SCALAR_TEXT:
+        *ret = yyjson_mut_strncpy(yaml->doc, s.ptr, s.len);
+        break;
+    }
+    return *ret != NULL ? TT_OK : arena_full(yaml, err);
+}
+
+static struct tt_str scalar_text(struct fy_node *node)
+{
+    size_t size = 0;
+    const char *text = fy_node_get_scalar(node, &size);
+    return tt_str(text != NULL ? text : "", text != NULL ? size : 0);
+}
+
+/* Only !!str is known: what else a tag would say, JSON cannot. */
+static int check_tag(const struct tt_yaml *yaml, struct fy_node *node, bool *ret_is_text,
+                     struct tt_err *err)
+{
+    size_t size = 0;
+    const char *tag = fy_node_get_tag(node, &size);
+    struct tt_str text = tt_str(tag, tag != NULL ? size : 0);
+    *ret_is_text = tt_str_eq_c(text, "tag:yaml.org,2002:str");
+    if (text.len == 0 || *ret_is_text || tt_str_eq_c(text, "tag:yaml.org,2002:map") ||
+        tt_str_eq_c(text, "tag:yaml.org,2002:seq")) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EBADREQUEST, "%u: the tag %.*s is not supported: remove it", yaml->line,
+                   TT_STR_ARG(tt_str_head(text, 60)));
+}
+
+static int copy_scalar(struct tt_yaml *yaml, struct fy_node *node, yyjson_mut_val **ret,
+                       struct tt_err *err)
+{
+    bool is_text = false;
+    note_line(yaml, fy_node_get_scalar_token(node));
+    int r = check_tag(yaml, node, &is_text, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_str text = scalar_text(node);
+    if (memchr(text.ptr, '\0', text.len) != NULL || !tt_utf8_valid(text)) {
+        return refuse(yaml, err, "text must be UTF-8 without NUL");
+    }
+    if (!is_text && fy_node_get_style(node) == FYNS_PLAIN) {
+        return plain_scalar(yaml, text, ret, err);
+    }
+    *ret = yyjson_mut_strncpy(yaml->doc, text.ptr, text.len);
+    return *ret != NULL ? TT_OK : arena_full(yaml, err);
+}
+
+/* ---- the tree ---- */
+
+static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
+                     yyjson_mut_val **ret, struct tt_err *err);
+
+static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **ret,
+                    struct tt_err *err)
+{
+    if (key == NULL || !fy_node_is_scalar(key) || fy_node_is_alias(key)) {
+        return refuse(yaml, err, "a key must be text");
+    }
+    note_line(yaml, fy_node_get_scalar_token(key));
+    struct tt_str text = scalar_text(key);
+    bool is_plain = fy_node_get_style(key) == FYNS_PLAIN;
+    if (is_plain && tt_str_eq_c(text, "<<")) {
+        return refuse(yaml, err, "merge keys (<<) are not supported: write the fields out");
+    }
+    if (is_plain && !yaml_scalar_is_key(text)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%u: the key %.*s is another key to other YAML readers: quote it",
+                       yaml->line, TT_STR_ARG(tt_str_head(text, 60)));
+    }
+    if (text.len > KEY_SIZE_MAX || memchr(text.ptr, '\0', text.len) != NULL ||
+        !tt_utf8_valid(text)) {
+        return refuse(yaml, err, "a key must be UTF-8 of at most 4,096 bytes");
+    }
+    *ret = yyjson_mut_strncpy(yaml->doc, text.ptr, text.len);
+    return *ret != NULL ? TT_OK : arena_full(yaml, err);
+}
+
+/* The keys of one mapping: a map of them when there are many, for whoever wrote it may have made it
+ * large on purpose. */
+struct keys {
+    yyjson_mut_val *obj; /* what they are members of */
+    struct tt_map *seen; /* owned; NULL: few */
+};
+
+static bool is_double(struct keys *keys, struct tt_str key)
+{
+    enum { FEW = 32 };
+    size_t i, n, count = yyjson_mut_obj_size(keys->obj);
+    yyjson_mut_val *name, *val;
+    if (count < FEW) {
+        return tt_json_member(keys->obj, key) != NULL;
+    }
+    if (keys->seen == NULL) {
+        keys->seen = tt_map_new(TT_YAML_VALUES_MAX, NULL);
+        yyjson_mut_obj_foreach(keys->obj, i, n, name, val)
+        {
+            int r = tt_map_set(keys->seen, tt_json_mut_str_of(name), keys->obj, NULL);
+            TT_ASSERT(r == TT_OK); /* fewer than values */
+        }
+    }
+    bool is_seen = tt_map_get(keys->seen, key) != NULL;
+    int r = tt_map_set(keys->seen, key, keys->obj, NULL);
+    TT_ASSERT(r == TT_OK);
+    return is_seen;
+}
+
+static int copy_member(struct tt_yaml *yaml, struct fy_node_pair *pair, unsigned depth,
+                       struct keys *keys, struct tt_err *err)
+{
+    yyjson_mut_val *key = NULL, *val = NULL;
+    int r = copy_key(yaml, fy_node_pair_key(pair), &key, err);
+    unsigned line = yaml->line;
+    struct tt_str name = tt_json_mut_str_of(key);
+    if (r == TT_OK && is_double(keys, name)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "%u: key \"%.*s\" already set in map", line,
+                       TT_STR_ARG(tt_str_head(name, 60)));
+    }
+    r = r ? r : copy_node(yaml, fy_node_pair_value(pair), depth + 1, &val, err);
+    if (r == TT_OK && !yyjson_mut_obj_add(keys->obj, key, val)) {
+        r = arena_full(yaml, err);
+    }
+    return r ? r : add_mark(yaml, val, line, err);
+}
+
+static int copy_mapping(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
+                        yyjson_mut_val **ret, struct tt_err *err)
+{
+    struct keys keys = {.obj = yyjson_mut_obj(yaml->doc)};
+    void *cursor = NULL;
+    struct fy_node_pair *pair;
+    int r = keys.obj != NULL ? TT_OK : arena_full(yaml, err);
+    while (r == TT_OK && (pair = fy_node_mapping_iterate(node, &cursor)) != NULL) {
+        r = copy_member(yaml, pair, depth, &keys, err);
+    }
+    tt_map_free(keys.seen);
+    *ret = keys.obj;
+    return r;
+}
+
+static int copy_sequence(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
+                         yyjson_mut_val **ret, struct tt_err *err)
+{
+    yyjson_mut_val *arr = yyjson_mut_arr(yaml->doc);
+    void *cursor = NULL;
+    struct fy_node *item;
+    int r = arr != NULL ? TT_OK : arena_full(yaml, err);
+    while (r == TT_OK && (item = fy_node_sequence_iterate(node, &cursor)) != NULL) {
+        yyjson_mut_val *val = NULL;
+        size_t first = yaml->mark_count;
+        r = copy_node(yaml, item, depth + 1, &val, err);
+        /* An item begins where its first member does. */
+        unsigned line = yaml->mark_count > first ? yaml->marks[first].line : yaml->line;
+        if (r == TT_OK && !yyjson_mut_arr_append(arr, val)) {
+            r = arena_full(yaml, err);
+        }
+        if (r == TT_OK) {
+            r = add_mark(yaml, val, line, err);
+        }
+    }
+    *ret = arr;
+    return r;
+}
+
+static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
+                     yyjson_mut_val **ret, struct tt_err *err)
+{
+    if (depth > TT_JSON_DEPTH_MAX) {
+        return refuse(yaml, err, "nested too deeply (64 levels), or an alias that holds itself");
+    }
+    if (++yaml->value_count > TT_YAML_VALUES_MAX) {
+        return refuse(yaml, err, "more than 200,000 values in one document (counting aliases)");
+    }
+    if (node != NULL && fy_node_is_alias(node)) {
+        note_line(yaml, fy_node_get_scalar_token(node));
+        yaml->value_count += yaml->anchor_count / 8; /* where names repeat each is looked at */
+        struct fy_node *target = fy_node_resolve_alias(node);
+        return target != NULL ? copy_node(yaml, target, depth + 1, ret, err)
+                              : refuse(yaml, err, "an alias of nothing");
+    }
+    if (node == NULL) {
+        *ret = yyjson_mut_null(yaml->doc);
+        return *ret != NULL ? TT_OK : arena_full(yaml, err);
+    }
+    if (fy_node_is_scalar(node)) {
+        return copy_scalar(yaml, node, ret, err);
+    }
+    bool is_text = false;
+    int r = check_tag(yaml, node, &is_text, err);
+    if (r == TT_OK) {
+        r = fy_node_is_mapping(node) ? copy_mapping(yaml, node, depth, ret, err)
+                                     : copy_sequence(yaml, node, depth, ret, err);
+    }
+    return r;
+}
+
+/* ---- documents ---- */
+
+static size_t count_anchors(struct fy_document *document)
+{
+    void *cursor = NULL;
+    size_t count = 0;
+    while (fy_document_anchor_iterate(document, &cursor) != NULL) {
+        count++;
+    }
+    return count;
+}
+
+static int fail_syntax(const struct tt_yaml *yaml, struct tt_err *err)
+{
+    void *cursor = NULL;
+    const struct fy_diag_error *first = fy_diag_errors_iterate(yaml->diag, &cursor);
+    if (first == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "%u: not YAML", yaml->line);
+    }
+    return TT_FAIL(err, TT_EBADREQUEST, "%d: %s", first->line > 0 ? first->line : 1, first->msg);
+}
+
+static bool has_errors(const struct tt_yaml *yaml)
+{
+    void *cursor = NULL;
+    return fy_diag_errors_iterate(yaml->diag, &cursor) != NULL;
+}
+
+int tt_yaml_next(struct tt_yaml *yaml, struct tt_yaml_document *ret, struct tt_err *err)
+{
+    yaml->marks = NULL;
+    yaml->mark_count = 0;
+    yaml->mark_capacity = 0;
+    yaml->value_count = 0;
+    yaml->line = yaml->line > 0 ? yaml->line : 1;
+    struct fy_document *document = fy_parse_load_document(yaml->parser);
+    if (document == NULL) {
+        *ret = (struct tt_yaml_document){.line = yaml->line};
+        return has_errors(yaml) ? fail_syntax(yaml, err) : TT_OK;
+    }
+    yyjson_mut_val *root = NULL;
+    yaml->anchor_count = count_anchors(document);
+    yaml->doc = tt_json_new(yaml->arena);
+    int r = yaml->doc != NULL ? TT_OK : arena_full(yaml, err);
+    if (r == TT_OK) {
+        r = copy_node(yaml, fy_document_root(document), 0, &root, err);
+    }
+    fy_parse_document_destroy(yaml->parser, document);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_doc_set_root(yaml->doc, root);
+    *ret =
+        (struct tt_yaml_document){.line = yaml->mark_count > 0 ? yaml->marks[0].line : yaml->line,
+                                  .doc = yaml->doc,
+                                  .root = root,
+                                  .marks = yaml->marks,
+                                  .mark_count = yaml->mark_count};
+    return TT_OK;
+}

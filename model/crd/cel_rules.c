@@ -1,0 +1,577 @@
+/* Judging is one walk over schema and value, beside the old value as far as it is known which part
+ * belongs to which. Recursion is bounded by the depth of the schema, which is a parsed document.
+ * Failure: a rule that cannot be worked out refuses the object, and so does one for which no steps
+ * are left. */
+#include "model/crd/cel_rules.h"
+
+#include <stdlib.h>
+
+#define RULES "x-kubernetes-validations"
+
+enum { SELF, OLD_SELF, VARIABLES, SCRATCH_SIZE_MAX = 16 << 20, SHOWN_SIZE_MAX = 256 };
+
+static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+{
+    return yyjson_mut_obj_get(schema, name);
+}
+
+static struct tt_str text_of(yyjson_mut_val *obj, const char *name)
+{
+    struct tt_str text = tt_json_mut_str_of(word(obj, name));
+    return text.ptr != NULL ? text : TT_STR("");
+}
+
+static int compile(struct tt_arena *arena, struct tt_str text, struct tt_cel **ret_cel,
+                   struct tt_err *err)
+{
+    static const struct tt_str names[VARIABLES] = {
+        [SELF] = {"self", 4},
+        [OLD_SELF] = {"oldSelf", 7},
+    };
+    const struct tt_cel_names known = {names, VARIABLES};
+    return tt_cel_compile(arena, text, &known, ret_cel, err);
+}
+
+static bool never(void *ctx, const struct tt_str *names, size_t count)
+{
+    (void)ctx;
+    (void)names;
+    (void)count;
+    return false;
+}
+
+static bool uses_old(const struct tt_cel *cel)
+{
+    return !tt_cel_each_path(cel, OLD_SELF, never, NULL);
+}
+
+/* ---- paths ---- */
+
+/* Has a value of this schema what the names lead to? */
+static yyjson_mut_val *find_schema(yyjson_mut_val *schema, const struct tt_str *names, size_t count)
+{
+    for (size_t i = 0; schema != NULL && i < count; i++) {
+        yyjson_mut_val *own = tt_json_member(word(schema, "properties"), names[i]);
+        yyjson_mut_val *others = word(schema, "additionalProperties");
+        bool is_open = yyjson_mut_get_bool(word(schema, "x-kubernetes-preserve-unknown-fields")) ||
+                       yyjson_mut_get_bool(word(schema, "x-kubernetes-embedded-resource")) ||
+                       yyjson_mut_get_bool(others);
+        if (own == NULL && is_open) {
+            return schema; /* whatever it is */
+        }
+        schema = own != NULL ? own : yyjson_mut_is_obj(others) ? others : NULL;
+    }
+    return schema;
+}
+
+/* Takes the first step from .a.b['c.d']; false: there is none. A quote in a name is not read. */
+static bool cut_step(struct tt_str *path, struct tt_str *ret_name)
+{
+    bool is_quoted = tt_str_starts(*path, TT_STR("['"));
+    if (!is_quoted && !tt_str_starts(*path, TT_STR("."))) {
+        return false;
+    }
+    struct tt_str rest = tt_str_skip(*path, is_quoted ? 2 : 1);
+    size_t size = 0;
+    while (size < rest.len && strchr(is_quoted ? "'" : ".[", rest.ptr[size]) == NULL) {
+        size++;
+    }
+    *ret_name = tt_str_head(rest, size);
+    rest = tt_str_skip(rest, size);
+    *path = tt_str_skip(rest, is_quoted ? 2 : 0);
+    return is_quoted ? tt_str_starts(rest, TT_STR("']")) : size > 0;
+}
+
+/* ---- reading ---- */
+
+/* The schema of what lies below, with rules of its own or not: properties first. */
+static void each_part(yyjson_mut_val *schema, void (*see)(void *ctx, yyjson_mut_val *part),
+                      void *ctx)
+{
+    static const char *const parts[] = {"items", "additionalProperties"};
+    size_t i, n;
+    yyjson_mut_val *key, *part;
+    yyjson_mut_obj_foreach(word(schema, "properties"), i, n, key, part)
+    {
+        see(ctx, part);
+    }
+    for (i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        part = word(schema, parts[i]);
+        if (yyjson_mut_is_obj(part)) {
+            see(ctx, part);
+        }
+    }
+}
+
+static void count_ruled(void *ctx, yyjson_mut_val *schema)
+{
+    size_t *count = ctx;
+    *count += yyjson_mut_arr_size(word(schema, RULES)) > 0;
+    each_part(schema, count_ruled, count);
+}
+
+struct reading {
+    struct tt_arena *arena;     /* borrowed */
+    struct schema_rules *rules; /* being filled */
+    bool is_full;               /* the arena is */
+};
+
+/* One that does not compile was stored before rules were checked, or needs what is not there. */
+static void read_rule(struct tt_arena *arena, yyjson_mut_val *says, struct schema_rule *ret_rule)
+{
+    struct tt_str message = text_of(says, "messageExpression");
+    *ret_rule = (struct schema_rule){.says = says};
+    if (compile(arena, text_of(says, "rule"), &ret_rule->rule, NULL) != TT_OK) {
+        ret_rule->rule = NULL;
+        return;
+    }
+    ret_rule->is_transition = uses_old(ret_rule->rule);
+    if (message.len > 0 && compile(arena, message, &ret_rule->message, NULL) != TT_OK) {
+        ret_rule->message = NULL;
+    }
+}
+
+static void read_ruled(void *ctx, yyjson_mut_val *schema)
+{
+    struct reading *reading = ctx;
+    yyjson_mut_val *list = word(schema, RULES), *says;
+    size_t count = yyjson_mut_arr_size(list), i, n;
+    if (count > 0) {
+        struct schema_ruled *ruled = &reading->rules->items[reading->rules->count++];
+        *ruled = (struct schema_ruled){.schema = schema};
+        ruled->items = tt_arena_alloc(reading->arena, count * sizeof *ruled->items);
+        reading->is_full |= ruled->items == NULL;
+        yyjson_mut_arr_foreach(list, i, n, says)
+        {
+            if (ruled->items != NULL) {
+                read_rule(reading->arena, says, &ruled->items[ruled->count++]);
+            }
+        }
+    }
+    each_part(schema, read_ruled, reading);
+}
+
+static int by_schema(const void *left, const void *right)
+{
+    const struct schema_ruled *a = left, *b = right;
+    return ((uintptr_t)a->schema > (uintptr_t)b->schema) -
+           ((uintptr_t)a->schema < (uintptr_t)b->schema);
+}
+
+bool schema_rules_read(struct tt_arena *arena, yyjson_mut_val *schema,
+                       struct schema_rules *ret_rules)
+{
+    struct reading reading = {.arena = arena, .rules = ret_rules};
+    size_t count = 0;
+    count_ruled(&count, schema);
+    *ret_rules = (struct schema_rules){.count = 0};
+    if (count == 0) {
+        return true;
+    }
+    ret_rules->items = tt_arena_alloc(arena, count * sizeof *ret_rules->items);
+    if (ret_rules->items == NULL) {
+        return false;
+    }
+    read_ruled(&reading, schema);
+    qsort(ret_rules->items, ret_rules->count, sizeof *ret_rules->items, by_schema);
+    return !reading.is_full;
+}
+
+/* ---- judging ---- */
+
+struct judging {
+    struct tt_issues *causes;         /* borrowed; what is worked out lives in their arena */
+    const struct schema_rules *rules; /* borrowed */
+    uint64_t *work;                   /* steps that are left */
+    bool is_over;                     /* none are: the rest is not looked at */
+};
+
+static void judge(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                  yyjson_mut_val *old, const struct tt_field_path *path);
+
+static int evaluate(const struct judging *ctx, const struct tt_cel *cel,
+                    const struct tt_cel_value *values, struct tt_cel_value *ret_value,
+                    struct tt_err *err)
+{
+    const struct tt_cel_run run = {
+        .arena = ctx->causes->arena, .values = values, .work = ctx->work};
+    *ret_value = (struct tt_cel_value){.type = TT_CEL_NULL};
+    return tt_cel_eval(cel, &run, ret_value, err);
+}
+
+/* messageExpression, else message, else the rule itself. */
+static struct tt_str message_of(const struct judging *ctx, const struct schema_rule *rule,
+                                const struct tt_cel_value *values)
+{
+    struct tt_cel_value value;
+    struct tt_str message = tt_str_trim(text_of(rule->says, "message"));
+    if (rule->message != NULL && evaluate(ctx, rule->message, values, &value, NULL) == TT_OK &&
+        value.type == TT_CEL_STRING && tt_str_trim(value.text).len > 0 &&
+        tt_str_find(value.text, '\n') < 0) {
+        return tt_str_trim(value.text);
+    }
+    if (message.len > 0) {
+        return message;
+    }
+    const char *text = tt_arena_printf(ctx->causes->arena, "failed rule: %.*s",
+                                       TT_STR_ARG(tt_str_trim(text_of(rule->says, "rule"))));
+    return tt_str_c(text != NULL ? text : "failed rule");
+}
+
+/* Where it is, as the rule says it: below the value at path, or that itself. */
+static struct tt_str field_of(const struct judging *ctx, const struct schema_rule *rule,
+                              yyjson_mut_val *schema, const struct tt_field_path *path)
+{
+    struct tt_arena *arena = ctx->causes->arena;
+    struct tt_str below = text_of(rule->says, "fieldPath"), name;
+    struct tt_field_path *here;
+    while (cut_step(&below, &name) && (here = tt_arena_alloc(arena, sizeof *here)) != NULL) {
+        bool is_field = tt_json_member(word(schema, "properties"), name) != NULL;
+        bool is_key = !is_field && yyjson_mut_is_obj(word(schema, "additionalProperties"));
+        *here = (struct tt_field_path){.parent = path, .name = name, .is_key = is_key};
+        path = here;
+        schema = find_schema(schema, &name, 1);
+    }
+    struct tt_str field = tt_field_path_format(path, arena);
+    return field.len > 0 ? field : TT_STR("<nil>");
+}
+
+static void refuse(const struct judging *ctx, const struct schema_rule *rule,
+                   yyjson_mut_val *schema, const struct tt_field_path *path, struct tt_str why)
+{
+    static const struct {
+        const char *reason;      /* of a rule */
+        enum tt_issue_kind kind; /* of the cause */
+        const char *text;        /* before the message; … */
+        bool shows_type;         /* … and before the value's type */
+    } reasons[] = {{"FieldValueInvalid", TT_ISSUE_INVALID, "Invalid value: ", true},
+                   {"FieldValueForbidden", TT_ISSUE_FORBIDDEN, "Forbidden: ", false},
+                   {"FieldValueRequired", TT_ISSUE_REQUIRED, "Required value: ", false},
+                   {"FieldValueDuplicate", TT_ISSUE_DUPLICATE, "Duplicate value: ", true}};
+    struct tt_str type = text_of(schema, "type");
+    size_t at = 0;
+    for (size_t i = 1; i < sizeof reasons / sizeof reasons[0]; i++) {
+        at = tt_str_eq_c(text_of(rule->says, "reason"), reasons[i].reason) ? i : at;
+    }
+    bool shows_type = reasons[at].shows_type;
+    tt_issues_add(ctx->causes, reasons[at].kind, field_of(ctx, rule, schema, path),
+                  "%s%s%.*s%s%.*s", reasons[at].text, shows_type ? "\"" : "",
+                  TT_STR_ARG(shows_type ? type : TT_STR("")), shows_type ? "\": " : "",
+                  TT_STR_ARG(why));
+}
+
+static void judge_rule(struct judging *ctx, const struct schema_rule *rule, yyjson_mut_val *schema,
+                       const struct tt_cel_value *values, const struct tt_field_path *path)
+{
+    struct tt_cel_value value;
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = evaluate(ctx, rule->rule, values, &value, &err);
+    if (r == TT_ETOOLARGE) {
+        ctx->is_over = true;
+        refuse(ctx, rule, schema, path,
+               TT_STR("validation failed due to running out of cost budget, no further validation "
+                      "rules will be run"));
+    } else if (r != TT_OK || value.type != TT_CEL_BOOL) {
+        const char *text =
+            tt_arena_printf(ctx->causes->arena, "%s evaluating rule: %.*s",
+                            r != TT_OK ? tt_err_cause(&err) : "neither true nor false",
+                            TT_STR_ARG(tt_str_head(text_of(rule->says, "rule"), SHOWN_SIZE_MAX)));
+        refuse(ctx, rule, schema, path, tt_str_c(text != NULL ? text : "failed rule"));
+    } else if (!value.truth) {
+        refuse(ctx, rule, schema, path, message_of(ctx, rule, values));
+    }
+}
+
+static void judge_ruled(struct judging *ctx, const struct schema_ruled *ruled, yyjson_mut_val *val,
+                        yyjson_mut_val *old, const struct tt_field_path *path)
+{
+    bool is_same = old != NULL && tt_json_equal(val, old);
+    const struct tt_cel_value before = tt_cel_json(old);
+    for (size_t i = 0; !ctx->is_over && i < ruled->count; i++) {
+        const struct schema_rule *rule = &ruled->items[i];
+        bool is_optional = yyjson_mut_get_bool(word(rule->says, "optionalOldSelf"));
+        bool is_due = rule->is_transition ? old != NULL || is_optional : !is_same;
+        const struct tt_cel_value values[VARIABLES] = {
+            [SELF] = tt_cel_json(val),
+            [OLD_SELF] = is_optional ? (struct tt_cel_value){.type = TT_CEL_OPTIONAL,
+                                                             .items = &before,
+                                                             .count = old != NULL}
+                                     : before};
+        if (rule->rule != NULL && is_due) {
+            judge_rule(ctx, rule, ruled->schema, values, path);
+        }
+    }
+}
+
+static void spend(struct judging *ctx, uint64_t steps)
+{
+    *ctx->work -= *ctx->work > steps ? steps : *ctx->work;
+}
+
+/* Most often the next one: the old object has its fields in the same order. */
+static yyjson_mut_val *find_old_field(struct judging *ctx, yyjson_mut_obj_iter *at,
+                                      struct tt_str name)
+{
+    enum { NAMES_A_STEP = 16 };
+    yyjson_mut_val *next = yyjson_mut_obj_iter_next(at);
+    if (next != NULL && tt_str_eq(tt_json_mut_str_of(next), name)) {
+        return yyjson_mut_obj_iter_get_val(next);
+    }
+    spend(ctx, 1 + at->max / NAMES_A_STEP);
+    return *ctx->work > 0 ? yyjson_mut_obj_iter_getn(at, name.ptr, name.len) : NULL;
+}
+
+static void judge_fields(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                         yyjson_mut_val *old, const struct tt_field_path *path)
+{
+    yyjson_mut_val *others = word(schema, "additionalProperties"), *key, *item;
+    yyjson_mut_obj_iter at = {.max = 0};
+    size_t i, n;
+    (void)yyjson_mut_obj_iter_init(old, &at); /* of NULL nothing is found */
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(key)};
+        yyjson_mut_val *own = tt_json_member(word(schema, "properties"), here.name);
+        if (own == NULL && yyjson_mut_is_obj(others)) {
+            own = others;
+            here.is_key = path != NULL; /* as the path of a map's entry is written */
+        }
+        if (own != NULL) {
+            judge(ctx, own, item, old != NULL ? find_old_field(ctx, &at, here.name) : NULL, &here);
+        }
+    }
+}
+
+static bool has_keys_of(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *keys)
+{
+    size_t i, n;
+    yyjson_mut_val *key;
+    yyjson_mut_arr_foreach(keys, i, n, key)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (!tt_json_equal(tt_json_member(a, name), tt_json_member(b, name))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The old item with the same keys, most often at the same place or behind the one before. */
+static yyjson_mut_val *find_old(struct judging *ctx, yyjson_mut_arr_iter *at, yyjson_mut_val *old,
+                                yyjson_mut_val *item, yyjson_mut_val *keys)
+{
+    for (size_t left = yyjson_mut_arr_size(old); left > 0 && *ctx->work > 0; left--) {
+        yyjson_mut_val *next = yyjson_mut_arr_iter_next(at);
+        if (next == NULL) { /* once around */
+            (void)yyjson_mut_arr_iter_init(old, at);
+            next = yyjson_mut_arr_iter_next(at);
+        }
+        spend(ctx, 1);
+        if (has_keys_of(next, item, keys)) {
+            return next;
+        }
+    }
+    return NULL;
+}
+
+static void judge_items(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                        yyjson_mut_val *old, const struct tt_field_path *path)
+{
+    bool is_map = tt_str_eq_c(text_of(schema, "x-kubernetes-list-type"), "map");
+    yyjson_mut_val *keys = word(schema, "x-kubernetes-list-map-keys"), *item;
+    yyjson_mut_val *items = word(schema, "items");
+    struct tt_field_path here = {.parent = path};
+    yyjson_mut_arr_iter at = {.idx = 0};
+    size_t n;
+    (void)yyjson_mut_arr_iter_init(old, &at); /* of NULL nothing is asked */
+    yyjson_mut_arr_foreach(val, here.index, n, item)
+    {
+        judge(ctx, items, item, is_map ? find_old(ctx, &at, old, item, keys) : NULL, &here);
+    }
+}
+
+static void judge(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                  yyjson_mut_val *old, const struct tt_field_path *path)
+{
+    const struct schema_ruled wanted = {.schema = schema};
+    if (ctx->is_over || val == NULL || yyjson_mut_is_null(val)) {
+        return;
+    }
+    old = yyjson_mut_is_null(old) ? NULL : old;
+    const struct schema_ruled *ruled =
+        word(schema, RULES) != NULL
+            ? bsearch(&wanted, ctx->rules->items, ctx->rules->count, sizeof wanted, by_schema)
+            : NULL;
+    if (ruled != NULL) {
+        judge_ruled(ctx, ruled, val, old, path);
+    }
+    if (yyjson_mut_is_obj(val)) {
+        judge_fields(ctx, schema, val, old, path);
+    } else if (yyjson_mut_is_arr(val) && word(schema, "items") != NULL) {
+        judge_items(ctx, schema, val, old, path);
+    }
+}
+
+void schema_rules_judge(struct tt_issues *causes, const struct schema_rules *rules,
+                        yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
+                        uint64_t *work)
+{
+    struct judging ctx = {.causes = causes, .rules = rules, .work = work};
+    if (rules->count == 0) {
+        return;
+    }
+    judge(&ctx, schema, val, old, NULL);
+    if (*work == 0 && !ctx.is_over) { /* what was not found may be there */
+        tt_issues_add(causes, TT_ISSUE_TOO_MANY, TT_STR("<nil>"),
+                      "Too many: its rules take more steps than those of one object may");
+    }
+}
+
+/* ---- definitions ---- */
+
+struct looking {
+    yyjson_mut_val *schema; /* of self */
+    bool is_root;           /* of a whole object, which always has three fields */
+    struct tt_str missing;  /* the first field that is none; "": there was none such */
+};
+
+static bool look_at_path(void *ctx, const struct tt_str *names, size_t count)
+{
+    static const char *const own[] = {"apiVersion", "kind", "metadata"};
+    struct looking *looking = ctx;
+    for (size_t i = 0; looking->is_root && count > 0 && i < sizeof own / sizeof own[0]; i++) {
+        if (tt_str_eq_c(names[0], own[i])) {
+            return true;
+        }
+    }
+    for (size_t i = 1; i <= count; i++) {
+        if (find_schema(looking->schema, names, i) == NULL) {
+            looking->missing = names[i - 1];
+            return false;
+        }
+    }
+    return true;
+}
+
+/* What is wrong with an expression, in the arena; "": nothing. A function that is not there is for
+ * schema_rules_unchecked. */
+static const char *find_fault(struct tt_arena *arena, struct looking *looking, struct tt_str text,
+                              enum tt_cel_type wanted, struct tt_cel **ret_cel)
+{
+    struct tt_err err;
+    const char *fault = "";
+    tt_err_init(&err);
+    *ret_cel = NULL;
+    int r = compile(arena, text, ret_cel, &err);
+    if (r == TT_ENOTFOUND) {
+        *ret_cel = NULL;
+    } else if (r != TT_OK) {
+        *ret_cel = NULL;
+        fault = tt_arena_printf(arena, "compilation failed: %s", tt_err_cause(&err));
+    } else if (!tt_cel_may_be(*ret_cel, wanted)) {
+        fault = wanted == TT_CEL_BOOL ? "must evaluate to a bool" : "must evaluate to a string";
+    } else if (!tt_cel_each_path(*ret_cel, SELF, look_at_path, looking)) {
+        fault = tt_arena_printf(arena, "compilation failed: ERROR: undefined field '%.*s'",
+                                TT_STR_ARG(tt_str_head(looking->missing, SHOWN_SIZE_MAX)));
+    }
+    return fault != NULL ? fault : "it is too large";
+}
+
+/* From the value that the rule is about. */
+static bool is_field_path(yyjson_mut_val *schema, struct tt_str path)
+{
+    struct tt_str name;
+    while (schema != NULL && path.len > 0) {
+        schema = cut_step(&path, &name) ? find_schema(schema, &name, 1) : NULL;
+    }
+    return schema != NULL;
+}
+
+static void check_words(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *says,
+                        const struct tt_field_path *path)
+{
+    struct tt_str message = tt_str_trim(text_of(says, "message"));
+    struct tt_str field = text_of(says, "fieldPath");
+    if (tt_str_find(message, '\n') >= 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "message",
+                   "Invalid value: %s: message must not contain line breaks",
+                   rule_show(ctx, word(says, "message")));
+    } else if (message.len == 0 && tt_str_find(tt_str_trim(text_of(says, "rule")), '\n') >= 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "message",
+                   "Required value: message must be specified if rule contains line breaks");
+    }
+    if (field.len > 0 && !is_field_path(schema, field)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "fieldPath",
+                   "Invalid value: %s: fieldPath must be a valid path",
+                   rule_show(ctx, word(says, "fieldPath")));
+    }
+}
+
+static void check_rule(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *says,
+                       bool is_matched, const struct tt_field_path *path)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
+    const struct tt_field_path *at = path->parent->parent; /* of the schema */
+    struct looking looking = {.schema = schema,
+                              .is_root = at != NULL && tt_str_eq_c(at->name, "openAPIV3Schema")};
+    struct tt_str message = text_of(says, "messageExpression");
+    struct tt_cel *rule, *unused;
+    const char *fault = find_fault(arena, &looking, text_of(says, "rule"), TT_CEL_BOOL, &rule);
+    bool is_transition = rule != NULL && uses_old(rule);
+    if (fault[0] != '\0') {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "rule", "Invalid value: %s: %s",
+                   rule_show(ctx, word(says, "rule")), fault);
+    } else if (is_transition && !is_matched) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "rule",
+                   "Invalid value: %s: oldSelf cannot be used on the uncorrelatable portion of the "
+                   "schema",
+                   rule_show(ctx, word(says, "rule")));
+    } else if (rule != NULL && !is_transition && word(says, "optionalOldSelf") != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "optionalOldSelf",
+                   "Invalid value: %s: may not be set if oldSelf is not used in rule",
+                   rule_show(ctx, word(says, "optionalOldSelf")));
+    }
+    fault = message.len > 0 ? find_fault(arena, &looking, message, TT_CEL_STRING, &unused) : "";
+    if (fault[0] != '\0') {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "messageExpression", "Invalid value: %s: %s",
+                   rule_show(ctx, word(says, "messageExpression")), fault);
+    }
+    check_words(ctx, schema, says, path);
+}
+
+void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_matched,
+                        const struct tt_field_path *path)
+{
+    const struct tt_field_path list = {.parent = path, .name = TT_STR(RULES)};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *says;
+    size_t n;
+    yyjson_mut_arr_foreach(word(schema, RULES), here.index, n, says)
+    {
+        check_rule(ctx, schema, says, is_matched, &here);
+    }
+}
+
+struct tt_str schema_rules_unchecked(yyjson_mut_val *val)
+{
+    struct tt_str found = TT_STR("");
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_arr_foreach(word(val, RULES), i, n, item)
+    {
+        TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
+        struct tt_cel *unused;
+        bool is_unchecked = compile(arena, text_of(item, "rule"), &unused, NULL) != TT_OK;
+        found = is_unchecked && found.len == 0 ? text_of(item, "rule") : found;
+    }
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        found = found.len > 0 ? found : schema_rules_unchecked(item);
+    }
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        found = found.len > 0 ? found : schema_rules_unchecked(item);
+    }
+    return found;
+}

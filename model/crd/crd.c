@@ -1,0 +1,481 @@
+/* Happy path: the definition is parsed and its spec kept in the unit; for each served version its
+ * schema becomes a tree of types, its names and columns a kind. What is optional is filled in as
+ * Kubernetes does: the singular is the kind in lower case, a table without columns shows name and
+ * age. Recursion is bounded by the depth of parsed documents. */
+#include "model/crd/crd.h"
+
+#include "lib/json/json.h"
+#include "model/crd/cel_rules.h"
+#include "model/schema/schema_hash.h"
+
+enum {
+    VERSIONS_MAX = 64,
+    OWN_FIELDS = 3, /* apiVersion, kind, metadata */
+    SCRATCH_SIZE_MAX = 64 << 20,
+};
+
+struct definer {
+    struct kinds_unit *unit;        /* being built */
+    const struct tt_type *metadata; /* borrowed */
+    yyjson_mut_val *spec;           /* of the definition; in the unit */
+    uint64_t fingerprint;           /* of the definition */
+    uint64_t revision;              /* of its row; 0: it is being deleted */
+    bool is_full;                   /* a text found no room in the unit: it must not be used */
+    struct tt_err *err;             /* borrowed */
+};
+
+static const struct {
+    const char *name;    /* in schemas */
+    struct tt_type type; /* shared by all fields of it */
+} scalars[] = {
+    {"string", {.kind = TT_TYPE_STRING, .by_schema = true}},
+    {"integer", {.kind = TT_TYPE_INT64, .by_schema = true}},
+    {"number", {.kind = TT_TYPE_NUMBER, .by_schema = true}},
+    {"boolean", {.kind = TT_TYPE_BOOL, .by_schema = true}},
+};
+static const struct tt_type int_or_string = {.kind = TT_TYPE_INT_OR_STRING, .by_schema = true};
+static const struct tt_type anything = {.kind = TT_TYPE_ANY, .by_schema = true};
+
+static int define_type(struct definer *d, yyjson_mut_val *schema, const struct tt_type **ret);
+
+static int full(struct definer *d)
+{
+    return TT_FAIL(d->err, TT_ETOOLARGE, "its schemas are larger than %d MiB", UNIT_SIZE_MAX >> 20);
+}
+
+static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+{
+    return yyjson_mut_obj_get(schema, name);
+}
+
+static struct tt_str text_of(yyjson_mut_val *obj, const char *name)
+{
+    struct tt_str text = tt_json_mut_str_of(word(obj, name));
+    return text.ptr != NULL ? text : TT_STR("");
+}
+
+static bool is_on(yyjson_mut_val *schema, const char *name)
+{
+    return yyjson_mut_get_bool(word(schema, name));
+}
+
+/* An array of strings; they stay in the parsed definition. */
+static int list_of(struct definer *d, yyjson_mut_val *list, const struct tt_str **ret_list,
+                   uint16_t *ret_count)
+{
+    size_t count = yyjson_mut_arr_size(list), i, n;
+    yyjson_mut_val *item;
+    if (count == 0) {
+        return TT_OK;
+    }
+    struct tt_str *copy =
+        count < UINT16_MAX ? tt_arena_alloc(d->unit->arena, count * sizeof *copy) : NULL;
+    if (copy == NULL) {
+        return full(d);
+    }
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        copy[i] = tt_json_mut_str_of(item);
+    }
+    *ret_list = copy;
+    *ret_count = (uint16_t)count;
+    return TT_OK;
+}
+
+/* ---- types ---- */
+
+static int define_default(struct definer *d, yyjson_mut_val *fallback, struct tt_field *field)
+{
+    TT_AUTO_BUF struct tt_buf text = {0};
+    yyjson_doc *doc = NULL;
+    if (fallback == NULL) {
+        return TT_OK;
+    }
+    tt_buf_init(&text, UNIT_SIZE_MAX);
+    tt_json_mut_write(&text, fallback);
+    int r =
+        tt_buf_ok(&text) ? tt_json_read(d->unit->arena, tt_buf_view(&text), &doc, d->err) : full(d);
+    field->default_value = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    return r;
+}
+
+static int define_field(struct definer *d, struct tt_str name, yyjson_mut_val *schema,
+                        struct tt_field *field)
+{
+    struct tt_str list = text_of(schema, "x-kubernetes-list-type");
+    *field = (struct tt_field){
+        .name = name,
+        .pointer = true, /* a zero is a value like any other */
+        .nullable = is_on(schema, "nullable"),
+        .atomic_map = tt_str_eq_c(text_of(schema, "x-kubernetes-map-type"), "atomic"),
+        .list_type = tt_str_eq_c(list, "map")   ? TT_LIST_MAP
+                     : tt_str_eq_c(list, "set") ? TT_LIST_SET
+                                                : TT_LIST_ATOMIC,
+    };
+    int r = list_of(d, word(schema, "x-kubernetes-list-map-keys"), &field->list_keys,
+                    &field->list_key_count);
+    r = r == TT_OK ? define_default(d, word(schema, "default"), field) : r;
+    return r == TT_OK ? define_type(d, schema, &field->type) : r;
+}
+
+static const struct tt_type *string_type(void)
+{
+    return &scalars[0].type;
+}
+
+/* What whole objects have whatever their schema says; returns how many. */
+static uint32_t own_fields(const struct definer *d, struct tt_field fields[OWN_FIELDS])
+{
+    fields[0] = (struct tt_field){.name = TT_STR("apiVersion"),
+                                  .type = string_type(),
+                                  .doc = TT_STR("APIVersion defines the group and version of the "
+                                                "schema that the object is written in."),
+                                  .pointer = true};
+    fields[1] = (struct tt_field){.name = TT_STR("kind"),
+                                  .type = string_type(),
+                                  .doc = TT_STR("Kind of the object; CamelCase."),
+                                  .pointer = true};
+    fields[2] = (struct tt_field){.name = TT_STR("metadata"),
+                                  .type = d->metadata,
+                                  .doc = TT_STR("Standard object's metadata."),
+                                  .pointer = true};
+    return OWN_FIELDS;
+}
+
+static bool is_own_field(struct tt_str name)
+{
+    return tt_str_eq_c(name, "apiVersion") || tt_str_eq_c(name, "kind") ||
+           tt_str_eq_c(name, "metadata");
+}
+
+/* is_whole: an object with a kind and a name. */
+static int define_object(struct definer *d, yyjson_mut_val *schema, bool is_whole,
+                         struct tt_type *type)
+{
+    yyjson_mut_val *properties = word(schema, "properties"), *key, *item;
+    size_t size = yyjson_mut_obj_size(properties) + OWN_FIELDS, i, n;
+    struct tt_field *fields =
+        size < UINT16_MAX / 2 ? tt_arena_alloc(d->unit->arena, size * sizeof *fields) : NULL;
+    if (fields == NULL) {
+        return full(d);
+    }
+    uint32_t count = is_whole ? own_fields(d, fields) : 0;
+    yyjson_mut_obj_foreach(properties, i, n, key, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (is_whole && is_own_field(name)) {
+            continue;
+        }
+        int r = define_field(d, name, item, &fields[count]);
+        if (r != TT_OK) {
+            return r;
+        }
+        type->has_defaults |=
+            fields[count].default_value != NULL || fields[count].type->has_defaults;
+        count++;
+    }
+    type->keeps_unknown = is_on(schema, "x-kubernetes-preserve-unknown-fields");
+    type->fields = fields;
+    type->field_count = count;
+    return kinds_type_index(d->unit->arena, type) ? TT_OK : full(d);
+}
+
+static int define_container(struct definer *d, yyjson_mut_val *schema, struct tt_type *type)
+{
+    yyjson_mut_val *others = word(schema, "additionalProperties");
+    int r = TT_OK;
+    if (type->kind == TT_TYPE_LIST) {
+        r = define_type(d, word(schema, "items"), &type->item);
+    } else if (yyjson_mut_is_obj(others) || yyjson_mut_get_bool(others)) {
+        type->kind = TT_TYPE_MAP;
+        type->item = &anything;
+        r = yyjson_mut_is_obj(others) ? define_type(d, others, &type->item) : TT_OK;
+    } else {
+        return define_object(d, schema, is_on(schema, "x-kubernetes-embedded-resource"), type);
+    }
+    type->has_defaults = r == TT_OK && type->item->has_defaults;
+    return r;
+}
+
+static int define_type(struct definer *d, yyjson_mut_val *schema, const struct tt_type **ret)
+{
+    struct tt_str name = text_of(schema, "type");
+    if (is_on(schema, "x-kubernetes-int-or-string")) {
+        *ret = &int_or_string;
+        return TT_OK;
+    }
+    for (size_t i = 0; i < sizeof scalars / sizeof scalars[0]; i++) {
+        if (tt_str_eq_c(name, scalars[i].name)) {
+            *ret = &scalars[i].type;
+            return TT_OK;
+        }
+    }
+    if (name.len == 0) {
+        *ret = &anything;
+        return TT_OK;
+    }
+    struct tt_type *type = tt_arena_alloc(d->unit->arena, sizeof *type);
+    if (type == NULL) {
+        return full(d);
+    }
+    *type = (struct tt_type){.kind = tt_str_eq_c(name, "array") ? TT_TYPE_LIST : TT_TYPE_OBJECT,
+                             .by_schema = true};
+    *ret = type;
+    return define_container(d, schema, type);
+}
+
+/* ---- kinds ---- */
+
+/* Empty when the unit is full, which is told at the end. */
+static struct tt_str keep(struct definer *d, const char *text)
+{
+    d->is_full |= text == NULL;
+    return text != NULL ? tt_str_c(text) : TT_STR("");
+}
+
+/* "stable.example.com", "v1", "CronTab" → "com.example.stable.v1.CronTab" */
+static struct tt_str type_name(struct definer *d, const struct tt_kind *kind)
+{
+    TT_AUTO_BUF struct tt_buf name;
+    tt_buf_init(&name, 1024);
+    size_t end = kind->group.len;
+    for (size_t at = end; at > 0; at--) {
+        if (at == 1 || kind->group.ptr[at - 1] == '.') {
+            size_t from = at == 1 && kind->group.ptr[0] != '.' ? 0 : at;
+            tt_buf_str(&name, tt_str(kind->group.ptr + from, end - from));
+            tt_buf_char(&name, '.');
+            end = at - 1;
+        }
+    }
+    tt_buf_printf(&name, "%.*s.%.*s", TT_STR_ARG(kind->version), TT_STR_ARG(kind->kind));
+    return keep(d, tt_buf_ok(&name) ? tt_arena_strndup(d->unit->arena, name.ptr, name.len) : NULL);
+}
+
+static int define_columns(struct definer *d, struct tt_kind *kind, yyjson_mut_val *list)
+{
+    size_t count = yyjson_mut_arr_size(list), i, n;
+    yyjson_mut_val *item;
+    if (count == 0) {
+        return TT_OK; /* name and age */
+    }
+    struct tt_column *columns =
+        count < UINT16_MAX ? tt_arena_alloc(d->unit->arena, (count + 1) * sizeof *columns) : NULL;
+    if (columns == NULL) {
+        return full(d);
+    }
+    columns[0] = (struct tt_column){.name = TT_STR("Name"),
+                                    .type = TT_STR("string"),
+                                    .format = TT_STR("name"),
+                                    .doc = TT_STR("Name of the object."),
+                                    .value = TT_STR(".metadata.name")};
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        columns[i + 1] =
+            (struct tt_column){.name = text_of(item, "name"),
+                               .type = text_of(item, "type"),
+                               .format = text_of(item, "format"),
+                               .doc = text_of(item, "description"),
+                               .value = text_of(item, "jsonPath"),
+                               .priority = (int32_t)tt_json_mut_get_i64(item, "priority", 0)};
+    }
+    kind->columns = columns;
+    kind->column_count = (uint16_t)(count + 1);
+    return TT_OK;
+}
+
+static int define_subresources(struct definer *d, struct tt_kind *kind, yyjson_mut_val *sub)
+{
+    struct tt_subresource *list = tt_arena_alloc(d->unit->arena, 2 * sizeof *list);
+    yyjson_mut_val *scale = word(sub, "scale");
+    if (list == NULL) {
+        return full(d);
+    }
+    kind->subresources = list;
+    kind->has_status = word(sub, "status") != NULL;
+    if (kind->has_status) {
+        list[kind->subresource_count++] =
+            (struct tt_subresource){.name = TT_STR("status"), .verbs = TT_STR("get,patch,update")};
+    }
+    if (scale != NULL) {
+        list[kind->subresource_count++] =
+            (struct tt_subresource){.name = TT_STR("scale"),
+                                    .kind = TT_STR("Scale"),
+                                    .group = TT_STR("autoscaling"),
+                                    .version = TT_STR("v1"),
+                                    .verbs = TT_STR("get,patch,update")};
+        kind->scale = (struct tt_scale_paths){text_of(scale, "specReplicasPath"),
+                                              text_of(scale, "statusReplicasPath"),
+                                              text_of(scale, "labelSelectorPath")};
+    }
+    return TT_OK;
+}
+
+static int define_selectors(struct definer *d, struct tt_kind *kind, yyjson_mut_val *list)
+{
+    size_t count = yyjson_mut_arr_size(list), i, n;
+    yyjson_mut_val *item;
+    struct tt_str *paths =
+        count < 64 ? tt_arena_alloc(d->unit->arena, (count + 2) * sizeof *paths) : NULL;
+    if (paths == NULL) {
+        return full(d);
+    }
+    paths[0] = TT_STR("metadata.name");
+    paths[1] = TT_STR("metadata.namespace");
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        struct tt_str path = text_of(item, "jsonPath");
+        paths[i + 2] = tt_str_skip(path, tt_str_starts(path, TT_STR(".")) ? 1 : 0);
+    }
+    kind->field_selectors = paths;
+    kind->field_selector_count = (uint16_t)(count + 2);
+    return TT_OK;
+}
+
+static struct tt_str lower(struct definer *d, struct tt_str text)
+{
+    char *copy = tt_arena_strndup(d->unit->arena, text.ptr, text.len);
+    for (size_t i = 0; copy != NULL && i < text.len; i++) {
+        copy[i] = (char)(copy[i] >= 'A' && copy[i] <= 'Z' ? copy[i] - 'A' + 'a' : copy[i]);
+    }
+    return keep(d, copy);
+}
+
+static void define_names(struct definer *d, struct tt_kind *kind)
+{
+    yyjson_mut_val *names = word(d->spec, "names");
+    struct tt_arena *arena = d->unit->arena;
+    kind->group = text_of(d->spec, "group");
+    kind->kind = text_of(names, "kind");
+    kind->plural = text_of(names, "plural");
+    kind->singular = text_of(names, "singular");
+    kind->list_kind = text_of(names, "listKind");
+    if (kind->singular.len == 0) {
+        kind->singular = lower(d, kind->kind);
+    }
+    if (kind->list_kind.len == 0) {
+        kind->list_kind = keep(d, tt_arena_printf(arena, "%.*sList", TT_STR_ARG(kind->kind)));
+    }
+    kind->api_version = keep(
+        d, tt_arena_printf(arena, "%.*s/%.*s", TT_STR_ARG(kind->group), TT_STR_ARG(kind->version)));
+    kind->head =
+        keep(d, tt_arena_printf(arena, "{\"kind\":\"%.*s\",\"apiVersion\":\"%.*s\",\"metadata\":{",
+                                TT_STR_ARG(kind->kind), TT_STR_ARG(kind->api_version)));
+}
+
+static int define_kind(struct definer *d, yyjson_mut_val *version, struct tt_kind *kind)
+{
+    yyjson_mut_val *names = word(d->spec, "names");
+    yyjson_mut_val *schema = tt_json_mut_get(version, "schema.openAPIV3Schema");
+    struct tt_type *type = tt_arena_alloc(d->unit->arena, sizeof *type);
+    if (type == NULL) {
+        return full(d);
+    }
+    *type = (struct tt_type){.kind = TT_TYPE_OBJECT, .by_schema = true};
+    *kind = (struct tt_kind){
+        .version = text_of(version, "name"),
+        .verbs = TT_STR("create,delete,deletecollection,get,list,patch,update,watch"),
+        .doc = text_of(schema, "description"),
+        .type = type,
+        .schema = schema,
+        .namespaced = tt_str_eq_c(text_of(d->spec, "scope"), "Namespaced"),
+        .has_generation = true,
+        .defined_at = d->revision,
+        .fingerprint = d->fingerprint,
+        .is_other_version = !is_on(version, "storage"),
+    };
+    define_names(d, kind);
+    type->name = type_name(d, kind);
+    d->unit->types[d->unit->type_count++] = type;
+    int r = define_object(d, schema, true, type);
+    r = r != TT_OK
+            ? r
+            : list_of(d, word(names, "shortNames"), &kind->short_names, &kind->short_name_count);
+    r = r != TT_OK
+            ? r
+            : list_of(d, word(names, "categories"), &kind->categories, &kind->category_count);
+    r = r != TT_OK ? r : define_columns(d, kind, word(version, "additionalPrinterColumns"));
+    r = r != TT_OK ? r : define_subresources(d, kind, word(version, "subresources"));
+    return r != TT_OK ? r : define_selectors(d, kind, word(version, "selectableFields"));
+}
+
+static void settle_conversion(struct definer *d, struct tt_kind *kind)
+{
+    yyjson_mut_val *conversion = word(d->spec, "conversion");
+    size_t size = d->unit->kind_count * sizeof(struct tt_kind *);
+    struct tt_kind **siblings = tt_arena_alloc(d->unit->arena, size + 1);
+    if (siblings == NULL) {
+        d->is_full = true;
+        return;
+    }
+    memcpy(siblings, d->unit->kinds, size);
+    kind->siblings = (const struct tt_kind *const *)siblings;
+    kind->sibling_count = d->unit->kind_count;
+    kind->conversion = tt_str_eq_c(text_of(conversion, "strategy"), "Webhook")
+                           ? word(conversion, "webhook")
+                           : NULL;
+}
+
+static int define_versions(struct definer *d)
+{
+    size_t i, n;
+    yyjson_mut_val *version;
+    int r = TT_OK;
+    yyjson_mut_arr_foreach(word(d->spec, "versions"), i, n, version)
+    {
+        if (!is_on(version, "served") || r != TT_OK) {
+            continue;
+        }
+        struct schema_kind *whole = tt_arena_alloc(d->unit->arena, sizeof *whole);
+        if (whole == NULL || d->unit->kind_count == VERSIONS_MAX) {
+            return full(d);
+        }
+        r = define_kind(d, version, &whole->kind);
+        if (r == TT_OK && !schema_rules_read(d->unit->arena, whole->kind.schema, &whole->rules)) {
+            r = full(d);
+        }
+        d->unit->kinds[d->unit->kind_count++] = &whole->kind;
+    }
+    for (size_t k = 0; k < d->unit->kind_count; k++) {
+        settle_conversion(d, d->unit->kinds[k]);
+    }
+    /* Whoever walks over all objects needs one version of each kind, served or not. */
+    bool has_first = false;
+    for (size_t k = 0; k < d->unit->kind_count; k++) {
+        has_first |= !d->unit->kinds[k]->is_other_version;
+    }
+    if (!has_first && d->unit->kind_count > 0) {
+        d->unit->kinds[0]->is_other_version = false;
+    }
+    return r;
+}
+
+int kinds_unit_define(const struct tt_definition *definition, const struct tt_type *metadata,
+                      struct kinds_unit **ret_unit, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(64 << 10, SCRATCH_SIZE_MAX);
+    struct kinds_unit *unit = kinds_unit_new(VERSIONS_MAX, VERSIONS_MAX);
+    struct definer d = {.unit = unit, .metadata = metadata, .err = err};
+    int r = tt_json_parse(scratch, definition->json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    if (r == TT_OK) {
+        yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+        yyjson_mut_doc *own = tt_json_new(unit->arena);
+        d.spec = own != NULL ? tt_json_copy(own, word(root, "spec")) : NULL;
+        d.fingerprint = kinds_fingerprint(0, definition->json);
+        d.revision = tt_json_mut_get(root, "metadata.deletionTimestamp") ? 0 : definition->revision;
+        r = d.spec != NULL ? TT_OK : full(&d);
+    }
+    if (r == TT_OK) {
+        r = define_versions(&d);
+    }
+    if (r == TT_OK && d.is_full) {
+        r = full(&d);
+    }
+    if (r != TT_OK) {
+        kinds_unit_free(unit);
+        return r;
+    }
+    kinds_unit_sort(unit);
+    *ret_unit = unit;
+    return TT_OK;
+}

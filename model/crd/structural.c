@@ -1,0 +1,238 @@
+/* One walk over the schema; each node is checked by itself, then its parts. Recursion is bounded by
+ * the depth of parsed documents. Work (patterns, defaults against their schema) is counted for the
+ * whole schema. */
+#include "model/crd/structural.h"
+
+#include "lib/regex/regex.h"
+#include "model/crd/cel_rules.h"
+#include "model/crd/validate.h"
+
+struct checking {
+    struct rule_check rule; /* causes and arena */
+    uint64_t work;          /* that is left for defaults */
+    bool is_junctor;        /* inside of allOf, anyOf, oneOf or not */
+    bool is_unmatched;      /* inside of lists whose items have no keys to know them again by */
+};
+
+static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path);
+
+static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+{
+    return yyjson_mut_obj_get(schema, name);
+}
+
+static bool is_on(yyjson_mut_val *schema, const char *name)
+{
+    return yyjson_mut_get_bool(word(schema, name));
+}
+
+static void forbid(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path,
+                   const char *name, const char *why)
+{
+    if (word(schema, name) != NULL) {
+        rule_cause(&ctx->rule, TT_ISSUE_FORBIDDEN, path, name, "Forbidden: %s", why);
+    }
+}
+
+/* What structural schemas cannot have, and what has no meaning in a junctor. */
+static void check_words(struct checking *ctx, yyjson_mut_val *schema,
+                        const struct tt_field_path *path)
+{
+    static const char *const never[] = {"$ref",           "$schema",      "id",
+                                        "definitions",    "dependencies", "patternProperties",
+                                        "additionalItems"};
+    static const char *const outside[] = {"default",
+                                          "nullable",
+                                          "additionalProperties",
+                                          "x-kubernetes-preserve-unknown-fields",
+                                          "x-kubernetes-embedded-resource",
+                                          "x-kubernetes-validations"};
+    for (size_t i = 0; i < sizeof never / sizeof never[0]; i++) {
+        forbid(ctx, schema, path, never[i], "is not supported");
+    }
+    for (size_t i = 0; ctx->is_junctor && i < sizeof outside / sizeof outside[0]; i++) {
+        forbid(ctx, schema, path, outside[i], "must not be set within a junctor, to be structural");
+    }
+    if (is_on(schema, "uniqueItems")) {
+        rule_cause(&ctx->rule, TT_ISSUE_FORBIDDEN, path, "uniqueItems",
+                   "Forbidden: uniqueItems cannot be set to true since the runtime complexity "
+                   "becomes quadratic");
+    }
+    if (word(schema, "properties") != NULL && word(schema, "additionalProperties") != NULL) {
+        rule_cause(&ctx->rule, TT_ISSUE_FORBIDDEN, path, "additionalProperties",
+                   "Forbidden: additionalProperties and properties are mutual exclusive");
+    }
+}
+
+static void check_type(struct checking *ctx, yyjson_mut_val *schema,
+                       const struct tt_field_path *path)
+{
+    static const char *const types[] = {"array",  "boolean", "integer",
+                                        "number", "object",  "string"};
+    struct tt_str type = tt_json_mut_str_of(word(schema, "type"));
+    bool is_free = is_on(schema, "x-kubernetes-int-or-string") ||
+                   is_on(schema, "x-kubernetes-preserve-unknown-fields") || ctx->is_junctor;
+    if (type.len == 0) {
+        if (!is_free) {
+            rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, path, "type",
+                       "Required value: must not be empty for specified object fields");
+        }
+        return;
+    }
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (tt_str_eq_c(type, types[i])) {
+            return;
+        }
+    }
+    rule_cause(&ctx->rule, TT_ISSUE_NOT_SUPPORTED, path, "type",
+               "Unsupported value: %s: supported values: \"array\", \"boolean\", \"integer\", "
+               "\"number\", \"object\", \"string\"",
+               rule_show(&ctx->rule, word(schema, "type")));
+}
+
+static void check_pattern(struct checking *ctx, yyjson_mut_val *schema,
+                          const struct tt_field_path *path)
+{
+    struct tt_str text = tt_json_mut_str_of(word(schema, "pattern"));
+    struct tt_pattern *pattern = NULL;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (text.ptr == NULL) {
+        return;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 8 << 20);
+    if (tt_pattern_new(arena, text, &pattern, &err) != TT_OK) {
+        rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "pattern",
+                   "Invalid value: %s: must be a valid regular expression, but isn't: %s",
+                   rule_show(&ctx->rule, word(schema, "pattern")), tt_err_cause(&err));
+    }
+}
+
+static void check_list(struct checking *ctx, yyjson_mut_val *schema,
+                       const struct tt_field_path *path)
+{
+    struct tt_str type = tt_json_mut_str_of(word(schema, "x-kubernetes-list-type"));
+    yyjson_mut_val *items = word(schema, "items"), *keys, *key;
+    size_t i, n;
+    if (tt_str_eq_c(tt_json_mut_str_of(word(schema, "type")), "array") &&
+        !yyjson_mut_is_obj(items) && !ctx->is_junctor) {
+        rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, path, "items",
+                   "Required value: must be specified");
+    }
+    if (type.len > 0 && !tt_str_eq_c(type, "atomic") && !tt_str_eq_c(type, "set") &&
+        !tt_str_eq_c(type, "map")) {
+        rule_cause(&ctx->rule, TT_ISSUE_NOT_SUPPORTED, path, "x-kubernetes-list-type",
+                   "Unsupported value: %s: supported values: \"atomic\", \"map\", \"set\"",
+                   rule_show(&ctx->rule, word(schema, "x-kubernetes-list-type")));
+    }
+    keys = word(schema, "x-kubernetes-list-map-keys");
+    if (tt_str_eq_c(type, "map") && yyjson_mut_arr_size(keys) == 0) {
+        rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, path, "x-kubernetes-list-map-keys",
+                   "Required value: must not be empty if x-kubernetes-list-type is map");
+    }
+    yyjson_mut_arr_foreach(keys, i, n, key)
+    {
+        if (tt_json_member(word(items, "properties"), tt_json_mut_str_of(key)) == NULL) {
+            rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "x-kubernetes-list-map-keys",
+                       "Invalid value: %s: entries have to be defined as properties of the items",
+                       rule_show(&ctx->rule, key));
+        }
+    }
+}
+
+/* A default that its own schema refuses would make every object invalid. */
+static void check_default(struct checking *ctx, yyjson_mut_val *schema,
+                          const struct tt_field_path *path)
+{
+    yyjson_mut_val *fallback = word(schema, "default");
+    const struct tt_field_path here = {.parent = path, .name = TT_STR("default")};
+    if (fallback != NULL && ctx->work > 0) {
+        (void)schema_value_check(ctx->rule.causes, schema, fallback, &here, &ctx->work);
+    }
+}
+
+static void check_members(struct checking *ctx, yyjson_mut_val *schemas, struct tt_str name,
+                          const struct tt_field_path *path)
+{
+    const struct tt_field_path list = {.parent = path, .name = name};
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_obj_foreach(schemas, i, n, key, item)
+    {
+        const struct tt_field_path here = {
+            .parent = &list, .name = tt_json_mut_str_of(key), .is_key = true};
+        check(ctx, item, &here);
+    }
+}
+
+static void check_part(struct checking *ctx, yyjson_mut_val *schema, const char *name,
+                       const struct tt_field_path *path)
+{
+    const struct tt_field_path here = {.parent = path, .name = tt_str_c(name)};
+    yyjson_mut_val *part = word(schema, name);
+    if (yyjson_mut_is_obj(part)) {
+        check(ctx, part, &here);
+    }
+}
+
+static void check_items(struct checking *ctx, yyjson_mut_val *schema,
+                        const struct tt_field_path *path)
+{
+    struct tt_str type = tt_json_mut_str_of(word(schema, "x-kubernetes-list-type"));
+    bool outer = ctx->is_unmatched;
+    ctx->is_unmatched = outer || !tt_str_eq_c(type, "map");
+    check_part(ctx, schema, "items", path);
+    ctx->is_unmatched = outer;
+}
+
+static void check_junctors(struct checking *ctx, yyjson_mut_val *schema,
+                           const struct tt_field_path *path)
+{
+    static const char *const junctors[] = {"allOf", "anyOf", "oneOf"};
+    bool outer = ctx->is_junctor;
+    size_t n;
+    yyjson_mut_val *part;
+    ctx->is_junctor = true;
+    for (size_t i = 0; i < sizeof junctors / sizeof junctors[0]; i++) {
+        const struct tt_field_path list = {.parent = path, .name = tt_str_c(junctors[i])};
+        struct tt_field_path here = {.parent = &list};
+        yyjson_mut_arr_foreach(word(schema, junctors[i]), here.index, n, part)
+        {
+            check(ctx, part, &here);
+        }
+    }
+    check_part(ctx, schema, "not", path);
+    ctx->is_junctor = outer;
+}
+
+static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path)
+{
+    if (tt_issues_total(ctx->rule.causes) >= TT_ISSUES_MAX) {
+        return; /* nobody reads more */
+    }
+    check_words(ctx, schema, path);
+    check_type(ctx, schema, path);
+    check_pattern(ctx, schema, path);
+    check_list(ctx, schema, path);
+    schema_rules_check(&ctx->rule, schema, !ctx->is_unmatched, path);
+    check_members(ctx, word(schema, "properties"), TT_STR("properties"), path);
+    check_items(ctx, schema, path);
+    check_part(ctx, schema, "additionalProperties", path);
+    check_junctors(ctx, schema, path);
+    if (tt_issues_total(ctx->rule.causes) == 0) {
+        check_default(ctx, schema, path); /* only what is sound can judge it */
+    }
+}
+
+void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
+                  const struct tt_field_path *path)
+{
+    struct checking ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = schema},
+                           .work = SCHEMA_WORK_MAX};
+    if (!tt_str_eq_c(tt_json_mut_str_of(word(schema, "type")), "object")) {
+        rule_cause(&ctx.rule, TT_ISSUE_INVALID, path, "type",
+                   "Invalid value: %s: must be object at the root", rule_show(&ctx.rule, schema));
+        return;
+    }
+    check(&ctx, schema, path);
+}

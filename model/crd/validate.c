@@ -1,0 +1,505 @@
+/* One walk over schema and value. Each check returns whether the value passes and, unless it is
+ * made for a junctor (allOf, anyOf, oneOf, not), adds a cause. Recursion is bounded by the depth of
+ * the schema, which is a parsed document. */
+#include "model/crd/validate.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#include "lib/regex/regex.h"
+#include "model/crd/format.h"
+#include "model/schema/validation.h"
+
+enum {
+    TEXT_WORK_SIZE = 64, /* bytes of text that are compared in one step */
+    SHOWN_SIZE_MAX = 256,
+};
+
+struct checking {
+    struct rule_check rule; /* causes and arena; root: the value at the top */
+    bool is_quiet;          /* inside of a junctor: only the verdict counts */
+    uint64_t work;          /* steps that are left; 0: refused */
+};
+
+static bool check(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                  const struct tt_field_path *path);
+
+static bool spend(struct checking *ctx, uint64_t steps)
+{
+    ctx->work -= ctx->work > steps ? steps : ctx->work;
+    return ctx->work > 0;
+}
+
+/* `Invalid value: SHOWN: PATH in body <what>`; returns false. */
+static bool invalid(struct checking *ctx, yyjson_mut_val *val, const struct tt_field_path *path,
+                    const char *what)
+{
+    if (!ctx->is_quiet && ctx->work > 0) {
+        struct tt_str at = tt_field_path_format(path, ctx->rule.arena);
+        rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %.*s in body %s",
+                   rule_show(&ctx->rule, val), TT_STR_ARG(at), what);
+    }
+    return false;
+}
+
+/* A message with a word of the schema in it: texts bare, as Kubernetes shows them. */
+static const char *say(struct checking *ctx, const char *before, yyjson_mut_val *limit,
+                       const char *behind)
+{
+    struct tt_str text = tt_json_mut_str_of(limit);
+    char *whole = NULL;
+    if (!ctx->is_quiet && text.ptr != NULL) {
+        whole = tt_arena_printf(ctx->rule.arena, "%s%.*s%s", before,
+                                TT_STR_ARG(tt_str_head(text, SHOWN_SIZE_MAX)), behind);
+    } else if (!ctx->is_quiet) {
+        whole = tt_arena_printf(ctx->rule.arena, "%s%s%s", before, rule_show(&ctx->rule, limit),
+                                behind);
+    }
+    return whole != NULL ? whole : before;
+}
+
+static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+{
+    return yyjson_mut_obj_get(schema, name);
+}
+
+static bool is_on(yyjson_mut_val *schema, const char *name)
+{
+    return yyjson_mut_get_bool(word(schema, name));
+}
+
+/* ---- types ---- */
+
+static bool is_whole(yyjson_mut_val *val)
+{
+    int64_t ignored;
+    double number;
+    return tt_json_mut_to_i64(val, &ignored) ||
+           (tt_json_to_double(val, &number) && number == trunc(number) && isfinite(number));
+}
+
+static bool has_type(yyjson_mut_val *val, struct tt_str type)
+{
+    static const struct {
+        const char *name;                /* in schemas */
+        bool (*is)(yyjson_mut_val *val); /* the test */
+    } types[] = {{"object", yyjson_mut_is_obj}, {"array", yyjson_mut_is_arr},
+                 {"string", yyjson_mut_is_str}, {"boolean", yyjson_mut_is_bool},
+                 {"number", tt_json_is_number}, {"integer", is_whole}};
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (tt_str_eq_c(type, types[i].name)) {
+            return types[i].is(val);
+        }
+    }
+    return true; /* none is demanded */
+}
+
+static const char *found_type(yyjson_mut_val *val)
+{
+    switch (yyjson_mut_get_type(val)) {
+    case YYJSON_TYPE_OBJ:
+        return ": \"object\"";
+    case YYJSON_TYPE_ARR:
+        return ": \"array\"";
+    case YYJSON_TYPE_STR:
+        return ": \"string\"";
+    case YYJSON_TYPE_BOOL:
+        return ": \"boolean\"";
+    case YYJSON_TYPE_NULL:
+        return ": \"null\"";
+    default:
+        return is_whole(val) ? ": \"integer\"" : ": \"number\"";
+    }
+}
+
+static bool check_type(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    struct tt_str type = tt_json_mut_str_of(word(schema, "type"));
+    if (is_on(schema, "x-kubernetes-int-or-string")) {
+        return yyjson_mut_is_str(val) || is_whole(val) ||
+               invalid(ctx, val, path, "must be of type integer or string");
+    }
+    return has_type(val, type) ||
+           invalid(ctx, val, path,
+                   say(ctx, "must be of type ", word(schema, "type"), found_type(val)));
+}
+
+static uint64_t weight(yyjson_mut_val *val)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    uint64_t sum = 1 + (yyjson_mut_is_str(val) ? yyjson_mut_get_len(val) / TEXT_WORK_SIZE : 0);
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        sum += weight(item);
+    }
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        sum += weight(item);
+    }
+    return sum;
+}
+
+static bool check_enum(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    yyjson_mut_val *allowed = word(schema, "enum"), *item;
+    size_t i, n;
+    if (allowed == NULL || !spend(ctx, weight(val) * yyjson_mut_arr_size(allowed))) {
+        return allowed == NULL;
+    }
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&list, 256);
+    yyjson_mut_arr_foreach(allowed, i, n, item)
+    {
+        if (tt_json_equal(item, val)) {
+            return true;
+        }
+        tt_buf_c(&list, i > 0 ? ", " : "");
+        tt_json_mut_write(&list, item);
+    }
+    if (!ctx->is_quiet) {
+        rule_cause(&ctx->rule, TT_ISSUE_NOT_SUPPORTED, path, "",
+                   "Unsupported value: %s: supported values: %.*s", rule_show(&ctx->rule, val),
+                   TT_STR_ARG(tt_buf_view(&list)));
+    }
+    return false;
+}
+
+/* ---- numbers and texts ---- */
+
+static bool check_number(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    yyjson_mut_val *min = word(schema, "minimum"), *max = word(schema, "maximum");
+    yyjson_mut_val *factor = word(schema, "multipleOf");
+    double number, limit;
+    bool ok = true;
+    if (!tt_json_to_double(val, &number)) {
+        return true;
+    }
+    if (tt_json_to_double(min, &limit)) {
+        bool open = is_on(schema, "exclusiveMinimum");
+        ok = (open ? number > limit : number >= limit) ||
+             invalid(ctx, val, path,
+                     say(ctx,
+                         open ? "should be greater than " : "should be greater than or equal to ",
+                         min, ""));
+    }
+    if (ok && tt_json_to_double(max, &limit)) {
+        bool open = is_on(schema, "exclusiveMaximum");
+        ok = (open ? number < limit : number <= limit) ||
+             invalid(ctx, val, path,
+                     say(ctx, open ? "should be less than " : "should be less than or equal to ",
+                         max, ""));
+    }
+    if (ok && tt_json_to_double(factor, &limit) && limit > 0) {
+        double parts = number / limit;
+        ok = fabs(parts - round(parts)) < 1e-9 ||
+             invalid(ctx, val, path, say(ctx, "should be a multiple of ", factor, ""));
+    }
+    return ok;
+}
+
+static size_t count_characters(struct tt_str text)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        count += ((uint8_t)text.ptr[i] & 0xc0u) != 0x80u;
+    }
+    return count;
+}
+
+/* A count against minX and maxX. */
+struct extent {
+    const char *min, *max;  /* the schema's words */
+    const char *few, *many; /* messages before the limit */
+    const char *unit;       /* and behind it */
+};
+
+static bool check_extent(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                         const struct tt_field_path *path, const struct extent *extent,
+                         size_t count)
+{
+    int64_t limit;
+    if (tt_json_mut_to_i64(word(schema, extent->min), &limit) && (int64_t)count < limit) {
+        return invalid(ctx, val, path,
+                       say(ctx, extent->few, word(schema, extent->min), extent->unit));
+    }
+    if (tt_json_mut_to_i64(word(schema, extent->max), &limit) && (int64_t)count > limit) {
+        return invalid(ctx, val, path,
+                       say(ctx, extent->many, word(schema, extent->max), extent->unit));
+    }
+    return true;
+}
+
+static bool check_pattern(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                          const struct tt_field_path *path)
+{
+    struct tt_str text = tt_json_mut_str_of(word(schema, "pattern"));
+    struct tt_pattern *pattern = NULL;
+    if (text.ptr == NULL) {
+        return true;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 8 << 20);
+    if (!spend(ctx, text.len) || tt_pattern_new(arena, text, &pattern, NULL) != TT_OK) {
+        return invalid(ctx, val, path, "cannot be matched: the schema's pattern is none");
+    }
+    return tt_pattern_matches(pattern, tt_json_mut_str_of(val), &ctx->work) ||
+           invalid(ctx, val, path, say(ctx, "should match '", word(schema, "pattern"), "'"));
+}
+
+static bool check_text(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    static const struct extent length = {"minLength", "maxLength", "should be at least ",
+                                         "should be at most ", " chars long"};
+    struct tt_str text = tt_json_mut_str_of(val),
+                  format = tt_json_mut_str_of(word(schema, "format"));
+    if (!spend(ctx, text.len / TEXT_WORK_SIZE) ||
+        !check_extent(ctx, schema, val, path, &length, count_characters(text)) ||
+        !check_pattern(ctx, schema, val, path)) {
+        return false;
+    }
+    return format.ptr == NULL || schema_format_check(format, text) ||
+           invalid(ctx, val, path, say(ctx, "must be of type ", word(schema, "format"), ""));
+}
+
+/* ---- lists ---- */
+
+struct fingerprint {
+    uint64_t hash;        /* equal for equal keys */
+    yyjson_mut_val *item; /* borrowed */
+    size_t index;         /* in the list */
+};
+
+static uint64_t hash_value(yyjson_mut_val *val)
+{
+    uint64_t hash = 14695981039346656037u ^ yyjson_mut_get_type(val);
+    struct tt_str text = tt_json_mut_str_of(val);
+    for (size_t i = 0; i < text.len; i++) {
+        hash = (hash ^ (uint8_t)text.ptr[i]) * 1099511628211u;
+    }
+    return hash;
+}
+
+static int by_hash(const void *left, const void *right)
+{
+    const struct fingerprint *a = left, *b = right;
+    if (a->hash != b->hash) {
+        return a->hash < b->hash ? -1 : 1;
+    }
+    return a->index < b->index ? -1 : 1;
+}
+
+/* keys NULL: the whole items. */
+static bool is_same_entry(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *keys)
+{
+    size_t i, n;
+    yyjson_mut_val *key;
+    if (keys == NULL) {
+        return tt_json_equal(a, b);
+    }
+    yyjson_mut_arr_foreach(keys, i, n, key)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (!tt_json_equal(tt_json_member(a, name), tt_json_member(b, name))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static uint64_t hash_entry(yyjson_mut_val *item, yyjson_mut_val *keys)
+{
+    uint64_t hash = keys == NULL ? hash_value(item) : 0;
+    size_t i, n;
+    yyjson_mut_val *key;
+    yyjson_mut_arr_foreach(keys, i, n, key)
+    {
+        hash = hash * 31 + hash_value(tt_json_member(item, tt_json_mut_str_of(key)));
+    }
+    return hash;
+}
+
+/* Sets and maps hold nothing twice. */
+static bool check_unique(struct checking *ctx, yyjson_mut_val *list, yyjson_mut_val *keys,
+                         const struct tt_field_path *path)
+{
+    size_t count = yyjson_mut_arr_size(list), i, n;
+    TT_AUTO_FREE struct fingerprint *prints = tt_xcalloc(count + 1, sizeof *prints);
+    yyjson_mut_val *item;
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        prints[i] = (struct fingerprint){hash_entry(item, keys), item, i};
+    }
+    qsort(prints, count, sizeof *prints, by_hash);
+    for (size_t a = 0; a < count; a++) {
+        for (size_t b = a + 1; b < count && prints[b].hash == prints[a].hash; b++) {
+            if (!spend(ctx, 1)) {
+                return false;
+            }
+            if (is_same_entry(prints[a].item, prints[b].item, keys)) {
+                struct tt_field_path here = {.parent = path, .index = prints[b].index};
+                rule_cause(&ctx->rule, TT_ISSUE_DUPLICATE, &here, "", "Duplicate value: %s",
+                           rule_show(&ctx->rule, prints[b].item));
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool check_list(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    static const struct extent length = {"minItems", "maxItems", "should have at least ",
+                                         "should have at most ", " items"};
+    size_t count = yyjson_mut_arr_size(val), n;
+    yyjson_mut_val *items = word(schema, "items"), *item;
+    struct tt_str list_type = tt_json_mut_str_of(word(schema, "x-kubernetes-list-type"));
+    struct tt_field_path here = {.parent = path};
+    bool ok = spend(ctx, count) && check_extent(ctx, schema, val, path, &length, count);
+    yyjson_mut_arr_foreach(val, here.index, n, item)
+    {
+        ok = (items == NULL || check(ctx, items, item, &here)) && ok;
+    }
+    if (ok && tt_str_eq_c(list_type, "set")) {
+        ok = check_unique(ctx, val, NULL, path);
+    } else if (ok && tt_str_eq_c(list_type, "map")) {
+        ok = check_unique(ctx, val, word(schema, "x-kubernetes-list-map-keys"), path);
+    }
+    return ok;
+}
+
+/* ---- objects ---- */
+
+/* What is missing and has a default was given it before: only while a default itself is checked is
+ * it not there yet. */
+static bool check_required(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    size_t i, n;
+    yyjson_mut_val *name;
+    bool ok = true;
+    yyjson_mut_arr_foreach(word(schema, "required"), i, n, name)
+    {
+        struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(name)};
+        yyjson_mut_val *own = tt_json_member(word(schema, "properties"), here.name);
+        if (tt_json_member(val, here.name) == NULL && word(own, "default") == NULL) {
+            ok = false;
+            if (!ctx->is_quiet) {
+                rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, &here, "", "Required value");
+            }
+        }
+    }
+    return ok;
+}
+
+static bool check_object(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    static const struct extent size = {"minProperties", "maxProperties", "should have at least ",
+                                       "should have at most ", " properties"};
+    yyjson_mut_val *properties = word(schema, "properties"), *key, *item;
+    yyjson_mut_val *others = word(schema, "additionalProperties");
+    size_t count = yyjson_mut_obj_size(val), i, n;
+    bool ok = spend(ctx, count) && check_extent(ctx, schema, val, path, &size, count);
+    ok = check_required(ctx, schema, val, path) && ok;
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(key)};
+        yyjson_mut_val *own = tt_json_member(properties, here.name);
+        if (own == NULL && yyjson_mut_is_obj(others)) {
+            own = others;
+            here.is_key = path != NULL; /* as the path of a map's entry is written */
+        }
+        ok = (own == NULL || check(ctx, own, item, &here)) && ok;
+    }
+    return ok;
+}
+
+/* ---- junctors ---- */
+
+static unsigned count_valid(struct checking *ctx, yyjson_mut_val *schemas, yyjson_mut_val *val,
+                            const struct tt_field_path *path)
+{
+    struct checking quiet = *ctx;
+    unsigned count = 0;
+    size_t i, n;
+    yyjson_mut_val *schema;
+    quiet.is_quiet = true;
+    yyjson_mut_arr_foreach(schemas, i, n, schema)
+    {
+        count += check(&quiet, schema, val, path);
+    }
+    ctx->work = quiet.work;
+    return count;
+}
+
+static bool check_junctors(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    yyjson_mut_val *all = word(schema, "allOf"), *any = word(schema, "anyOf");
+    yyjson_mut_val *one = word(schema, "oneOf"), *none = word(schema, "not"), *part;
+    size_t i, n;
+    bool ok = true;
+    yyjson_mut_arr_foreach(all, i, n, part)
+    {
+        ok = check(ctx, part, val, path) && ok;
+    }
+    if (yyjson_mut_arr_size(any) > 0 && count_valid(ctx, any, val, path) == 0) {
+        ok = invalid(ctx, val, path, "must validate at least one schema (anyOf)");
+    }
+    if (yyjson_mut_arr_size(one) > 0 && count_valid(ctx, one, val, path) != 1) {
+        ok = invalid(ctx, val, path, "must validate one and only one schema (oneOf)");
+    }
+    if (none != NULL) {
+        struct checking quiet = *ctx;
+        quiet.is_quiet = true;
+        bool is_valid = check(&quiet, none, val, path);
+        ctx->work = quiet.work;
+        ok = is_valid ? invalid(ctx, val, path, "must not validate the schema (not)") : ok;
+    }
+    return ok;
+}
+
+static bool check(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                  const struct tt_field_path *path)
+{
+    if (!spend(ctx, 1)) {
+        return false;
+    }
+    if (yyjson_mut_is_null(val) && is_on(schema, "nullable")) {
+        return true;
+    }
+    if (!check_type(ctx, schema, val, path) || !check_enum(ctx, schema, val, path)) {
+        return false; /* what else is wrong would only confuse */
+    }
+    bool ok = true;
+    if (yyjson_mut_is_obj(val)) {
+        ok = check_object(ctx, schema, val, path);
+    } else if (yyjson_mut_is_arr(val)) {
+        ok = check_list(ctx, schema, val, path);
+    } else if (yyjson_mut_is_str(val)) {
+        ok = check_text(ctx, schema, val, path);
+    } else {
+        ok = check_number(ctx, schema, val, path);
+    }
+    return check_junctors(ctx, schema, val, path) && ok;
+}
+
+bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson_mut_val *val,
+                        const struct tt_field_path *path, uint64_t *work)
+{
+    struct checking ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = val},
+                           .work = *work};
+    bool ok = check(&ctx, schema, val, path);
+    *work = ctx.work;
+    if (ctx.work == 0) {
+        rule_cause(&ctx.rule, TT_ISSUE_TOO_MANY, path, "",
+                   "Too many: checking it against the schema takes more steps than one object may");
+    }
+    return ok && ctx.work > 0;
+}

@@ -1,0 +1,11 @@
+/* Between the files of this folder.
+ *
+ * Ownership: borrows. Thread: the journal's. Errors: what does not fit is left out. */
+#ifndef MODEL_EXECUTION_HISTORY_H
+#define MODEL_EXECUTION_HISTORY_H
+
+#include "model/execution/journal.h"
+
+void journal_add_events(struct tt_journal *journal, const struct tt_asl_outcome *now);
+
+#endif

@@ -1,0 +1,195 @@
+/* Rules of roles and bindings, as Kubernetes checks them. */
+#include "model/schema/validation.h"
+
+#include "model/schema/format.h"
+
+#define RBAC_GROUP "rbac.authorization.k8s.io"
+
+static size_t count_of(yyjson_mut_val *val, const char *name)
+{
+    return yyjson_mut_arr_size(yyjson_mut_obj_get(val, name));
+}
+
+static void check_policy_rule(struct rule_check *ctx, yyjson_mut_val *rule, bool is_namespaced,
+                              const struct tt_field_path *path)
+{
+    if (count_of(rule, "verbs") == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "verbs",
+                   "Required value: verbs must contain at least one value");
+    }
+    bool has_urls = count_of(rule, "nonResourceURLs") > 0;
+    size_t groups = count_of(rule, "apiGroups"), resources = count_of(rule, "resources");
+    if (has_urls && is_namespaced) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "nonResourceURLs",
+                   "Invalid value: %s: namespaced rules cannot apply to non-resource URLs",
+                   rule_show(ctx, yyjson_mut_obj_get(rule, "nonResourceURLs")));
+    }
+    if (has_urls && groups + resources + count_of(rule, "resourceNames") > 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "nonResourceURLs",
+                   "Invalid value: %s: rules cannot apply to both regular resources and "
+                   "non-resource URLs",
+                   rule_show(ctx, yyjson_mut_obj_get(rule, "nonResourceURLs")));
+    }
+    if (!has_urls && groups == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "apiGroups",
+                   "Required value: resource rules must supply at least one api group");
+    }
+    if (!has_urls && resources == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "resources",
+                   "Required value: resource rules must supply at least one resource");
+    }
+}
+
+static void check_policy_rules(struct rule_check *ctx, yyjson_mut_val *role, bool is_namespaced)
+{
+    size_t i, n;
+    yyjson_mut_val *rule;
+    const struct tt_field_path all = {.name = TT_STR("rules")};
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(role, "rules"), i, n, rule)
+    {
+        const struct tt_field_path path = {.parent = &all, .index = i};
+        check_policy_rule(ctx, rule, is_namespaced, &path);
+    }
+}
+
+static void role_check(struct rule_check *ctx, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    (void)path; /* the root */
+    check_policy_rules(ctx, val, true);
+}
+
+static void cluster_role_check(struct rule_check *ctx, yyjson_mut_val *val,
+                               const struct tt_field_path *path)
+{
+    yyjson_mut_val *aggregation = yyjson_mut_obj_get(val, "aggregationRule");
+    check_policy_rules(ctx, val, false);
+    if (yyjson_mut_is_obj(aggregation) && count_of(aggregation, "clusterRoleSelectors") == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "aggregationRule.clusterRoleSelectors",
+                   "Required value: at least one clusterRoleSelector required if aggregationRule "
+                   "is non-nil");
+    }
+}
+
+static bool is(yyjson_mut_val *val, const char *name, const char *text)
+{
+    struct tt_str found = tt_json_mut_str_of(yyjson_mut_obj_get(val, name));
+    return tt_str_eq_c(found.ptr ? found : TT_STR(""), text);
+}
+
+/* ---- bindings ---- */
+
+static bool fill_group(yyjson_mut_doc *doc, yyjson_mut_val *val, bool is_account)
+{
+    return !yyjson_mut_is_obj(val) || is_account || !is(val, "apiGroup", "") ||
+           tt_json_put_str(doc, val, TT_STR("apiGroup"), TT_STR(RBAC_GROUP));
+}
+
+static bool binding_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    size_t i, n;
+    yyjson_mut_val *subject;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "subjects"), i, n, subject)
+    {
+        if (!fill_group(ctx->doc, subject, is(subject, "kind", "ServiceAccount"))) {
+            return false;
+        }
+    }
+    return fill_group(ctx->doc, yyjson_mut_obj_get(val, "roleRef"), false);
+}
+
+static void check_name(struct rule_check *ctx, yyjson_mut_val *val,
+                       const char *(*format)(struct tt_str text), const struct tt_field_path *path)
+{
+    struct tt_str name = tt_json_mut_str_of(yyjson_mut_obj_get(val, "name"));
+    const char *why = name.len > 0 && format ? format(name) : NULL;
+    if (name.len == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "name", "Required value");
+    } else if (why != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "name", "Invalid value: %s: %s",
+                   rule_show(ctx, yyjson_mut_obj_get(val, "name")), why);
+    }
+}
+
+static void check_group(struct rule_check *ctx, yyjson_mut_val *val, const char *group,
+                        const struct tt_field_path *path)
+{
+    if (!is(val, "apiGroup", group)) {
+        rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "apiGroup",
+                   "Unsupported value: %s: supported values: \"%s\"",
+                   rule_show(ctx, yyjson_mut_obj_get(val, "apiGroup")), group);
+    }
+}
+
+static void check_subject(struct rule_check *ctx, yyjson_mut_val *subject, bool is_namespaced,
+                          const struct tt_field_path *path)
+{
+    bool is_account = is(subject, "kind", "ServiceAccount");
+    if (!is_account && !is(subject, "kind", "User") && !is(subject, "kind", "Group")) {
+        rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "kind",
+                   "Unsupported value: %s: supported values: \"ServiceAccount\", \"User\", "
+                   "\"Group\"",
+                   rule_show(ctx, yyjson_mut_obj_get(subject, "kind")));
+        return;
+    }
+    check_name(ctx, subject, is_account ? format_dns1123_subdomain : NULL, path);
+    check_group(ctx, subject, is_account ? "" : RBAC_GROUP, path);
+    if (is_account && !is_namespaced && is(subject, "namespace", "")) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "namespace", "Required value");
+    }
+}
+
+static void check_binding(struct rule_check *ctx, yyjson_mut_val *val, bool is_namespaced)
+{
+    yyjson_mut_val *ref = yyjson_mut_obj_get(val, "roleRef"), *subject;
+    const struct tt_field_path ref_path = {.name = TT_STR("roleRef")};
+    const struct tt_field_path all = {.name = TT_STR("subjects")};
+    size_t i, n;
+    if (yyjson_mut_is_obj(ref)) {
+        check_group(ctx, ref, RBAC_GROUP, &ref_path);
+        if (!is(ref, "kind", "ClusterRole") && (!is_namespaced || !is(ref, "kind", "Role"))) {
+            rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, &ref_path, "kind",
+                       "Unsupported value: %s: supported values: %s\"ClusterRole\"",
+                       rule_show(ctx, yyjson_mut_obj_get(ref, "kind")),
+                       is_namespaced ? "\"Role\", " : "");
+        }
+        check_name(ctx, ref, format_path_segment, &ref_path);
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "subjects"), i, n, subject)
+    {
+        const struct tt_field_path path = {.parent = &all, .index = i};
+        check_subject(ctx, subject, is_namespaced, &path);
+    }
+}
+
+static void role_binding_check(struct rule_check *ctx, yyjson_mut_val *val,
+                               const struct tt_field_path *path)
+{
+    (void)path; /* the root */
+    check_binding(ctx, val, true);
+}
+
+static void cluster_role_binding_check(struct rule_check *ctx, yyjson_mut_val *val,
+                                       const struct tt_field_path *path)
+{
+    (void)path; /* the root */
+    check_binding(ctx, val, false);
+}
+
+/* Who may change the subjects of a binding was checked against its role. */
+static void binding_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+{
+    yyjson_mut_val *ref = yyjson_mut_obj_get(val, "roleRef");
+    if (!tt_json_equal(ref, yyjson_mut_obj_get(old, "roleRef"))) {
+        rule_cause(ctx, TT_ISSUE_INVALID, NULL, "roleRef",
+                   "Invalid value: %s: cannot change roleRef", rule_show(ctx, ref));
+    }
+}
+
+const struct tt_rule kinds_rules_rbac[] = {
+    {"role", NULL, role_check, NULL},
+    {"clusterRole", NULL, cluster_role_check, NULL},
+    {"roleBinding", binding_fill, role_binding_check, binding_update},
+    {"clusterRoleBinding", binding_fill, cluster_role_binding_check, binding_update},
+};
+const size_t kinds_rules_rbac_count = sizeof kinds_rules_rbac / sizeof kinds_rules_rbac[0];

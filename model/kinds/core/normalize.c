@@ -1,0 +1,79 @@
+#include "model/kinds/core/normalize.h"
+
+#include "lib/json/patch.h"
+#include "model/object/strategy.h"
+
+static bool all_text(yyjson_mut_val *map)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_obj_foreach(map, i, n, key, item)
+    {
+        if (!yyjson_mut_is_str(item)) {
+            return false;
+        }
+    }
+    return yyjson_mut_is_obj(map);
+}
+
+/* Entries of stringData win over those of data, as writers expect. */
+bool kinds_fold_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret)
+{
+    yyjson_mut_val *text = yyjson_mut_obj_get(secret, "stringData");
+    yyjson_mut_val *data = yyjson_mut_obj_get(secret, "data"), *key, *item;
+    size_t i, n;
+    if (!all_text(text) || (data != NULL && !yyjson_mut_is_obj(data))) {
+        return true;
+    }
+    if (data == NULL) {
+        data = yyjson_mut_obj(doc);
+        if (!tt_json_put(doc, secret, TT_STR("data"), data)) {
+            return false;
+        }
+    }
+    yyjson_mut_val *added = yyjson_mut_obj(doc);
+    yyjson_mut_obj_foreach(text, i, n, key, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        struct tt_str plain = tt_json_mut_str_of(item);
+        TT_AUTO_FREE char *encoded = tt_xmalloc(tt_base64_encoded_size(plain.len) + 1);
+        size_t len = tt_base64_encode(plain.ptr, plain.len, encoded);
+        if (!yyjson_mut_obj_add(added, yyjson_mut_strncpy(doc, name.ptr, name.len),
+                                yyjson_mut_strncpy(doc, encoded, len))) {
+            return false;
+        }
+    }
+    return tt_json_merge_patch(doc, data, added, &data, NULL) == TT_OK && /* whatever their count */
+           tt_json_remove(secret, TT_STR("stringData"));
+}
+
+/* The older name of the field; the newer one wins. */
+static bool fold_pod_spec(yyjson_mut_doc *doc, yyjson_mut_val *spec)
+{
+    yyjson_mut_val *older = yyjson_mut_obj_get(spec, "serviceAccount");
+    if (!yyjson_mut_is_str(older)) {
+        return true;
+    }
+    return (yyjson_mut_obj_get(spec, "serviceAccountName") != NULL ||
+            tt_json_put(doc, spec, TT_STR("serviceAccountName"), tt_json_copy(doc, older))) &&
+           tt_json_remove(spec, TT_STR("serviceAccount"));
+}
+
+bool kinds_fold_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod)
+{
+    return fold_pod_spec(doc, yyjson_mut_obj_get(pod, "spec"));
+}
+
+bool tt_object_fold(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_val *root)
+{
+    const struct tt_behaviour *behaviour = tt_kind_behaviour(kind);
+    if (root == NULL || !kind->has_strategic) {
+        return true; /* what users define has no older names */
+    }
+    return behaviour->fold != NULL
+               ? behaviour->fold(doc, root)
+               : fold_pod_spec(doc, tt_json_mut_get(root, "spec.template.spec")) &&
+                     fold_pod_spec(doc, tt_json_mut_get(root, "template.spec")) &&
+                     fold_pod_spec(doc,
+                                   tt_json_mut_get(root, "spec.jobTemplate.spec.template.spec"));
+}

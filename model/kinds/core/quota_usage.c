@@ -1,0 +1,239 @@
+/* Names in spec.hard are of four sorts: those that count objects, those of a pod's resources, those
+ * of a Service's ports, and those of the room that claims ask for. A quota with scopes is about
+ * pods only. */
+#include "model/kinds/core/quota_usage.h"
+
+static bool is_of(const struct tt_quota_object *object, const char *resource)
+{
+    return object->group.len == 0 && tt_str_eq_c(object->resource, resource);
+}
+
+static bool is_core_count(struct tt_str name)
+{
+    static const char *const names[] = {"configmaps",
+                                        "persistentvolumeclaims",
+                                        "replicationcontrollers",
+                                        "resourcequotas",
+                                        "secrets",
+                                        "services"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (tt_str_eq_c(name, names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tt_quota_counts(struct tt_str name, struct tt_object_ref *ret_kind)
+{
+    *ret_kind = (struct tt_object_ref){.resource = name};
+    if (!tt_str_starts(name, TT_STR("count/"))) {
+        return is_core_count(name);
+    }
+    struct tt_str rest = tt_str_skip(name, 6);
+    ptrdiff_t dot = tt_str_find(rest, '.');
+    ret_kind->resource = dot < 0 ? rest : tt_str_head(rest, (size_t)dot);
+    ret_kind->group = dot < 0 ? TT_STR("") : tt_str_skip(rest, (size_t)dot + 1);
+    return true;
+}
+
+/* ---- scopes ---- */
+
+static bool reaches_others(yyjson_val *pod)
+{
+    static const char *const places[] = {
+        "spec.affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution",
+        "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution",
+        "spec.affinity.podAffinity.preferredDuringSchedulingIgnoredDuringExecution",
+        "spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution"};
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        yyjson_val *term;
+        size_t k, n;
+        yyjson_arr_foreach(tt_json_get(pod, places[i]), k, n, term)
+        {
+            yyjson_val *weighted = yyjson_obj_get(term, "podAffinityTerm");
+            yyjson_val *at = weighted != NULL ? weighted : term;
+            if (yyjson_arr_size(yyjson_obj_get(at, "namespaces")) > 0 ||
+                yyjson_obj_get(at, "namespaceSelector") != NULL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The value of a scope for this pod: it is in it when there is one. */
+static struct tt_str scope_value(struct tt_str scope, yyjson_val *pod)
+{
+    bool is_effortless = tt_str_eq_c(tt_json_get_str(pod, "status.qosClass"), "BestEffort");
+    bool ends = tt_json_get_i64(pod, "spec.activeDeadlineSeconds", -1) >= 0;
+    bool is_in = (tt_str_eq_c(scope, "BestEffort") && is_effortless) ||
+                 (tt_str_eq_c(scope, "NotBestEffort") && !is_effortless) ||
+                 (tt_str_eq_c(scope, "Terminating") && ends) ||
+                 (tt_str_eq_c(scope, "NotTerminating") && !ends) ||
+                 (tt_str_eq_c(scope, "CrossNamespacePodAffinity") && reaches_others(pod));
+    return tt_str_eq_c(scope, "PriorityClass") ? tt_json_get_str(pod, "spec.priorityClassName")
+           : is_in                             ? scope
+                                               : TT_STR("");
+}
+
+static bool is_selected(yyjson_val *expression, yyjson_val *pod)
+{
+    struct tt_str relation = tt_json_get_str(expression, "operator");
+    struct tt_str value = scope_value(tt_json_get_str(expression, "scopeName"), pod);
+    yyjson_val *item;
+    size_t i, n;
+    bool found = false;
+    if (tt_str_eq_c(relation, "Exists") || tt_str_eq_c(relation, "DoesNotExist")) {
+        return (value.len > 0) == tt_str_eq_c(relation, "Exists");
+    }
+    yyjson_arr_foreach(yyjson_obj_get(expression, "values"), i, n, item)
+    {
+        found |= tt_str_eq(tt_json_str_of(item), value);
+    }
+    return found == tt_str_eq_c(relation, "In");
+}
+
+bool tt_quota_covers(yyjson_val *quota, const struct tt_quota_object *object)
+{
+    yyjson_val *scopes = tt_json_get(quota, "spec.scopes");
+    yyjson_val *expressions = tt_json_get(quota, "spec.scopeSelector.matchExpressions");
+    yyjson_val *item;
+    size_t i, n;
+    bool covers = (yyjson_arr_size(scopes) == 0 && yyjson_arr_size(expressions) == 0) ||
+                  is_of(object, "pods");
+    yyjson_arr_foreach(scopes, i, n, item)
+    {
+        covers = covers && scope_value(tt_json_str_of(item), object->root).len > 0;
+    }
+    yyjson_arr_foreach(expressions, i, n, item)
+    {
+        covers = covers && is_selected(item, object->root);
+    }
+    return covers;
+}
+
+/* ---- amounts ---- */
+
+static bool stated(yyjson_val *resources, struct tt_str name, struct tt_quantity *ret)
+{
+    *ret = (struct tt_quantity){.nano = 0};
+    return tt_quantity_parse(tt_json_str_of(yyjson_obj_getn(resources, name.ptr, name.len)), ret);
+}
+
+void tt_quota_add(struct tt_quantity *a, const struct tt_quantity *b)
+{
+    a->format = a->nano == 0 ? b->format : a->format;
+    (void)tt_quantity_add(a, b); /* too large: no quota has that much */
+}
+
+bool tt_pod_goes_on(yyjson_val *init_container)
+{
+    return tt_str_eq_c(tt_json_get_str(init_container, "restartPolicy"), "Always");
+}
+
+bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
+                   struct tt_quantity *ret_amount)
+{
+    struct tt_quantity one;
+    struct tt_quantity beside = {.nano = 0}; /* of the sidecars so far */
+    struct tt_quantity peak = {.nano = 0};   /* while the pod is initialised */
+    yyjson_val *container;
+    size_t i, n;
+    bool any = false;
+    *ret_amount = (struct tt_quantity){.nano = 0};
+    yyjson_arr_foreach(yyjson_obj_get(spec, "containers"), i, n, container)
+    {
+        any |= stated(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        tt_quota_add(ret_amount, &one);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(spec, "initContainers"), i, n, container)
+    {
+        any |= stated(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        if (tt_pod_goes_on(container)) {
+            tt_quota_add(&beside, &one);
+        } else {
+            tt_quota_add(&one, &beside);
+            peak = tt_quantity_cmp(&one, &peak) > 0 ? one : peak;
+        }
+    }
+    tt_quota_add(ret_amount, &beside);
+    *ret_amount = tt_quantity_cmp(&peak, ret_amount) > 0 ? peak : *ret_amount;
+    if (any && stated(yyjson_obj_get(spec, "overhead"), name, &one)) {
+        tt_quota_add(ret_amount, &one);
+    }
+    return any;
+}
+
+static void amount_of_pod(struct tt_str name, yyjson_val *pod, struct tt_quantity *ret)
+{
+    struct tt_str phase = tt_json_get_str(pod, "status.phase");
+    if (tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
+        return; /* it has given back what it had */
+    }
+    if (tt_str_eq_c(name, "pods")) {
+        ret->nano = TT_QUANTITY_ONE;
+        return;
+    }
+    bool is_limit = tt_str_starts(name, TT_STR("limits."));
+    bool is_request = tt_str_starts(name, TT_STR("requests."));
+    struct tt_str resource = tt_str_skip(name, is_limit ? 7 : is_request ? 9 : 0);
+    (void)tt_pod_amount(yyjson_obj_get(pod, "spec"), is_limit ? "limits" : "requests", resource,
+                        ret); /* zero when nobody says */
+}
+
+static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt_quantity *ret)
+{
+    struct tt_str type = tt_json_get_str(service, "spec.type");
+    bool is_balanced = tt_str_eq_c(type, "LoadBalancer");
+    if (tt_str_eq_c(name, "services.loadbalancers")) {
+        ret->nano = is_balanced ? TT_QUANTITY_ONE : 0;
+    } else if (tt_str_eq_c(name, "services.nodeports") &&
+               (is_balanced || tt_str_eq_c(type, "NodePort"))) {
+        size_t count = yyjson_arr_size(tt_json_get(service, "spec.ports"));
+        ret->nano = (tt_i128)count * TT_QUANTITY_ONE;
+    }
+}
+
+/* "requests.storage" of all claims, or of one class: "fast.storageclass.storage.k8s.io/" before it,
+ * or before "persistentvolumeclaims". */
+static void amount_of_claim(struct tt_str name, yyjson_val *claim, struct tt_quantity *ret)
+{
+    static const struct tt_str of_class = {".storageclass.storage.k8s.io/", 29};
+    struct tt_str class = tt_json_get_str(claim, "spec.storageClassName");
+    ptrdiff_t at = tt_str_find_str(name, of_class);
+    struct tt_str amount = at < 0 ? name : tt_str_skip(name, (size_t)at + of_class.len);
+    if (at >= 0 && !tt_str_eq(tt_str_head(name, (size_t)at), class)) {
+        return;
+    }
+    if (at >= 0 && tt_str_eq_c(amount, "persistentvolumeclaims")) {
+        ret->nano = TT_QUANTITY_ONE;
+    } else if (tt_str_eq_c(amount, "requests.storage")) {
+        (void)stated(tt_json_get(claim, "spec.resources.requests"), TT_STR("storage"), ret);
+    }
+}
+
+const char *tt_quota_weighed(size_t i)
+{
+    static const char *const plurals[] = {"pods", "services", "persistentvolumeclaims", NULL};
+    TT_ASSERT(i < sizeof plurals / sizeof plurals[0]);
+    return plurals[i];
+}
+
+void tt_quota_amount(struct tt_str name, const struct tt_quota_object *object,
+                     struct tt_quantity *ret_amount)
+{
+    struct tt_object_ref kind;
+    *ret_amount = (struct tt_quantity){.nano = 0};
+    if (tt_quota_counts(name, &kind)) {
+        bool is_it =
+            tt_str_eq(kind.resource, object->resource) && tt_str_eq(kind.group, object->group);
+        ret_amount->nano = is_it ? TT_QUANTITY_ONE : 0;
+    } else if (is_of(object, "pods")) {
+        amount_of_pod(name, object->root, ret_amount);
+    } else if (is_of(object, "services")) {
+        amount_of_service(name, object->root, ret_amount);
+    } else if (is_of(object, "persistentvolumeclaims")) {
+        amount_of_claim(name, object->root, ret_amount);
+    }
+}

@@ -1,0 +1,101 @@
+/* Ephemeral containers (`kubectl debug`): a pod gets them while it runs, and keeps them. They are
+ * no part of what the pod is for, so that what serves others (ports, probes, hooks, resources) has
+ * no place in them. */
+#include "lib/json/json.h"
+#include "model/schema/validation.h"
+
+enum { CONTAINERS_MAX = 64 }; /* of a pod, of all kinds: what agents run */
+
+static yyjson_mut_val *find(yyjson_mut_val *pod, const char *list, struct tt_str name)
+{
+    size_t i, n;
+    yyjson_mut_val *container;
+    yyjson_mut_arr_foreach(tt_json_mut_get(pod, list), i, n, container)
+    {
+        if (tt_str_eq(tt_json_mut_get_str(container, "name"), name)) {
+            return container;
+        }
+    }
+    return NULL;
+}
+
+static void check_fields(struct rule_check *ctx, yyjson_mut_val *container,
+                         const struct tt_field_path *path)
+{
+    static const char *const fields[] = {"ports",         "livenessProbe", "readinessProbe",
+                                         "startupProbe",  "lifecycle",     "resources",
+                                         "restartPolicy", "resizePolicy"};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_mut_val *value = yyjson_mut_obj_get(container, fields[i]);
+        bool is_empty = value == NULL || yyjson_mut_is_null(value) ||
+                        (unsafe_yyjson_is_ctn(value) && unsafe_yyjson_get_len(value) == 0);
+        if (!is_empty) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, fields[i],
+                       "Forbidden: cannot be set for an Ephemeral Container");
+        }
+    }
+}
+
+static void check_new(struct rule_check *ctx, yyjson_mut_val *container,
+                      const struct tt_field_path *path)
+{
+    struct tt_str name = tt_json_mut_get_str(container, "name");
+    struct tt_str target = tt_json_mut_get_str(container, "targetContainerName");
+    if (find(ctx->root, "spec.containers", name) != NULL ||
+        find(ctx->root, "spec.initContainers", name) != NULL ||
+        find(ctx->root, "spec.ephemeralContainers", name) != container) {
+        rule_cause(ctx, TT_ISSUE_DUPLICATE, path, "name", "Duplicate value: \"%.*s\"",
+                   TT_STR_ARG(tt_str_head(name, 128)));
+    }
+    if (tt_json_mut_get_str(container, "image").len == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "image", "Required value");
+    }
+    if (target.len > 0 && find(ctx->root, "spec.containers", target) == NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "targetContainerName", "Not found: \"%.*s\"",
+                   TT_STR_ARG(tt_str_head(target, 128)));
+    }
+    check_fields(ctx, container, path);
+}
+
+/* A node leaves out what is beyond its maximum, and nobody would hear of it. */
+static void check_count(struct rule_check *ctx, yyjson_mut_val *old,
+                        const struct tt_field_path *spec)
+{
+    size_t now = yyjson_mut_arr_size(tt_json_mut_get(ctx->root, "spec.ephemeralContainers"));
+    size_t all = now + yyjson_mut_arr_size(tt_json_mut_get(ctx->root, "spec.containers")) +
+                 yyjson_mut_arr_size(tt_json_mut_get(ctx->root, "spec.initContainers"));
+    if (all > CONTAINERS_MAX &&
+        now > yyjson_mut_arr_size(tt_json_mut_get(old, "spec.ephemeralContainers"))) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, spec, "ephemeralContainers",
+                   "Forbidden: a pod has at most %d containers of all kinds", CONTAINERS_MAX);
+    }
+}
+
+void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old)
+{
+    struct rule_check ctx = {.causes = causes, .arena = causes->arena, .root = pod};
+    struct tt_field_path spec = {.name = TT_STR("spec")};
+    struct tt_field_path list = {.parent = &spec, .name = TT_STR("ephemeralContainers")};
+    struct tt_field_path here = {.parent = &list};
+    size_t n, i;
+    yyjson_mut_val *container;
+    check_count(&ctx, old, &spec);
+    yyjson_mut_arr_foreach(tt_json_mut_get(pod, "spec.ephemeralContainers"), here.index, n,
+                           container)
+    {
+        struct tt_str name = tt_json_mut_get_str(container, "name");
+        if (find(old, "spec.ephemeralContainers", name) == NULL) {
+            check_new(&ctx, container, &here);
+        }
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(old, "spec.ephemeralContainers"), i, n, container)
+    {
+        struct tt_str name = tt_json_mut_get_str(container, "name");
+        yyjson_mut_val *now = find(pod, "spec.ephemeralContainers", name);
+        if (now == NULL || !tt_json_equal(now, container)) {
+            rule_cause(&ctx, TT_ISSUE_FORBIDDEN, &spec, "ephemeralContainers",
+                       "Forbidden: existing ephemeral containers \"%.*s\" may not be %s",
+                       TT_STR_ARG(name), now == NULL ? "removed" : "changed");
+        }
+    }
+}

@@ -1,0 +1,435 @@
+/* Rules of pods and their templates as a whole: how their parts fit together, and what of a pod may
+ * change after it was created. Of the parts: rules_container.c, rules_volume.c, rules_resources.c,
+ * rules_scheduling.c. Source: Kubernetes 1.32. */
+#include "model/schema/name_set.h"
+#include "model/schema/validation.h"
+
+static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
+{
+    return tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
+}
+
+static bool is_true(yyjson_mut_val *obj, const char *name)
+{
+    return yyjson_mut_is_true(yyjson_mut_obj_get(obj, name));
+}
+
+static bool put_default(struct rule_default *ctx, yyjson_mut_val *obj, const char *name,
+                        const char *value)
+{
+    return yyjson_mut_obj_get(obj, name) != NULL ||
+           tt_json_put_str(ctx->doc, obj, tt_str_c(name), tt_str_c(value));
+}
+
+/* The older name of the same field follows the newer one, as clients of either expect. */
+static bool pod_spec_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    struct tt_str name = str_of(val, "serviceAccountName");
+    struct tt_str older = str_of(val, "serviceAccount");
+    if (name.len > 0) {
+        return tt_json_put_str(ctx->doc, val, TT_STR("serviceAccount"), name);
+    }
+    return older.len == 0 || tt_json_put_str(ctx->doc, val, TT_STR("serviceAccountName"), older);
+}
+
+/* The names of a pod's parts, for references between them. */
+struct parts {
+    struct name_set containers; /* those of init containers, too */
+    struct name_set volumes;    /* what may be mounted */
+    struct name_set ports;      /* "TCP/10.0.0.1/80" of the node, of containers that run together */
+};
+
+static size_t size_of(yyjson_mut_val *spec, const char *list)
+{
+    return yyjson_mut_arr_size(yyjson_mut_obj_get(spec, list));
+}
+
+/* Names must be unique; set may hold those of another list already. */
+static void check_names(struct rule_check *ctx, yyjson_mut_val *spec, const char *list,
+                        struct name_set *set, const struct tt_field_path *path)
+{
+    struct tt_field_path at = {.parent = path, .name = tt_str_c(list)};
+    struct tt_field_path here = {.parent = &at};
+    yyjson_mut_val *item;
+    size_t n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, list), here.index, n, item)
+    {
+        struct tt_str name = str_of(item, "name");
+        if (name.len > 0 && !name_set_add(set, name)) {
+            rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
+                       TT_STR_ARG(name));
+        }
+    }
+}
+
+/* Pods of a StatefulSet have a volume for each of its claims, instead of one of that name. */
+static void add_claims(struct rule_check *ctx, struct parts *parts, yyjson_mut_val *claims)
+{
+    struct tt_field_path spec = {.name = TT_STR("spec")};
+    struct tt_field_path list = {.parent = &spec, .name = TT_STR("volumeClaimTemplates")};
+    struct tt_field_path here = {.parent = &list};
+    struct name_set own;
+    yyjson_mut_val *claim;
+    size_t n;
+    name_set_init(&own, ctx->arena, yyjson_mut_arr_size(claims));
+    yyjson_mut_arr_foreach(claims, here.index, n, claim)
+    {
+        struct tt_str name = tt_json_mut_get_str(claim, "metadata.name");
+        (void)name_set_add(&parts->volumes, name); /* there may be a volume of that name */
+        if (name.len > 0 && !name_set_add(&own, name)) {
+            rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "metadata.name", "Duplicate value: \"%.*s\"",
+                       TT_STR_ARG(name));
+        }
+    }
+}
+
+static void check_mounts(struct rule_check *ctx, const struct parts *parts,
+                         yyjson_mut_val *container, const struct tt_field_path *path)
+{
+    struct tt_field_path at = {.parent = path, .name = TT_STR("volumeMounts")};
+    struct tt_field_path here = {.parent = &at};
+    yyjson_mut_val *mount;
+    size_t n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(container, "volumeMounts"), here.index, n, mount)
+    {
+        struct tt_str name = str_of(mount, "name");
+        if (name.len > 0 && !name_set_has(&parts->volumes, name)) {
+            rule_cause(ctx, TT_ISSUE_NOT_FOUND, &here, "name", "Not found: \"%.*s\"",
+                       TT_STR_ARG(name));
+        }
+    }
+}
+
+/* The same port of the node twice, or one that the node's network would not map. */
+static void check_host_ports(struct rule_check *ctx, struct parts *parts, bool is_host_network,
+                             yyjson_mut_val *container, const struct tt_field_path *path)
+{
+    struct tt_field_path at = {.parent = path, .name = TT_STR("ports")};
+    struct tt_field_path here = {.parent = &at};
+    yyjson_mut_val *port;
+    size_t n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(container, "ports"), here.index, n, port)
+    {
+        int64_t on_host = tt_json_mut_get_i64(port, "hostPort", 0);
+        if (on_host == 0) {
+            continue;
+        }
+        if (is_host_network && on_host != tt_json_mut_get_i64(port, "containerPort", 0)) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "hostPort",
+                       "Invalid value: %lld: must match `containerPort` when `hostNetwork` is true",
+                       (long long)on_host);
+        }
+        const char *text =
+            tt_arena_printf(ctx->arena, "%.*s/%.*s/%lld", TT_STR_ARG(str_of(port, "protocol")),
+                            TT_STR_ARG(str_of(port, "hostIP")), (long long)on_host);
+        if (text == NULL || !name_set_add(&parts->ports, tt_str_c(text))) {
+            rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "hostPort", "Duplicate value: \"%s\"",
+                       text != NULL ? text : "");
+        }
+    }
+}
+
+/* A hook may not sleep longer than the pod is given to stop. */
+static void check_sleep(struct rule_check *ctx, yyjson_mut_val *container, int64_t grace_s,
+                        const struct tt_field_path *path)
+{
+    static const char *const hooks[] = {"postStart", "preStop"};
+    struct tt_field_path lifecycle = {.parent = path, .name = TT_STR("lifecycle")};
+    for (size_t i = 0; i < 2; i++) {
+        yyjson_mut_val *hook =
+            yyjson_mut_obj_get(yyjson_mut_obj_get(container, "lifecycle"), hooks[i]);
+        struct tt_field_path here = {.parent = &lifecycle, .name = tt_str_c(hooks[i])};
+        int64_t seconds = tt_json_mut_get_i64(hook, "sleep.seconds", 0);
+        if (yyjson_mut_obj_get(hook, "sleep") != NULL && (seconds <= 0 || seconds > grace_s)) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "sleep",
+                       "Invalid value: %lld: must be greater than 0 and less than "
+                       "terminationGracePeriodSeconds (%lld)",
+                       (long long)seconds, (long long)grace_s);
+        }
+    }
+}
+
+static void check_containers(struct rule_check *ctx, struct parts *parts, yyjson_mut_val *spec,
+                             const char *list, const struct tt_field_path *path)
+{
+    struct tt_field_path at = {.parent = path, .name = tt_str_c(list)};
+    struct tt_field_path here = {.parent = &at};
+    bool is_host_network = is_true(spec, "hostNetwork");
+    bool has_host_users = !yyjson_mut_is_false(yyjson_mut_obj_get(spec, "hostUsers"));
+    int64_t grace_s = tt_json_mut_get_i64(spec, "terminationGracePeriodSeconds", 30);
+    yyjson_mut_val *container;
+    size_t n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, list), here.index, n, container)
+    {
+        check_mounts(ctx, parts, container, &here);
+        check_host_ports(ctx, parts, is_host_network, container, &here);
+        check_sleep(ctx, container, grace_s, &here);
+        if (has_host_users &&
+            tt_str_eq_c(tt_json_mut_get_str(container, "securityContext.procMount"), "Unmasked")) {
+            struct tt_field_path context = {.parent = &here, .name = TT_STR("securityContext")};
+            rule_cause(ctx, TT_ISSUE_INVALID, &context, "procMount",
+                       "Invalid value: \"Unmasked\": `hostUsers` must be false to use `Unmasked`");
+        }
+    }
+}
+
+/* Users of its own and the node's namespaces exclude each other. */
+static void check_namespaces(struct rule_check *ctx, yyjson_mut_val *spec,
+                             const struct tt_field_path *path)
+{
+    static const char *const of_host[] = {"hostNetwork", "hostPID", "hostIPC"};
+    bool has_own_users = yyjson_mut_is_false(yyjson_mut_obj_get(spec, "hostUsers"));
+    for (size_t i = 0; has_own_users && i < sizeof of_host / sizeof of_host[0]; i++) {
+        if (is_true(spec, of_host[i])) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, of_host[i],
+                       "Forbidden: when `hostUsers` is false");
+        }
+    }
+    if (is_true(spec, "shareProcessNamespace") && is_true(spec, "hostPID")) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "shareProcessNamespace",
+                   "Invalid value: true: ShareProcessNamespace and HostPID cannot both be enabled");
+    }
+}
+
+static void check_dns(struct rule_check *ctx, yyjson_mut_val *spec,
+                      const struct tt_field_path *path)
+{
+    enum { SERVERS_MAX = 3, SEARCHES_MAX = 32 }; /* what resolvers read */
+    struct tt_field_path here = {.parent = path, .name = TT_STR("dnsConfig")};
+    yyjson_mut_val *config = yyjson_mut_obj_get(spec, "dnsConfig");
+    size_t servers = size_of(config, "nameservers"), searches = size_of(config, "searches");
+    if (tt_str_eq_c(str_of(spec, "dnsPolicy"), "None") && servers == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &here, "nameservers",
+                   "Required value: must provide at least one DNS nameserver when `dnsPolicy` is "
+                   "None");
+    }
+    if (servers > SERVERS_MAX || searches > SEARCHES_MAX) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, servers > SERVERS_MAX ? "nameservers" : "searches",
+                   "Invalid value: must not have more than %d %s",
+                   (int)(servers > SERVERS_MAX ? SERVERS_MAX : SEARCHES_MAX),
+                   servers > SERVERS_MAX ? "nameservers" : "search paths");
+    }
+}
+
+/* A setting of a namespace that the pod shares with the node would be the node's. */
+static void check_sysctls(struct rule_check *ctx, yyjson_mut_val *spec,
+                          const struct tt_field_path *path)
+{
+    struct tt_field_path context = {.parent = path, .name = TT_STR("securityContext")};
+    struct tt_field_path list = {.parent = &context, .name = TT_STR("sysctls")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *sysctls = tt_json_mut_get(spec, "securityContext.sysctls"), *sysctl;
+    struct name_set names;
+    size_t n;
+    name_set_init(&names, ctx->arena, yyjson_mut_arr_size(sysctls));
+    yyjson_mut_arr_foreach(sysctls, here.index, n, sysctl)
+    {
+        struct tt_str name = str_of(sysctl, "name");
+        bool is_net = tt_str_starts(name, TT_STR("net."));
+        if (name.len > 0 && !name_set_add(&names, name)) {
+            rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
+                       TT_STR_ARG(tt_str_head(name, 128)));
+        }
+        if (is_true(spec, is_net ? "hostNetwork" : "hostIPC")) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "name",
+                       "Invalid value: \"%.*s\": may not be specified when '%s' is true",
+                       TT_STR_ARG(tt_str_head(name, 128)), is_net ? "hostNetwork" : "hostIPC");
+        }
+    }
+}
+
+static void check_life(struct rule_check *ctx, yyjson_mut_val *spec,
+                       const struct tt_field_path *path)
+{
+    /* A pod gets them by way of its subresource, which makes it another generation. */
+    if (size_of(spec, "ephemeralContainers") > 0 &&
+        (!tt_str_eq_c(str_of(ctx->root, "kind"), "Pod") ||
+         tt_json_mut_get_i64(ctx->root, "metadata.generation", 0) <= 1)) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "ephemeralContainers",
+                   "Forbidden: cannot be set on create");
+    }
+    if (size_of(spec, "schedulingGates") > 0 && str_of(spec, "nodeName").len > 0) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "nodeName",
+                   "Forbidden: cannot be set until all schedulingGates have been cleared");
+    }
+}
+
+static size_t count_ports(yyjson_mut_val *spec, const char *list)
+{
+    size_t i, n, count = 0;
+    yyjson_mut_val *container;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, list), i, n, container)
+    {
+        count += size_of(container, "ports");
+    }
+    return count;
+}
+
+static void pod_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    struct parts parts;
+    size_t containers = size_of(val, "containers"), inits = size_of(val, "initContainers");
+    yyjson_mut_val *claims = tt_json_mut_get(ctx->root, "spec.volumeClaimTemplates");
+    name_set_init(&parts.volumes, ctx->arena,
+                  size_of(val, "volumes") + yyjson_mut_arr_size(claims));
+    name_set_init(&parts.containers, ctx->arena, containers + inits);
+    check_names(ctx, val, "volumes", &parts.volumes, path);
+    add_claims(ctx, &parts, claims);
+    check_names(ctx, val, "containers", &parts.containers, path);
+    check_names(ctx, val, "initContainers", &parts.containers, path);
+    name_set_init(&parts.ports, ctx->arena, count_ports(val, "containers"));
+    check_containers(ctx, &parts, val, "containers", path);
+    name_set_init(&parts.ports, ctx->arena, count_ports(val, "initContainers"));
+    check_containers(ctx, &parts, val, "initContainers", path);
+    check_namespaces(ctx, val, path);
+    check_sysctls(ctx, val, path);
+    check_dns(ctx, val, path);
+    check_life(ctx, val, path);
+}
+
+/* Makes the fields of a running pod's spec that may change equal to the old ones, in a copy. */
+static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_val *old)
+{
+    static const char *const fields[] = {"activeDeadlineSeconds", "terminationGracePeriodSeconds",
+                                         "tolerations", "schedulingGates"};
+    static const char *const lists[] = {"containers", "initContainers"};
+    bool ok = true;
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_mut_val *was = yyjson_mut_obj_get(old, fields[i]);
+        (void)tt_json_remove(spec, tt_str_c(fields[i])); /* absent is fine */
+        ok = ok &&
+             (was == NULL || tt_json_put(doc, spec, tt_str_c(fields[i]), tt_json_copy(doc, was)));
+    }
+    if (str_of(old, "nodeName").len == 0) { /* binding */
+        (void)tt_json_remove(spec, TT_STR("nodeName"));
+    }
+    for (size_t l = 0; l < 2; l++) {
+        size_t k, m;
+        yyjson_mut_val *container;
+        yyjson_mut_val *was = yyjson_mut_arr_get_first(yyjson_mut_obj_get(old, lists[l]));
+        size_t left = yyjson_mut_arr_size(yyjson_mut_obj_get(old, lists[l]));
+        yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, lists[l]), k, m, container)
+        {
+            if (k < left && ok) {
+                ok = tt_json_put_str(doc, container, TT_STR("image"), str_of(was, "image"));
+                was = was->next;
+            }
+        }
+    }
+    return ok;
+}
+
+static void pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+{
+    yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *was = yyjson_mut_obj_get(old, "spec");
+    if (tt_json_equal(spec, was)) {
+        return;
+    }
+    yyjson_mut_doc *doc = tt_json_new(ctx->arena);
+    yyjson_mut_val *masked = doc != NULL ? tt_json_copy(doc, spec) : NULL;
+    if (masked == NULL || !mask_mutable(doc, masked, was) || !tt_json_equal(masked, was)) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, NULL, "spec",
+                   "Forbidden: pod updates may not change fields other than "
+                   "`spec.containers[*].image`,`spec.initContainers[*].image`,"
+                   "`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing "
+                   "tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if "
+                   "it was previously negative)");
+    }
+}
+
+/* On the node's network a port is the node's. */
+static bool fill_host_ports(struct rule_default *ctx, yyjson_mut_val *spec)
+{
+    size_t i, n, k, m;
+    yyjson_mut_val *container, *port;
+    if (!is_true(spec, "hostNetwork")) {
+        return true;
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "containers"), i, n, container)
+    {
+        yyjson_mut_arr_foreach(yyjson_mut_obj_get(container, "ports"), k, m, port)
+        {
+            int64_t number = tt_json_mut_get_i64(port, "containerPort", 0);
+            if (number > 0 && tt_json_mut_get_i64(port, "hostPort", 0) == 0 &&
+                !tt_json_put_i64(ctx->doc, port, TT_STR("hostPort"), number)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* Does one of the tolerations cover a NoExecute taint of this key? */
+static bool tolerates(yyjson_mut_val *tolerations, const char *key)
+{
+    size_t i, n;
+    yyjson_mut_val *toleration;
+    yyjson_mut_arr_foreach(tolerations, i, n, toleration)
+    {
+        struct tt_str has = str_of(toleration, "key");
+        struct tt_str effect = str_of(toleration, "effect");
+        if ((has.len == 0 || tt_str_eq_c(has, key)) &&
+            (effect.len == 0 || tt_str_eq(effect, TT_STR("NoExecute")))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node in trouble keeps its pods for five minutes, unless they say themselves for how long. */
+static bool fill_tolerations(struct rule_default *ctx, yyjson_mut_val *spec)
+{
+    static const char *const keys[] = {"node.kubernetes.io/not-ready",
+                                       "node.kubernetes.io/unreachable"};
+    bool ok = true;
+    for (size_t i = 0; ok && spec != NULL && i < 2; i++) {
+        yyjson_mut_val *list = yyjson_mut_obj_get(spec, "tolerations");
+        if (tolerates(list, keys[i])) {
+            continue;
+        }
+        if (!yyjson_mut_is_arr(list)) {
+            list = yyjson_mut_arr(ctx->doc);
+            ok = list != NULL && tt_json_put(ctx->doc, spec, TT_STR("tolerations"), list);
+        }
+        yyjson_mut_val *toleration = yyjson_mut_arr_add_obj(ctx->doc, list);
+        ok = ok && toleration != NULL &&
+             yyjson_mut_obj_add_str(ctx->doc, toleration, "key", keys[i]) &&
+             yyjson_mut_obj_add_str(ctx->doc, toleration, "operator", "Exists") &&
+             yyjson_mut_obj_add_str(ctx->doc, toleration, "effect", "NoExecute") &&
+             yyjson_mut_obj_add_int(ctx->doc, toleration, "tolerationSeconds", 300);
+    }
+    return ok;
+}
+
+/* Best effort, guaranteed (cpu and memory limits equal requests everywhere) or burstable. */
+static bool pod_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    static const char *const names[] = {"cpu", "memory"};
+    yyjson_mut_val *status = yyjson_mut_obj_get(val, "status"), *container;
+    size_t i, n, any = 0;
+    bool guaranteed = true;
+    yyjson_mut_arr_foreach(tt_json_mut_get(val, "spec.containers"), i, n, container)
+    {
+        yyjson_mut_val *resources = yyjson_mut_obj_get(container, "resources");
+        yyjson_mut_val *limits = yyjson_mut_obj_get(resources, "limits");
+        yyjson_mut_val *requests = yyjson_mut_obj_get(resources, "requests");
+        any += yyjson_mut_obj_size(limits) + yyjson_mut_obj_size(requests);
+        for (size_t k = 0; k < 2; k++) {
+            yyjson_mut_val *limit = yyjson_mut_obj_get(limits, names[k]);
+            yyjson_mut_val *request = yyjson_mut_obj_get(requests, names[k]);
+            guaranteed &= limit != NULL && (request == NULL || tt_json_equal(limit, request));
+        }
+    }
+    const char *class = any == 0 ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
+    return (status == NULL || put_default(ctx, status, "qosClass", class)) &&
+           fill_host_ports(ctx, yyjson_mut_obj_get(val, "spec")) &&
+           fill_tolerations(ctx, yyjson_mut_obj_get(val, "spec"));
+}
+
+const struct tt_rule kinds_rules_pod[] = {
+    {"podSpec", pod_spec_fill, pod_spec_check, NULL},
+    {"pod", pod_fill, NULL, pod_update},
+};
+const size_t kinds_rules_pod_count = sizeof kinds_rules_pod / sizeof kinds_rules_pod[0];

@@ -1,0 +1,241 @@
+/* Rules of volumes: one source each, complete, and no path that leads out of it. Source: Kubernetes
+ * 1.32. */
+#include "model/schema/format.h"
+#include "model/schema/name_set.h"
+#include "model/schema/validation.h"
+
+static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
+{
+    return tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
+}
+
+/* A volume without a source is an emptyDir. */
+static bool volume_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    if (yyjson_mut_obj_size(val) != 1 || str_of(val, "name").len == 0) {
+        return true;
+    }
+    return tt_json_put(ctx->doc, val, TT_STR("emptyDir"), yyjson_mut_obj(ctx->doc));
+}
+
+static void check_host_path(struct rule_check *ctx, yyjson_mut_val *host,
+                            const struct tt_field_path *path)
+{
+    struct tt_str rest = str_of(host, "path"), part;
+    while (tt_str_cut(&rest, '/', &part)) {
+        if (tt_str_eq_c(part, "..")) {
+            struct tt_field_path here = {.parent = path, .name = TT_STR("hostPath")};
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "path",
+                       "Invalid value: \"%.*s\": must not contain '..'",
+                       TT_STR_ARG(tt_str_head(str_of(host, "path"), 128)));
+            return;
+        }
+    }
+}
+
+static void check_empty_dir(struct rule_check *ctx, yyjson_mut_val *empty,
+                            const struct tt_field_path *path)
+{
+    struct tt_str medium = str_of(empty, "medium");
+    struct tt_field_path here = {.parent = path, .name = TT_STR("emptyDir")};
+    if (medium.len > 0 && !tt_str_eq_c(medium, "Memory") &&
+        !tt_str_starts(medium, TT_STR("HugePages"))) {
+        rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, &here, "medium",
+                   "Unsupported value: \"%.*s\": supported values: \"\", \"HugePages\", \"Memory\"",
+                   TT_STR_ARG(tt_str_head(medium, 128)));
+    }
+    if (tt_str_starts(str_of(empty, "sizeLimit"), TT_STR("-"))) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, &here, "sizeLimit",
+                   "Forbidden: SizeLimit field must be a valid resource quantity");
+    }
+}
+
+static void volume_check(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    static const char *const named[][2] = {{"secret", "secretName"}, {"configMap", "name"}};
+    size_t sources = yyjson_mut_obj_size(val) - (yyjson_mut_obj_get(val, "name") != NULL ? 1 : 0);
+    if (sources == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "", "Required value: must specify a volume type");
+    } else if (sources > 1) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "",
+                   "Forbidden: may not specify more than 1 volume type");
+    }
+    for (size_t i = 0; i < 2; i++) {
+        yyjson_mut_val *source = yyjson_mut_obj_get(val, named[i][0]);
+        struct tt_field_path here = {.parent = path, .name = tt_str_c(named[i][0])};
+        if (source != NULL && str_of(source, named[i][1]).len == 0) {
+            rule_cause(ctx, TT_ISSUE_REQUIRED, &here, named[i][1], "Required value");
+        }
+    }
+    check_host_path(ctx, yyjson_mut_obj_get(val, "hostPath"), path);
+    check_empty_dir(ctx, yyjson_mut_obj_get(val, "emptyDir"), path);
+}
+
+/* ---- several sources in one directory ---- */
+
+struct projecting {
+    struct rule_check *ctx; /* borrowed */
+    struct name_set paths;  /* of files so far */
+};
+
+static void check_path(struct projecting *all, struct tt_str file, const struct tt_field_path *path)
+{
+    if (file.len > 0 && !name_set_add(&all->paths, file)) {
+        rule_cause(all->ctx, TT_ISSUE_INVALID, path, "path",
+                   "Invalid value: \"%.*s\": conflicting duplicate paths",
+                   TT_STR_ARG(tt_str_head(file, 128)));
+    }
+}
+
+static void check_source(struct projecting *all, yyjson_mut_val *source,
+                         const struct tt_field_path *path)
+{
+    size_t i, n, m;
+    yyjson_mut_val *key, *val, *item;
+    if (yyjson_mut_obj_size(source) != 1) {
+        rule_cause(all->ctx, TT_ISSUE_FORBIDDEN, path, "",
+                   yyjson_mut_obj_size(source) > 1
+                       ? "Forbidden: may not specify more than 1 volume type per source"
+                       : "Required value: no source type specified");
+    }
+    yyjson_mut_obj_foreach(source, i, n, key, val)
+    {
+        struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(key)};
+        struct tt_field_path items = {.parent = &here, .name = TT_STR("items")};
+        struct tt_field_path at = {.parent = &items};
+        bool is_named = tt_str_eq_c(here.name, "secret") || tt_str_eq_c(here.name, "configMap");
+        if (is_named && str_of(val, "name").len == 0) {
+            rule_cause(all->ctx, TT_ISSUE_REQUIRED, &here, "name", "Required value");
+        }
+        check_path(all, str_of(val, "path"), &here);
+        yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "items"), at.index, m, item)
+        {
+            check_path(all, str_of(item, "path"), &at);
+        }
+    }
+}
+
+/* Every file of every source, at most. */
+static size_t count_files(yyjson_mut_val *sources)
+{
+    size_t i, n, k, m, count = 0;
+    yyjson_mut_val *source, *key, *val;
+    yyjson_mut_arr_foreach(sources, i, n, source)
+    {
+        yyjson_mut_obj_foreach(source, k, m, key, val)
+        {
+            count += 1 + yyjson_mut_arr_size(yyjson_mut_obj_get(val, "items"));
+        }
+    }
+    return count;
+}
+
+static void projected_check(struct rule_check *ctx, yyjson_mut_val *val,
+                            const struct tt_field_path *path)
+{
+    yyjson_mut_val *sources = yyjson_mut_obj_get(val, "sources"), *source;
+    struct tt_field_path list = {.parent = path, .name = TT_STR("sources")};
+    struct tt_field_path here = {.parent = &list};
+    struct projecting all = {.ctx = ctx};
+    size_t n;
+    name_set_init(&all.paths, ctx->arena, count_files(sources));
+    yyjson_mut_arr_foreach(sources, here.index, n, source)
+    {
+        check_source(&all, source, &here);
+    }
+}
+
+/* ---- facts about the pod, as files and variables ---- */
+
+static void downward_file_check(struct rule_check *ctx, yyjson_mut_val *val,
+                                const struct tt_field_path *path)
+{
+    bool is_field = yyjson_mut_obj_get(val, "fieldRef") != NULL;
+    bool is_resource = yyjson_mut_obj_get(val, "resourceFieldRef") != NULL;
+    if (is_field && is_resource) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "",
+                   "Invalid value: \"resource\": fieldRef and resourceFieldRef can not be "
+                   "specified simultaneously");
+    } else if (!is_field && !is_resource) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "",
+                   "Required value: one of fieldRef and resourceFieldRef is required");
+    }
+}
+
+#define LABELS_AND_ANNOTATIONS "metadata.annotations", "metadata.labels"
+#define NAMES                  "metadata.name", "metadata.namespace", "metadata.uid"
+
+/* metadata.labels['app'] → the key in *ret_key. */
+static bool has_subscript(struct tt_str text, struct tt_str *ret_path, struct tt_str *ret_key)
+{
+    ptrdiff_t at = tt_str_find_str(text, TT_STR("['"));
+    if (at < 0 || !tt_str_ends(text, TT_STR("']"))) {
+        return false;
+    }
+    *ret_path = tt_str_head(text, (size_t)at);
+    struct tt_str rest = tt_str_skip(text, (size_t)at + 2);
+    *ret_key = tt_str_head(rest, rest.len >= 2 ? rest.len - 2 : 0);
+    return true;
+}
+
+static void check_subscript(struct rule_check *ctx, struct tt_str field, struct tt_str key,
+                            const struct tt_field_path *path)
+{
+    bool is_map =
+        tt_str_eq_c(field, "metadata.annotations") || tt_str_eq_c(field, "metadata.labels");
+    const char *why =
+        is_map ? format_check_key(tt_str_eq_c(field, "metadata.labels") ? TT_STR("labels")
+                                                                        : TT_STR("annotations"),
+                                  key)
+               : "does not support subscript";
+    if (why != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "fieldPath", "Invalid value: \"%.*s\": %s",
+                   TT_STR_ARG(tt_str_head(is_map ? key : field, 128)), why);
+    }
+}
+
+/* Variables are set once, so labels and annotations as a whole are for files only. */
+static void field_check(struct rule_check *ctx, yyjson_mut_val *val,
+                        const struct tt_field_path *path)
+{
+    static const char *const fields[] = {
+        NAMES,           "spec.nodeName",       "spec.serviceAccountName",
+        "status.hostIP", "status.hostIPs",      "status.podIP",
+        "status.podIPs", LABELS_AND_ANNOTATIONS};
+    enum { OF_ALL = 3, OF_VARIABLES = 9, ALL = 11 };
+    bool is_variable = path->parent != NULL && tt_str_eq_c(path->parent->name, "valueFrom");
+    struct tt_str text = str_of(val, "fieldPath"), field, key;
+    if (text.len == 0) {
+        return; /* required: reported by the schema */
+    }
+    if (!tt_str_eq_c(str_of(val, "apiVersion"), "v1")) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "apiVersion", "Invalid value: \"%.*s\": must be v1",
+                   TT_STR_ARG(str_of(val, "apiVersion")));
+    }
+    if (has_subscript(text, &field, &key)) {
+        check_subscript(ctx, field, key, path);
+        return;
+    }
+    for (size_t i = 0; i < ALL; i++) {
+        bool fits = i < OF_ALL || (i < OF_VARIABLES) == is_variable;
+        if (fits && tt_str_eq_c(text, fields[i])) {
+            return;
+        }
+    }
+    rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "fieldPath",
+               "Unsupported value: \"%.*s\": supported values: \"metadata.name\", "
+               "\"metadata.namespace\", \"metadata.uid\", %s",
+               TT_STR_ARG(tt_str_head(text, 128)),
+               is_variable ? "\"spec.nodeName\", \"spec.serviceAccountName\", \"status.hostIP\", "
+                             "\"status.hostIPs\", \"status.podIP\", \"status.podIPs\""
+                           : "\"metadata.annotations\", \"metadata.labels\"");
+}
+
+const struct tt_rule kinds_rules_volume[] = {
+    {"volume", volume_fill, volume_check, NULL},
+    {"projected", NULL, projected_check, NULL},
+    {"downwardFile", NULL, downward_file_check, NULL},
+    {"field", NULL, field_check, NULL},
+};
+const size_t kinds_rules_volume_count = sizeof kinds_rules_volume / sizeof kinds_rules_volume[0];

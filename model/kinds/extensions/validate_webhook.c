@@ -1,0 +1,232 @@
+/* Rules of the configurations that register webhooks, and of policies. Source: Kubernetes 1.32. */
+#include "model/kinds/extensions/expression.h"
+#include "model/schema/validation.h"
+
+enum {
+    SEGMENTS_MIN = 3, /* of a webhook's name */
+    CONDITIONS_MAX = 64,
+};
+
+static size_t count_of(yyjson_mut_val *list, const char *word)
+{
+    size_t i, n, count = 0;
+    yyjson_mut_val *item;
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        count += tt_str_eq_c(tt_json_mut_str_of(item), word);
+    }
+    return count;
+}
+
+/* ---- where it is called ---- */
+
+static void check_url(struct rule_check *ctx, struct tt_str url, const struct tt_field_path *path)
+{
+    struct tt_str rest = tt_str_skip(url, sizeof "https://" - 1);
+    const char *problem = NULL;
+    if (!tt_str_starts(url, TT_STR("https://")) || rest.len == 0 || rest.ptr[0] == '/') {
+        problem = "must be https://HOST:PORT/PATH";
+    } else if (tt_str_find(rest, '@') >= 0) {
+        problem = "user information is not permitted in it";
+    } else if (tt_str_find(rest, '?') >= 0 || tt_str_find(rest, '#') >= 0) {
+        problem = "queries and fragments are not permitted in it";
+    }
+    if (problem != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "url", "Invalid value: \"%.*s\": %s",
+                   TT_STR_ARG(tt_str_head(url, 128)), problem);
+    }
+}
+
+void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
+                       const struct tt_field_path *parent)
+{
+    const struct tt_field_path path = {.parent = parent, .name = TT_STR("clientConfig")};
+    const struct tt_field_path service = {.parent = &path, .name = TT_STR("service")};
+    struct tt_str url = tt_json_mut_get_str(client, "url");
+    struct tt_str at = tt_json_mut_get_str(client, "service.path");
+    bool has_service = yyjson_mut_is_obj(yyjson_mut_obj_get(client, "service"));
+    if ((url.len > 0) == has_service) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, parent, "clientConfig",
+                   "Required value: exactly one of url or service is required");
+    } else if (url.len > 0) {
+        check_url(ctx, url, &path);
+    } else if (at.len > 0 && at.ptr[0] != '/') {
+        rule_cause(ctx, TT_ISSUE_INVALID, &service, "path",
+                   "Invalid value: \"%.*s\": must start with a '/'",
+                   TT_STR_ARG(tt_str_head(at, 128)));
+    }
+}
+
+/* ---- expressions ---- */
+
+/* wanted: TT_CEL_FAILED for any type. */
+static void check_expression(struct rule_check *ctx, yyjson_mut_val *val, const char *member,
+                             enum tt_expression_variable place, enum tt_cel_type wanted,
+                             const struct tt_field_path *path)
+{
+    struct tt_str text = tt_json_mut_get_str(val, member);
+    struct tt_cel *cel;
+    struct tt_err why;
+    tt_err_init(&why);
+    if (text.len > 0 &&
+        tt_expression_compile(ctx->arena, text, place, wanted, &cel, &why) != TT_OK) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, member, "Invalid value: \"%.*s\": %s",
+                   TT_STR_ARG(tt_str_head(text, 128)), tt_err_cause(&why));
+    }
+}
+
+static void match_condition_check(struct rule_check *ctx, yyjson_mut_val *val,
+                                  const struct tt_field_path *path)
+{
+    bool is_webhook = yyjson_mut_obj_get(ctx->root, "webhooks") != NULL;
+    check_expression(ctx, val, "expression",
+                     is_webhook ? TT_EXPRESSION_OF_WEBHOOK : TT_EXPRESSION_OF_POLICY, TT_CEL_BOOL,
+                     path);
+}
+
+static void check_conditions(struct rule_check *ctx, yyjson_mut_val *val,
+                             const struct tt_field_path *path)
+{
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(val, "matchConditions")) > CONDITIONS_MAX) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "matchConditions",
+                   "Too many: must have at most %d items", CONDITIONS_MAX);
+    }
+}
+
+/* ---- policies ---- */
+
+static void validation_check(struct rule_check *ctx, yyjson_mut_val *val,
+                             const struct tt_field_path *path)
+{
+    check_expression(ctx, val, "expression", TT_EXPRESSION_ALL, TT_CEL_BOOL, path);
+    check_expression(ctx, val, "messageExpression", TT_EXPRESSION_ALL, TT_CEL_STRING, path);
+}
+
+static void variable_check(struct rule_check *ctx, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    check_expression(ctx, val, "expression", TT_EXPRESSION_ALL, TT_CEL_FAILED, path);
+}
+
+static void policy_check(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    const struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
+    const struct tt_field_path match = {.parent = &spec, .name = TT_STR("matchConstraints")};
+    yyjson_mut_val *said = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *constraints = yyjson_mut_obj_get(said, "matchConstraints");
+    if (constraints != NULL &&
+        yyjson_mut_arr_size(yyjson_mut_obj_get(constraints, "resourceRules")) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &match, "resourceRules", "Required value");
+    }
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(said, "validations")) +
+            yyjson_mut_arr_size(yyjson_mut_obj_get(said, "auditAnnotations")) ==
+        0) {
+        rule_cause(
+            ctx, TT_ISSUE_REQUIRED, &spec, "validations",
+            "Required value: validations or auditAnnotations must contain at least one item");
+    }
+    check_conditions(ctx, said, &spec);
+}
+
+static void binding_check(struct rule_check *ctx, yyjson_mut_val *val,
+                          const struct tt_field_path *path)
+{
+    const struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
+    const struct tt_field_path params = {.parent = &spec, .name = TT_STR("paramRef")};
+    yyjson_mut_val *said = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *actions = yyjson_mut_obj_get(said, "validationActions");
+    yyjson_mut_val *where = yyjson_mut_obj_get(said, "paramRef");
+    if (count_of(actions, "Deny") > 0 && count_of(actions, "Warn") > 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &spec, "validationActions",
+                   "Invalid value: must not contain both Deny and Warn (repeating the same "
+                   "validation failure information in the API response and headers serves no "
+                   "purpose)");
+    }
+    if (yyjson_mut_obj_get(where, "selector") != NULL) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, &params, "selector",
+                   "Forbidden: this server takes parameters from one object, by its name");
+    } else if (where != NULL && tt_json_mut_get_str(where, "name").len == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &params, "name", "Required value");
+    }
+}
+
+/* ---- webhooks ---- */
+
+static void check_name(struct rule_check *ctx, struct tt_str name, const struct tt_field_path *path)
+{
+    struct tt_str rest = name, segment;
+    size_t count = 0;
+    while (rest.len > 0 && tt_str_cut(&rest, '.', &segment) && segment.len > 0) {
+        count++;
+    }
+    if (name.len > 0 && (rest.len > 0 || count < SEGMENTS_MIN)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "name",
+                   "Invalid value: \"%.*s\": should be a domain with at least three segments "
+                   "separated by dots",
+                   TT_STR_ARG(tt_str_head(name, 128)));
+    }
+}
+
+static size_t same_names(yyjson_mut_val *webhooks, struct tt_str name)
+{
+    size_t i, n, count = 0;
+    yyjson_mut_val *webhook;
+    yyjson_mut_arr_foreach(webhooks, i, n, webhook)
+    {
+        count += tt_str_eq(tt_json_mut_get_str(webhook, "name"), name);
+    }
+    return count;
+}
+
+static void webhook_check(struct rule_check *ctx, yyjson_mut_val *val,
+                          const struct tt_field_path *path)
+{
+    struct tt_str name = tt_json_mut_get_str(val, "name");
+    yyjson_mut_val *versions = yyjson_mut_obj_get(val, "admissionReviewVersions");
+    check_name(ctx, name, path);
+    rule_check_client(ctx, yyjson_mut_obj_get(val, "clientConfig"), path);
+    if (same_names(yyjson_mut_obj_get(ctx->root, "webhooks"), name) > 1) {
+        rule_cause(ctx, TT_ISSUE_DUPLICATE, path, "name", "Duplicate value: \"%.*s\"",
+                   TT_STR_ARG(tt_str_head(name, 128)));
+    }
+    if (versions != NULL && count_of(versions, "v1") + count_of(versions, "v1beta1") == 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "admissionReviewVersions",
+                   "Invalid value: must include at least one of v1, v1beta1");
+    }
+    check_conditions(ctx, val, path);
+}
+
+/* ---- their rules ---- */
+
+static void stands_alone(struct rule_check *ctx, yyjson_mut_val *rule, const char *member,
+                         const char *all, const struct tt_field_path *path)
+{
+    yyjson_mut_val *list = yyjson_mut_obj_get(rule, member);
+    if (yyjson_mut_arr_size(list) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, member, "Required value");
+    } else if (count_of(list, all) > 0 && yyjson_mut_arr_size(list) > 1) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, member,
+                   "Invalid value: if '%s' is present, must not specify others", all);
+    }
+}
+
+static void webhook_rule_check(struct rule_check *ctx, yyjson_mut_val *val,
+                               const struct tt_field_path *path)
+{
+    stands_alone(ctx, val, "operations", "*", path);
+    stands_alone(ctx, val, "apiGroups", "*", path);
+    stands_alone(ctx, val, "apiVersions", "*", path);
+    stands_alone(ctx, val, "resources", "*/*", path);
+}
+
+const struct tt_rule kinds_rules_webhook[] = {
+    {"webhook", NULL, webhook_check, NULL},
+    {"webhookRule", NULL, webhook_rule_check, NULL},
+    {"matchCondition", NULL, match_condition_check, NULL},
+    {"policy", NULL, policy_check, NULL},
+    {"policyValidation", NULL, validation_check, NULL},
+    {"policyVariable", NULL, variable_check, NULL},
+    {"policyBinding", NULL, binding_check, NULL},
+};
+const size_t kinds_rules_webhook_count = sizeof kinds_rules_webhook / sizeof kinds_rules_webhook[0];

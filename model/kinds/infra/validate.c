@@ -1,0 +1,61 @@
+/* Rules of what may be in more than one place. */
+#include "model/schema/validation.h"
+
+static bool has(yyjson_mut_val *val, const char *name)
+{
+    yyjson_mut_val *member = yyjson_mut_obj_get(val, name);
+    return yyjson_mut_is_obj(member) || tt_json_mut_str_of(member).len > 0;
+}
+
+/* Whoever makes the machine must be certain, and hear all that is said. */
+static void server_check(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    bool is_aws = has(val, "aws");
+    if (!is_aws && !has(val, "provider")) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "provider",
+                   "Required value: either provider or aws says who makes it");
+    } else if (is_aws && has(val, "provider")) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "provider", "Forbidden: aws makes it already");
+    }
+    if (is_aws && yyjson_mut_obj_size(yyjson_mut_obj_get(val, "settings")) > 0) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "settings",
+                   "Forbidden: they are for programs, and aws has fields of its own");
+    }
+}
+
+static void balancer_check(struct rule_check *ctx, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    bool is_aws = has(val, "aws");
+    static const char *const fields[] = {"server", "section"};
+    for (size_t i = 0; i < 2; i++) {
+        if (is_aws && has(val, fields[i])) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, fields[i],
+                       "Forbidden: it is that of a HAProxy, and aws says that there is none");
+        } else if (!is_aws && !has(val, fields[i])) {
+            rule_cause(ctx, TT_ISSUE_REQUIRED, path, fields[i], "Required value");
+        }
+    }
+}
+
+static void health_check(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    struct tt_str page = tt_json_mut_get_str(val, "path");
+    bool has_port = tt_json_mut_get_i64(val, "port", 0) > 0;
+    if (!has_port && (page.len > 0 || !yyjson_mut_is_true(yyjson_mut_obj_get(val, "agent")))) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "port",
+                   "Required value: where the servers are asked, unless only their agents are");
+    }
+    if (page.len > 0 && !tt_str_starts(page, TT_STR("/"))) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "path", "Invalid value: must begin with '/'");
+    }
+}
+
+const struct tt_rule kinds_rules_cloud[] = {
+    {"healthCheck", NULL, health_check, NULL},
+    {"server", NULL, server_check, NULL},
+    {"loadBalancer", NULL, balancer_check, NULL},
+};
+const size_t kinds_rules_cloud_count = sizeof kinds_rules_cloud / sizeof kinds_rules_cloud[0];

@@ -1,0 +1,172 @@
+/* Rules of NetworkPolicies: each peer and each port says one thing. Source: Kubernetes 1.32. */
+#include <arpa/inet.h>
+
+#include "base/cidr.h"
+#include "model/schema/format.h"
+#include "model/schema/validation.h"
+
+enum { ADDRESS_SIZE = 16, ADDRESS_TEXT_SIZE = 46, TYPES_MAX = 2 };
+
+static bool policy_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    yyjson_mut_val *types = yyjson_mut_obj_get(val, "policyTypes");
+    if (yyjson_mut_arr_size(types) > 0) {
+        return true;
+    }
+    types = yyjson_mut_arr(ctx->doc);
+    bool has_egress = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "egress")) > 0;
+    return types != NULL && yyjson_mut_arr_add_str(ctx->doc, types, "Ingress") &&
+           (!has_egress || yyjson_mut_arr_add_str(ctx->doc, types, "Egress")) &&
+           tt_json_put(ctx->doc, val, TT_STR("policyTypes"), types);
+}
+
+static void policy_check(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    yyjson_mut_val *types = yyjson_mut_obj_get(val, "policyTypes");
+    if (yyjson_mut_arr_size(types) > TYPES_MAX) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "policyTypes",
+                   "Invalid value: %s: may not specify more than two policyTypes",
+                   rule_show(ctx, types));
+    }
+}
+
+/* ---- ports ---- */
+
+static void check_range(struct rule_check *ctx, yyjson_mut_val *val,
+                        const struct tt_field_path *path)
+{
+    yyjson_mut_val *port = yyjson_mut_obj_get(val, "port");
+    yyjson_mut_val *end = yyjson_mut_obj_get(val, "endPort");
+    int64_t first;
+    const char *why = NULL;
+    if (port == NULL) {
+        why = "may not be specified when `port` is not specified";
+    } else if (!tt_json_mut_to_i64(port, &first)) {
+        why = "may not be specified when `port` is non-numeric";
+    } else if (tt_json_mut_get_i64(val, "endPort", 0) < first) {
+        why = "must be greater than or equal to `port`";
+    } else if (tt_json_mut_get_i64(val, "endPort", 0) > UINT16_MAX) {
+        why = "must be between 1 and 65535, inclusive";
+    }
+    if (why != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "endPort", "Invalid value: %s: %s",
+                   rule_show(ctx, end), why);
+    }
+}
+
+static void port_check(struct rule_check *ctx, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    yyjson_mut_val *port = yyjson_mut_obj_get(val, "port");
+    int64_t number;
+    const char *why = NULL;
+    if (port != NULL && tt_json_mut_to_i64(port, &number)) {
+        why = number < 1 || number > UINT16_MAX ? "must be between 1 and 65535, inclusive" : NULL;
+    } else if (port != NULL) {
+        why = format_check(TT_STR("portName"), tt_json_mut_str_of(port));
+    }
+    if (why != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "port", "Invalid value: %s: %s",
+                   rule_show(ctx, port), why);
+    }
+    if (yyjson_mut_obj_get(val, "endPort") != NULL) {
+        check_range(ctx, val, path);
+    }
+}
+
+/* ---- peers ---- */
+
+static void peer_check(struct rule_check *ctx, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    bool has_block = yyjson_mut_obj_get(val, "ipBlock") != NULL;
+    bool has_pods = yyjson_mut_obj_get(val, "podSelector") != NULL ||
+                    yyjson_mut_obj_get(val, "namespaceSelector") != NULL;
+    if (!has_block && !has_pods) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "", "Required value: must specify a peer");
+    } else if (has_block && has_pods) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "",
+                   "Forbidden: may not specify both ipBlock and another peer");
+    }
+}
+
+/* A network of either family; only those of IPv4 ever meet a packet of pods. */
+struct network {
+    uint8_t address[ADDRESS_SIZE]; /* the first bytes of it, for IPv4 */
+    uint64_t bits;                 /* that all of its addresses share */
+    bool is_v6;                    /* which family */
+};
+
+static bool read_network(struct tt_str text, struct network *ret_network)
+{
+    struct network network = {.is_v6 = tt_str_find(text, ':') >= 0};
+    struct tt_cidr cidr;
+    struct tt_str address;
+    char copy[ADDRESS_TEXT_SIZE];
+    if (!network.is_v6 && tt_cidr_parse_network(text, &cidr)) {
+        uint32_t first = htonl(cidr.first);
+        memcpy(network.address, &first, sizeof first);
+        network.bits = cidr.bits;
+        *ret_network = network;
+        return true;
+    }
+    if (!network.is_v6 || !tt_str_cut(&text, '/', &address) || address.len >= sizeof copy) {
+        return false;
+    }
+    memcpy(copy, address.ptr, address.len);
+    copy[address.len] = '\0';
+    if (inet_pton(AF_INET6, copy, network.address) != 1 || !tt_str_to_u64(text, &network.bits) ||
+        network.bits > 8 * ADDRESS_SIZE) {
+        return false;
+    }
+    *ret_network = network;
+    return true;
+}
+
+static bool is_within(const struct network *part, const struct network *whole)
+{
+    size_t bytes = whole->bits / 8;
+    uint8_t mask = (uint8_t)(0xff00u >> whole->bits % 8);
+    return part->is_v6 == whole->is_v6 && part->bits > whole->bits &&
+           memcmp(part->address, whole->address, bytes) == 0 &&
+           (mask == 0 || ((part->address[bytes] ^ whole->address[bytes]) & mask) == 0);
+}
+
+static void block_check(struct rule_check *ctx, yyjson_mut_val *val,
+                        const struct tt_field_path *path)
+{
+    yyjson_mut_val *cidr = yyjson_mut_obj_get(val, "cidr");
+    yyjson_mut_val *item;
+    size_t i, n;
+    struct network whole;
+    struct network part;
+    if (tt_json_mut_str_of(cidr).len == 0) {
+        return; /* it is required, which was told */
+    }
+    if (!read_network(tt_json_mut_str_of(cidr), &whole)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "cidr",
+                   "Invalid value: %s: must be a valid CIDR value, (e.g. 10.9.8.0/24 or "
+                   "2001:db8::/64)",
+                   rule_show(ctx, cidr));
+        return;
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "except"), i, n, item)
+    {
+        struct tt_field_path list = {.parent = path, .name = TT_STR("except")};
+        struct tt_field_path here = {.parent = &list, .index = i};
+        if (!read_network(tt_json_mut_str_of(item), &part) || !is_within(&part, &whole)) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "",
+                       "Invalid value: %s: must be a strict subset of `cidr`",
+                       rule_show(ctx, item));
+        }
+    }
+}
+
+const struct tt_rule kinds_rules_network[] = {
+    {"networkPolicy", policy_fill, policy_check, NULL},
+    {"networkPolicyPort", NULL, port_check, NULL},
+    {"networkPolicyPeer", NULL, peer_check, NULL},
+    {"networkPolicyBlock", NULL, block_check, NULL},
+};
+const size_t kinds_rules_network_count = sizeof kinds_rules_network / sizeof kinds_rules_network[0];

@@ -1,0 +1,35 @@
+#include "model/kinds/site/placed.h"
+
+const struct tt_placed tt_placed[TT_PLACED_COUNT] = {
+    {"apps/v1", "Deployment", "apps", "v1", "deployments", TT_PLACED_PODS, true},
+    {"apps/v1", "StatefulSet", "apps", "v1", "statefulsets", TT_PLACED_PODS, true},
+    {"infra.tutti.dev/v1", "Stack", "infra.tutti.dev", "v1", "stacks", TT_PLACED_READY, true},
+    {"workflow.tutti.dev/v1", "StateMachine", "workflow.tutti.dev", "v1", "statemachines",
+     TT_PLACED_AT_ONCE, true},
+    {"workflow.tutti.dev/v1", "Function", "workflow.tutti.dev", "v1", "functions",
+     TT_PLACED_AT_ONCE, false},
+    {"v1", "ConfigMap", "", "v1", "configmaps", TT_PLACED_AT_ONCE, false},
+    {"v1", "Secret", "", "v1", "secrets", TT_PLACED_AT_ONCE, false},
+    {"v1", "Service", "", "v1", "services", TT_PLACED_AT_ONCE, false},
+};
+
+const struct tt_placed *tt_placed_kind(struct tt_str api_version, struct tt_str kind)
+{
+    for (size_t i = 0; i < TT_PLACED_COUNT; i++) {
+        if (tt_str_eq_c(kind, tt_placed[i].kind) &&
+            tt_str_eq_c(api_version, tt_placed[i].api_version)) {
+            return &tt_placed[i];
+        }
+    }
+    return NULL;
+}
+
+const struct tt_placed *tt_placed_plural(struct tt_str plural)
+{
+    for (size_t i = 0; i < TT_PLACED_COUNT; i++) {
+        if (tt_str_eq_c(plural, tt_placed[i].plural)) {
+            return &tt_placed[i];
+        }
+    }
+    return NULL;
+}

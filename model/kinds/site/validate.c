@@ -1,0 +1,98 @@
+/* Rules of the kinds that connect clusters. */
+#include "model/kinds/site/placed.h"
+#include "model/object/strategy.h"
+#include "model/schema/validation.h"
+
+enum { NAMESPACE_SIZE_MAX = 63 };
+
+/* There is a namespace for each site. */
+static void site_check(struct rule_check *ctx, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    size_t size_max = NAMESPACE_SIZE_MAX - strlen(TT_SITE_NAMESPACE);
+    if (tt_json_mut_get_str(val, "metadata.name").len > size_max) {
+        const struct tt_field_path metadata = {.parent = path, .name = TT_STR("metadata")};
+        rule_cause(ctx, TT_ISSUE_TOO_LONG, &metadata, "name",
+                   "Too long: may not be more than %zu bytes", size_max);
+    }
+}
+
+/* What is accepted and does nothing is worse than a refusal. */
+static void replicas_check(struct rule_check *ctx, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    yyjson_mut_val *kinds = tt_json_mut_get(val, "kinds"), *kind;
+    size_t index, count;
+    bool have_pods = yyjson_mut_arr_size(kinds) == 0; /* Deployments */
+    yyjson_mut_arr_foreach(kinds, index, count, kind)
+    {
+        have_pods |= tt_str_eq_c(tt_json_mut_str_of(kind), "Deployment") ||
+                     tt_str_eq_c(tt_json_mut_str_of(kind), "StatefulSet");
+    }
+    if (have_pods) {
+        return;
+    }
+    if (tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "divide")) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "spread",
+                   "only the replicas of Deployments and StatefulSets can be divided: use count");
+    }
+    if (tt_json_mut_get(val, "replicas") != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "replicas",
+                   "only Deployments and StatefulSets have some");
+    }
+}
+
+/* Sites that have the say in replicas would not take more for one that is lost. Placements that are
+ * older than this rule may say so; all but their spec can still be changed. */
+static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
+                        const struct tt_field_path *path)
+{
+    bool is_stored = ctx->old != NULL && tt_json_equal(val, tt_json_mut_get(ctx->old, "spec"));
+    /* With a count another site begins anew, with as many replicas as it is told. */
+    bool is_shared = tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "divide") &&
+                     tt_json_mut_get(val, "count") == NULL;
+    yyjson_mut_val *field;
+    size_t index, count;
+    yyjson_mut_arr_foreach(tt_json_mut_get(val, "local"), index, count, field)
+    {
+        struct tt_str name = tt_json_mut_str_of(field);
+        if (!tt_str_starts(name, TT_STR("spec."))) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "local", "names fields as spec.replicas");
+        } else if (tt_str_eq_c(name, "spec.replicas") && is_shared && !is_stored &&
+                   tt_json_mut_get(val, "failover") != NULL) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
+                       "spec.replicas cannot be the sites' own with spread: divide and failover: "
+                       "they would not take the share of one that is lost. Leave out "
+                       "spec.replicas here, or failover, or use spread: each with a count");
+        }
+    }
+}
+
+/* Where every site has all replicas, nobody could do more for one that is lost. */
+static void placement_check(struct rule_check *ctx, yyjson_mut_val *val,
+                            const struct tt_field_path *path)
+{
+    bool can_move = tt_json_mut_get(val, "count") != NULL ||
+                    tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "divide");
+    if (tt_json_mut_get(val, "failover") != NULL && !can_move) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "failover",
+                   "needs spread: divide, or a count of sites: else each site runs all replicas "
+                   "already");
+    }
+    if (tt_json_mut_get(val, "prefer") != NULL && tt_json_mut_get(val, "count") == NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "prefer",
+                   "needs a count: without one all sites have it");
+    }
+    if (yyjson_mut_arr_size(tt_json_mut_get(val, "siteNames")) > TT_PLACED_SITES_MAX) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "siteNames",
+                   "Too many: may not have more than %d: choose by labels", TT_PLACED_SITES_MAX);
+    }
+    local_check(ctx, val, path);
+    replicas_check(ctx, val, path);
+}
+
+const struct tt_rule kinds_rules_site[] = {
+    {"placement", NULL, placement_check, NULL},
+    {"site", NULL, site_check, NULL},
+};
+const size_t kinds_rules_site_count = sizeof kinds_rules_site / sizeof kinds_rules_site[0];

@@ -1,0 +1,111 @@
+/* Rules of PersistentVolumes and their claims. Source: Kubernetes 1.32; that a volume is on one
+ * node, or on any, is our own. */
+#include "model/kinds/storage/volume.h"
+#include "model/schema/validation.h"
+
+static void require_modes(struct rule_check *ctx, yyjson_mut_val *spec,
+                          const struct tt_field_path *path)
+{
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(spec, "accessModes")) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "accessModes",
+                   "Required value: at least 1 access mode is required");
+    }
+}
+
+static void claim_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+                             const struct tt_field_path *path)
+{
+    struct tt_str size = tt_json_mut_get_str(val, "resources.requests.storage");
+    require_modes(ctx, val, path);
+    if (size.len == 0 || size.ptr[0] == '-' || tt_str_eq_c(size, "0")) {
+        rule_cause(ctx, size.len == 0 ? TT_ISSUE_REQUIRED : TT_ISSUE_INVALID, path,
+                   "resources[storage]", "%s",
+                   size.len == 0 ? "Required value" : "Invalid value: must be greater than zero");
+    }
+}
+
+/* Without a default class nothing else makes one. */
+static void claim_check(struct rule_check *ctx, yyjson_mut_val *val,
+                        const struct tt_field_path *path)
+{
+    if (!yyjson_mut_is_obj(yyjson_mut_obj_get(val, "spec"))) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "spec", "Required value");
+    }
+}
+
+/* The volume of a claim is chosen once. */
+static void claim_check_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+{
+    struct tt_str was = tt_json_mut_get_str(old, "spec.volumeName");
+    const struct tt_field_path spec = {.name = TT_STR("spec")};
+    if (was.len > 0 && !tt_str_eq(was, tt_json_mut_get_str(val, "spec.volumeName"))) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, &spec, "volumeName",
+                   "Forbidden: the claim has the volume %.*s", TT_STR_ARG(was));
+    }
+}
+
+static void check_path(struct rule_check *ctx, struct tt_str given, const char *source,
+                       const struct tt_field_path *path)
+{
+    struct tt_str rest = given, part;
+    bool is_fine = tt_str_starts(given, TT_STR("/"));
+    while (is_fine && tt_str_cut(&rest, '/', &part)) {
+        is_fine = !tt_str_eq_c(part, "..");
+    }
+    if (given.len > 0 && !is_fine) {
+        const struct tt_field_path here = {.parent = path, .name = tt_str_c(source)};
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, "path",
+                   "Invalid value: \"%.*s\": must be an absolute path without '..'",
+                   TT_STR_ARG(tt_str_head(given, 128)));
+    }
+}
+
+static void check_place(struct rule_check *ctx, yyjson_mut_val *val,
+                        const struct tt_field_path *path)
+{
+    yyjson_alc alc;
+    tt_json_alc(ctx->arena, &alc);
+    yyjson_val *spec = yyjson_doc_get_root(yyjson_mut_val_imut_copy(val, &alc));
+    bool is_local = yyjson_obj_get(spec, "local") != NULL;
+    bool is_somewhere = yyjson_obj_get(spec, "nodeAffinity") != NULL;
+    if (!tt_volume_is_made(spec, tt_json_mut_get_str(ctx->root, "metadata.name"))) {
+        check_path(ctx, tt_json_get_str(spec, "local.path"), "local", path);
+    }
+    check_path(ctx, tt_json_get_str(spec, "hostPath.path"), "hostPath", path);
+    if (is_local && !is_somewhere) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "nodeAffinity",
+                   "Required value: Local volume requires node affinity");
+    } else if ((is_local || yyjson_obj_get(spec, "hostPath") != NULL) && is_somewhere &&
+               tt_volume_node(spec).len == 0) {
+        rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "nodeAffinity",
+                   "Unsupported value: it has to name one node: one term with one expression, "
+                   "kubernetes.io/hostname In [NODE]");
+    }
+}
+
+static void volume_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+                              const struct tt_field_path *path)
+{
+    static const char *const sources[] = {"hostPath", "nfs", "local", "csi"};
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof sources / sizeof sources[0]; i++) {
+        count += yyjson_mut_obj_get(val, sources[i]) != NULL;
+    }
+    if (count != 1) {
+        rule_cause(ctx, count == 0 ? TT_ISSUE_REQUIRED : TT_ISSUE_FORBIDDEN, path, "", "%s",
+                   count == 0 ? "Required value: must specify a volume type"
+                              : "Forbidden: may not specify more than 1 volume type");
+    }
+    if (tt_json_mut_get_str(val, "capacity.storage").len == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "capacity", "Required value");
+    }
+    require_modes(ctx, val, path);
+    check_place(ctx, val, path);
+}
+
+const struct tt_rule kinds_rules_storage[] = {
+    {"claimSpec", NULL, claim_spec_check, NULL},
+    {"claim", NULL, claim_check, claim_check_update},
+    {"volumeSpec", NULL, volume_spec_check, NULL},
+};
+const size_t kinds_rules_storage_count = sizeof kinds_rules_storage / sizeof kinds_rules_storage[0];

@@ -1,0 +1,50 @@
+/* The rules of state machines: a definition with faults is never stored, and each fault is told
+ * with its line; what is logged has limits. */
+#include "lib/asl/asl.h"
+#include "model/schema/validation.h"
+
+enum { DESTINATION_MAX = 256 /* bytes, as Step Functions has it */ };
+
+static void state_machine_check(struct rule_check *ctx, yyjson_mut_val *val,
+                                const struct tt_field_path *path)
+{
+    struct tt_asl_faults faults = {.arena = ctx->arena};
+    TT_AUTO(tt_asl_machine) machine = NULL;
+    struct tt_str definition = tt_json_mut_get_str(val, "definition");
+    if (definition.len == 0) {
+        return; /* its absence is told by the schema */
+    }
+    /* One that stays as it is must not keep the rest of its object from changing. */
+    bool is_kept = tt_str_eq(definition, tt_json_mut_get_str(ctx->old, "spec.definition"));
+    int r = is_kept ? tt_asl_machine_kept(definition, &faults, &machine, NULL)
+                    : tt_asl_machine_new(definition, &faults, &machine, NULL);
+    if (r == TT_OK) {
+        return;
+    }
+    for (size_t i = 0; i < faults.count; i++) {
+        const struct tt_asl_fault *fault = &faults.items[i];
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "definition", "Invalid value: line %zu, %.*s: %.*s",
+                   fault->line, TT_STR_ARG(fault->place), TT_STR_ARG(fault->message));
+    }
+}
+
+/* A copy of it goes into each execution, and its destination into each line. */
+static void logging_check(struct rule_check *ctx, yyjson_mut_val *val,
+                          const struct tt_field_path *path)
+{
+    yyjson_mut_val *destinations = tt_json_member(val, TT_STR("destinations"));
+    size_t size = yyjson_mut_get_len(yyjson_mut_arr_get_first(destinations));
+    if (yyjson_mut_arr_size(destinations) > 1) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "destinations", "Invalid value: at most one");
+    } else if (yyjson_mut_arr_size(destinations) == 1 && (size == 0 || size > DESTINATION_MAX)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "destinations",
+                   "Invalid value: it has 1 to %d bytes", DESTINATION_MAX);
+    }
+}
+
+const struct tt_rule kinds_rules_workflow[] = {
+    {"logging", NULL, logging_check, NULL},
+    {"stateMachine", NULL, state_machine_check, NULL},
+};
+const size_t kinds_rules_workflow_count =
+    sizeof kinds_rules_workflow / sizeof kinds_rules_workflow[0];

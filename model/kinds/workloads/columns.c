@@ -1,0 +1,244 @@
+/* Cells of what makes pods, whatever depth their template lies at, and of what bounds them. */
+#include "model/render/table_cells.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "model/schema/quantity.h"
+
+static yyjson_val *template_of(yyjson_val *root)
+{
+    static const char *const places[] = {"spec.template", "template",
+                                         "spec.jobTemplate.spec.template"};
+    yyjson_val *found = NULL;
+    for (size_t i = 0; found == NULL && i < sizeof places / sizeof places[0]; i++) {
+        found = tt_json_get(root, places[i]);
+    }
+    return found;
+}
+
+static void list_containers(struct cell *cell, const char *member)
+{
+    yyjson_val *list = tt_json_get(template_of(cell->root), "spec.containers");
+    yyjson_val *container;
+    size_t i, n;
+    yyjson_arr_foreach(list, i, n, container)
+    {
+        tt_buf_c(cell->buf, i > 0 ? "," : "");
+        tt_buf_str(cell->buf, tt_json_str_of(yyjson_obj_get(container, member)));
+    }
+}
+
+static void container_names(struct cell *cell)
+{
+    list_containers(cell, "name");
+}
+
+static void container_images(struct cell *cell)
+{
+    list_containers(cell, "image");
+}
+
+static void template_labels(struct cell *cell)
+{
+    if (table_cell_pairs(cell, tt_json_get(template_of(cell->root), "metadata.labels"), true)) {
+        tt_buf_c(cell->buf, "<none>");
+    }
+}
+
+static void replicas_ready(struct cell *cell)
+{
+    tt_buf_printf(cell->buf, "%lld/%lld",
+                  (long long)tt_json_get_i64(cell->root, "status.readyReplicas", 0),
+                  (long long)tt_json_get_i64(cell->root, "spec.replicas", 0));
+}
+
+/* Of what others own: "daemonset.apps/web". */
+static void controller(struct cell *cell)
+{
+    yyjson_val *owner;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(cell->root, "metadata.ownerReferences"), i, n, owner)
+    {
+        if (!yyjson_is_true(yyjson_obj_get(owner, "controller"))) {
+            continue;
+        }
+        struct tt_str kind = tt_json_get_str(owner, "kind");
+        struct tt_str group = tt_json_get_str(owner, "apiVersion");
+        ptrdiff_t slash = tt_str_find(group, '/');
+        for (size_t k = 0; k < kind.len; k++) {
+            char c = kind.ptr[k];
+            tt_buf_char(cell->buf, (char)(c >= 'A' && c <= 'Z' ? c | 0x20 : c));
+        }
+        tt_buf_printf(cell->buf, "%s%.*s/%.*s", slash > 0 ? "." : "",
+                      TT_STR_ARG(tt_str_head(group, slash > 0 ? (size_t)slash : 0)),
+                      TT_STR_ARG(tt_json_get_str(owner, "name")));
+        return;
+    }
+    tt_buf_c(cell->buf, "<none>");
+}
+
+/* ---- jobs ---- */
+
+static bool has_condition(yyjson_val *root, const char *type)
+{
+    yyjson_val *condition;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(root, "status.conditions"), i, n, condition)
+    {
+        if (tt_str_eq_c(tt_json_get_str(condition, "type"), type) &&
+            tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void job_status(struct cell *cell)
+{
+    static const char *const words[] = {"Complete", "Failed", "Suspended", "FailureTarget"};
+    size_t i = 0;
+    while (i < 4 && !has_condition(cell->root, words[i])) {
+        i++;
+    }
+    bool is_ending = i >= 2 && tt_json_get(cell->root, "metadata.deletionTimestamp") != NULL;
+    tt_buf_c(cell->buf, is_ending ? "Terminating" : i < 4 ? words[i] : "Running");
+}
+
+static void job_completions(struct cell *cell)
+{
+    long long good = (long long)tt_json_get_i64(cell->root, "status.succeeded", 0);
+    int64_t wanted = tt_json_get_i64(cell->root, "spec.completions", -1);
+    int64_t at_a_time = tt_json_get_i64(cell->root, "spec.parallelism", 0);
+    tt_buf_printf(cell->buf, "%lld/%lld", good, (long long)(wanted >= 0 ? wanted : 1));
+    if (wanted < 0 && at_a_time > 1) {
+        tt_buf_printf(cell->buf, " of %lld", (long long)at_a_time);
+    }
+}
+
+static void job_duration(struct cell *cell)
+{
+    uint64_t start_ms;
+    uint64_t end_ms = cell->now_ms;
+    char text[TT_DURATION_TEXT_SIZE];
+    if (!tt_time_parse(tt_json_get_str(cell->root, "status.startTime"), &start_ms)) {
+        return;
+    }
+    (void)tt_time_parse(tt_json_get_str(cell->root, "status.completionTime"), &end_ms);
+    tt_buf_append(cell->buf, text,
+                  tt_duration_human(((int64_t)end_ms - (int64_t)start_ms) / 1000, text));
+}
+
+static void cron_suspend(struct cell *cell)
+{
+    bool rests = yyjson_is_true(tt_json_get(cell->root, "spec.suspend"));
+    tt_buf_c(cell->buf, rests ? "True" : "False");
+}
+
+static void cron_active(struct cell *cell)
+{
+    tt_buf_u64(cell->buf, yyjson_arr_size(tt_json_get(cell->root, "status.active")));
+}
+
+static void cron_last(struct cell *cell)
+{
+    struct tt_str last = tt_json_get_str(cell->root, "status.lastScheduleTime");
+    if (last.len > 0) {
+        table_cell_age(cell, last);
+    }
+}
+
+/* ---- others ---- */
+
+static void template_nodes(struct cell *cell)
+{
+    if (table_cell_pairs(cell, tt_json_get(cell->root, "spec.template.spec.nodeSelector"), true)) {
+        tt_buf_c(cell->buf, "<none>");
+    }
+}
+
+/* A number or a percentage. */
+static void amount(struct cell *cell, const char *path)
+{
+    yyjson_val *value = tt_json_get(cell->root, path);
+    if (value == NULL) {
+        tt_buf_c(cell->buf, "N/A");
+    } else if (yyjson_is_str(value)) {
+        tt_buf_str(cell->buf, tt_json_str_of(value));
+    } else {
+        tt_json_write(cell->buf, value);
+    }
+}
+
+static void budget_least(struct cell *cell)
+{
+    amount(cell, "spec.minAvailable");
+}
+
+static void budget_most(struct cell *cell)
+{
+    amount(cell, "spec.maxUnavailable");
+}
+
+enum { NAMES_MAX = 64 };
+
+static int by_name(const void *left, const void *right)
+{
+    return tt_str_cmp(*(const struct tt_str *)left, *(const struct tt_str *)right);
+}
+
+/* "cpu: 1/2, pods: 3/5" of a ResourceQuota, by name. */
+static void quota(struct cell *cell, bool of_limits)
+{
+    struct tt_str names[NAMES_MAX] = {{0}};
+    yyjson_val *hard = tt_json_get(cell->root, "status.hard");
+    yyjson_val *used = tt_json_get(cell->root, "status.used");
+    yyjson_val *key;
+    yyjson_val *value;
+    size_t i, n, count = 0;
+    yyjson_obj_foreach(hard, i, n, key, value)
+    {
+        struct tt_str name = tt_json_str_of(key);
+        if (count < NAMES_MAX && tt_str_starts(name, TT_STR("limits.")) == of_limits) {
+            names[count++] = name;
+        }
+    }
+    qsort(names, count, sizeof names[0], by_name);
+    for (i = 0; i < count; i++) {
+        struct tt_str is = tt_json_str_of(yyjson_obj_getn(used, names[i].ptr, names[i].len));
+        struct tt_str most = tt_json_str_of(yyjson_obj_getn(hard, names[i].ptr, names[i].len));
+        tt_buf_printf(cell->buf, "%s%.*s: %.*s/%.*s", i > 0 ? ", " : "", TT_STR_ARG(names[i]),
+                      TT_STR_ARG(is.len > 0 ? is : TT_STR("0")), TT_STR_ARG(most));
+    }
+}
+
+static void quota_requests(struct cell *cell)
+{
+    quota(cell, false);
+}
+
+static void quota_limits(struct cell *cell)
+{
+    quota(cell, true);
+}
+
+const struct cell_rendering table_workload_cells[] = {
+    {"#containerNames", container_names},
+    {"#containerImages", container_images},
+    {"#templateLabels", template_labels},
+    {"#replicasReady", replicas_ready},
+    {"#controller", controller},
+    {"#quotaRequests", quota_requests},
+    {"#quotaLimits", quota_limits},
+    {"#jobStatus", job_status},
+    {"#jobCompletions", job_completions},
+    {"#jobDuration", job_duration},
+    {"#cronSuspend", cron_suspend},
+    {"#cronActive", cron_active},
+    {"#cronLast", cron_last},
+    {"#templateNodes", template_nodes},
+    {"#budgetLeast", budget_least},
+    {"#budgetMost", budget_most},
+};
+const size_t table_workload_cells_count =
+    sizeof table_workload_cells / sizeof table_workload_cells[0];

@@ -1,0 +1,242 @@
+/* Rules of what makes pods: the selector fits the template, the strategy fits itself. */
+#include <stdio.h>
+
+#include "model/object/selector.h"
+#include "model/schema/validation.h"
+
+enum { PERCENT_TEXT_MAX = 8 };
+
+/* spec: of something that keeps pods running: those that end are started again. */
+static void check_restart(struct rule_check *ctx, yyjson_mut_val *spec,
+                          const struct tt_field_path *path)
+{
+    struct tt_field_path template = {.parent = path, .name = TT_STR("template")};
+    struct tt_field_path here = {.parent = &template, .name = TT_STR("spec")};
+    struct tt_str restart = tt_json_mut_get_str(spec, "template.spec.restartPolicy");
+    if (restart.len > 0 && !tt_str_eq(restart, TT_STR("Always"))) {
+        rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, &here, "restartPolicy",
+                   "Unsupported value: \"%.*s\": supported values: \"Always\"",
+                   TT_STR_ARG(restart));
+    }
+}
+
+void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
+                           const struct tt_field_path *path)
+{
+    yyjson_mut_val *selector = yyjson_mut_obj_get(spec, "selector");
+    yyjson_mut_val *labels = tt_json_mut_get(spec, "template.metadata.labels");
+    const struct tt_label_selector *parsed = NULL;
+    struct tt_err err;
+    tt_err_init(&err);
+    struct tt_field_path template = {.parent = path, .name = TT_STR("template")};
+    struct tt_field_path metadata = {.parent = &template, .name = TT_STR("metadata")};
+    if (selector == NULL) {
+        return;
+    }
+    if (tt_label_selector_from(ctx->arena, selector, &parsed, &err) < 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "selector", "Invalid value: %s: %s",
+                   rule_show(ctx, selector), tt_err_cause(&err));
+    } else if (tt_label_selector_empty(parsed)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "selector",
+                   "Invalid value: {}: an empty selector would take every pod");
+    } else if (!tt_label_selector_match(parsed, labels)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "labels",
+                   "Invalid value: %s: `selector` does not match template `labels`",
+                   labels != NULL ? rule_show(ctx, labels) : "null");
+    }
+}
+
+static void workload_check(struct rule_check *ctx, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    rule_selects_template(ctx, val, path);
+    check_restart(ctx, val, path);
+}
+
+/* The older kind selects by plain labels, those of its template when it does not say, and carries
+ * them itself. */
+static bool replication_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *metadata = yyjson_mut_obj_get(val, "metadata");
+    yyjson_mut_val *labels = tt_json_mut_get(spec, "template.metadata.labels");
+    if (yyjson_mut_obj_size(labels) == 0) {
+        return true;
+    }
+    return (yyjson_mut_obj_size(yyjson_mut_obj_get(spec, "selector")) > 0 ||
+            tt_json_put(ctx->doc, spec, TT_STR("selector"), tt_json_copy(ctx->doc, labels))) &&
+           (yyjson_mut_obj_size(yyjson_mut_obj_get(metadata, "labels")) > 0 ||
+            tt_json_put(ctx->doc, metadata, TT_STR("labels"), tt_json_copy(ctx->doc, labels)));
+}
+
+static void replication_check(struct rule_check *ctx, yyjson_mut_val *val,
+                              const struct tt_field_path *path)
+{
+    struct tt_field_path at = {.parent = path, .name = TT_STR("spec")};
+    struct tt_field_path template = {.parent = &at, .name = TT_STR("template")};
+    struct tt_field_path metadata = {.parent = &template, .name = TT_STR("metadata")};
+    yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *labels = tt_json_mut_get(spec, "template.metadata.labels");
+    yyjson_mut_val *selector = yyjson_mut_obj_get(spec, "selector");
+    yyjson_mut_val *key;
+    yyjson_mut_val *item;
+    size_t i;
+    size_t n;
+    if (yyjson_mut_obj_size(selector) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &at, "selector", "Required value");
+    }
+    yyjson_mut_obj_foreach(selector, i, n, key, item)
+    {
+        if (!tt_json_equal(item, tt_json_member(labels, tt_json_mut_str_of(key)))) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "labels",
+                       "Invalid value: %s: `selector` does not match template `labels`",
+                       labels != NULL ? rule_show(ctx, labels) : "null");
+            break;
+        }
+    }
+    check_restart(ctx, spec, &at);
+}
+
+static void deployment_check(struct rule_check *ctx, yyjson_mut_val *val,
+                             const struct tt_field_path *path)
+{
+    int64_t deadline = tt_json_mut_get_i64(val, "progressDeadlineSeconds", INT32_MAX);
+    int64_t ready = tt_json_mut_get_i64(val, "minReadySeconds", 0);
+    if (deadline <= ready) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "progressDeadlineSeconds",
+                   "Invalid value: %lld: must be greater than minReadySeconds",
+                   (long long)deadline);
+    }
+}
+
+static bool is_rolling(yyjson_mut_val *strategy)
+{
+    return tt_str_eq(tt_json_mut_get_str(strategy, "type"), TT_STR("RollingUpdate"));
+}
+
+/* Bounds belong to a rolling update, which has them. */
+static bool strategy_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    return !is_rolling(val) || yyjson_mut_obj_get(val, "rollingUpdate") != NULL ||
+           tt_json_put(ctx->doc, val, TT_STR("rollingUpdate"), yyjson_mut_obj(ctx->doc));
+}
+
+/* A count or a percentage; -1 when it is neither. */
+static int64_t amount(yyjson_mut_val *val)
+{
+    int64_t value;
+    struct tt_str text = tt_json_mut_str_of(val);
+    if (text.len > 1 && text.len < PERCENT_TEXT_MAX && text.ptr[text.len - 1] == '%' &&
+        tt_str_to_i64(tt_str_head(text, text.len - 1), &value)) {
+        return value;
+    }
+    return tt_json_mut_to_i64(val, &value) ? value : -1;
+}
+
+static void strategy_check(struct rule_check *ctx, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    static const char *const names[] = {"maxSurge", "maxUnavailable"};
+    yyjson_mut_val *rolling = yyjson_mut_obj_get(val, "rollingUpdate");
+    struct tt_field_path here = {.parent = path, .name = TT_STR("rollingUpdate")};
+    int64_t amounts[2] = {0, 0};
+    if (rolling != NULL && !is_rolling(val)) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, &here, "",
+                   "Forbidden: may not be specified when strategy `type` is 'Recreate'");
+        return;
+    }
+    for (size_t i = 0; rolling != NULL && i < 2; i++) {
+        yyjson_mut_val *value = yyjson_mut_obj_get(rolling, names[i]);
+        amounts[i] = amount(value);
+        if (value != NULL && amounts[i] < 0) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, names[i],
+                       "Invalid value: %s: a valid percent string must be a numeric string "
+                       "followed by an ending '%%' (e.g. '1%%',  or '93%%'), and a number must not "
+                       "be negative",
+                       rule_show(ctx, value));
+        }
+    }
+    if (rolling != NULL && amounts[0] == 0 && amounts[1] == 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, "maxUnavailable",
+                   "Invalid value: 0: may not be 0 when `maxSurge` is 0");
+    }
+    if (amounts[1] > 100 && yyjson_mut_is_str(yyjson_mut_obj_get(rolling, names[1]))) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, "maxUnavailable",
+                   "Invalid value: %s: must not be greater than 100%%",
+                   rule_show(ctx, yyjson_mut_obj_get(rolling, names[1])));
+    }
+}
+
+/* A node has either no pod for a while, or two. Sets that are older than this rule may say
+ * otherwise; all else of them can still be changed. */
+static void daemon_check(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    struct tt_field_path here = {.parent = path, .name = TT_STR("rollingUpdate")};
+    yyjson_mut_val *rolling = yyjson_mut_obj_get(val, "rollingUpdate");
+    yyjson_mut_val *surge = yyjson_mut_obj_get(rolling, "maxSurge");
+    int64_t missing = amount(yyjson_mut_obj_get(rolling, "maxUnavailable"));
+    int64_t more = surge != NULL ? amount(surge) : 0;
+    bool is_stored =
+        ctx->old != NULL && tt_json_equal(val, tt_json_mut_get(ctx->old, "spec.updateStrategy"));
+    if (rolling == NULL || !is_rolling(val) || is_stored) {
+        return;
+    }
+    if (more < 0 || missing < 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, more < 0 ? "maxSurge" : "maxUnavailable",
+                   "Invalid value: must be a number or a percentage, and not negative");
+    } else if (more > 0 && missing > 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, "maxSurge",
+                   "Invalid value: %s: may not be set when maxUnavailable is non-zero",
+                   rule_show(ctx, surge));
+    } else if (more == 0 && missing == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &here, "maxUnavailable",
+                   "Required value: cannot be 0 when maxSurge is 0");
+    }
+}
+
+static void budget_check(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
+{
+    static const char *const names[] = {"minAvailable", "maxUnavailable"};
+    if (yyjson_mut_obj_get(val, names[0]) != NULL && yyjson_mut_obj_get(val, names[1]) != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "",
+                   "Invalid value: minAvailable and maxUnavailable cannot be both set");
+    }
+    for (size_t i = 0; i < 2; i++) {
+        yyjson_mut_val *value = yyjson_mut_obj_get(val, names[i]);
+        if (value != NULL && amount(value) < 0) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, names[i],
+                       "Invalid value: %s: must be a number or a percentage, and not negative",
+                       rule_show(ctx, value));
+        }
+    }
+}
+
+static void selector_requirement_check(struct rule_check *ctx, yyjson_mut_val *val,
+                                       const struct tt_field_path *path)
+{
+    struct tt_str op = tt_json_mut_get_str(val, "operator");
+    size_t count = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "values"));
+    bool set = tt_str_eq(op, TT_STR("In")) || tt_str_eq(op, TT_STR("NotIn"));
+    if (set && count == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "values",
+                   "Required value: must be specified when `operator` is 'In' or 'NotIn'");
+    } else if (!set && count > 0) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "values",
+                   "Forbidden: may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
+    }
+}
+
+const struct tt_rule kinds_rules_workload[] = {
+    {"workload", NULL, workload_check, NULL},
+    {"replicationController", replication_fill, replication_check, NULL},
+    {"deployment", NULL, deployment_check, NULL},
+    {"strategy", strategy_fill, strategy_check, NULL},
+    {"rolling", strategy_fill, NULL, NULL},
+    {"daemonRolling", NULL, daemon_check, NULL},
+    {"disruptionBudget", NULL, budget_check, NULL},
+    {"selectorRequirement", NULL, selector_requirement_check, NULL},
+};
+const size_t kinds_rules_workload_count =
+    sizeof kinds_rules_workload / sizeof kinds_rules_workload[0];

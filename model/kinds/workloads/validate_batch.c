@@ -1,0 +1,150 @@
+/* Rules of Jobs and CronJobs. Source: Kubernetes 1.32. */
+#include "base/cron.h"
+#include "model/schema/validation.h"
+
+enum { BACKOFF_DEFAULT = 6, INDEXES_MAX = 100000 };
+
+static bool put_default(struct rule_default *ctx, yyjson_mut_val *spec, const char *name,
+                        yyjson_mut_val *value)
+{
+    return yyjson_mut_obj_get(spec, name) != NULL ||
+           tt_json_put(ctx->doc, spec, tt_str_c(name), value);
+}
+
+static bool job_fill(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *metadata = yyjson_mut_obj_get(val, "metadata");
+    yyjson_mut_val *labels = tt_json_mut_get(spec, "template.metadata.labels");
+    bool is_single = yyjson_mut_obj_get(spec, "completions") == NULL &&
+                     yyjson_mut_obj_get(spec, "parallelism") == NULL;
+    bool has_policy = yyjson_mut_obj_get(spec, "podFailurePolicy") != NULL;
+    bool by_index = yyjson_mut_obj_get(spec, "backoffLimitPerIndex") != NULL;
+    if (spec == NULL) {
+        return true;
+    }
+    return (!is_single || put_default(ctx, spec, "completions", yyjson_mut_sint(ctx->doc, 1))) &&
+           put_default(ctx, spec, "parallelism", yyjson_mut_sint(ctx->doc, 1)) &&
+           put_default(ctx, spec, "backoffLimit",
+                       yyjson_mut_sint(ctx->doc, by_index ? INT32_MAX : BACKOFF_DEFAULT)) &&
+           put_default(ctx, spec, "completionMode", yyjson_mut_str(ctx->doc, "NonIndexed")) &&
+           put_default(ctx, spec, "suspend", yyjson_mut_bool(ctx->doc, false)) &&
+           put_default(ctx, spec, "podReplacementPolicy",
+                       yyjson_mut_str(ctx->doc, has_policy ? "Failed" : "TerminatingOrFailed")) &&
+           (labels == NULL || yyjson_mut_obj_size(yyjson_mut_obj_get(metadata, "labels")) > 0 ||
+            tt_json_put(ctx->doc, metadata, TT_STR("labels"), tt_json_copy(ctx->doc, labels)));
+}
+
+static void check_restart(struct rule_check *ctx, yyjson_mut_val *spec,
+                          const struct tt_field_path *path)
+{
+    struct tt_field_path template = {.parent = path, .name = TT_STR("template")};
+    struct tt_field_path here = {.parent = &template, .name = TT_STR("spec")};
+    struct tt_str restart = tt_json_mut_get_str(spec, "template.spec.restartPolicy");
+    if (!tt_str_eq_c(restart, "OnFailure") && !tt_str_eq_c(restart, "Never")) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &here, "restartPolicy",
+                   "Required value: valid values: \"OnFailure\", \"Never\"");
+    }
+}
+
+static void check_indexed(struct rule_check *ctx, yyjson_mut_val *spec,
+                          const struct tt_field_path *path)
+{
+    static const char *const of_indexed[] = {"backoffLimitPerIndex", "maxFailedIndexes",
+                                             "successPolicy"};
+    bool is_indexed = tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed");
+    int64_t completions = tt_json_mut_get_i64(spec, "completions", -1);
+    if (is_indexed && completions < 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "completions",
+                   "Required value: when completion mode is Indexed");
+    }
+    if (is_indexed && completions > INDEXES_MAX) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "completions",
+                   "Invalid value: %lld: must be less than or equal to %d when completion mode is "
+                   "Indexed",
+                   (long long)completions, (int)INDEXES_MAX);
+    }
+    for (size_t i = 0; !is_indexed && i < sizeof of_indexed / sizeof of_indexed[0]; i++) {
+        if (yyjson_mut_obj_get(spec, of_indexed[i]) != NULL) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, of_indexed[i],
+                       "Invalid value: requires indexed completion mode");
+        }
+    }
+}
+
+/* The system makes the selector, unless the writer wants his own. */
+static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
+                           const struct tt_field_path *path)
+{
+    if (yyjson_mut_obj_get(spec, "selector") == NULL &&
+        yyjson_mut_is_true(yyjson_mut_obj_get(spec, "manualSelector"))) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "selector",
+                   "Required value: when manualSelector is true");
+    }
+    rule_selects_template(ctx, spec, path);
+}
+
+static void job_check(struct rule_check *ctx, yyjson_mut_val *val, const struct tt_field_path *path)
+{
+    struct tt_field_path here = {.parent = path, .name = TT_STR("spec")};
+    yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
+    check_restart(ctx, spec, &here);
+    check_indexed(ctx, spec, &here);
+    check_selector(ctx, spec, &here);
+    if (yyjson_mut_obj_get(spec, "podFailurePolicy") != NULL &&
+        !tt_str_eq_c(tt_json_mut_get_str(spec, "template.spec.restartPolicy"), "Never")) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, "podFailurePolicy",
+                   "Invalid value: only \"Never\" is supported for restartPolicy when "
+                   "podFailurePolicy is specified");
+    }
+}
+
+/* An Indexed job may grow and shrink: as many at a time as there are. */
+static bool is_elastic(yyjson_mut_val *spec)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed") &&
+           tt_json_equal(yyjson_mut_obj_get(spec, "completions"),
+                         yyjson_mut_obj_get(spec, "parallelism"));
+}
+
+static void job_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+{
+    static const char *const fixed[] = {"completions",          "selector",         "template",
+                                        "completionMode",       "podFailurePolicy", "successPolicy",
+                                        "backoffLimitPerIndex", "managedBy"};
+    struct tt_field_path here = {.name = TT_STR("spec")};
+    yyjson_mut_val *is = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *was = yyjson_mut_obj_get(old, "spec");
+    bool never_ran = yyjson_mut_is_true(yyjson_mut_obj_get(was, "suspend")) &&
+                     tt_json_mut_get(old, "status.startTime") == NULL;
+    for (size_t i = is_elastic(is) && is_elastic(was) ? 1 : 0; i < sizeof fixed / sizeof fixed[0];
+         i++) {
+        bool may_change = never_ran && strcmp(fixed[i], "template") == 0;
+        if (!may_change &&
+            !tt_json_equal(yyjson_mut_obj_get(is, fixed[i]), yyjson_mut_obj_get(was, fixed[i]))) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, fixed[i], "Invalid value: field is immutable");
+        }
+    }
+}
+
+static void cron_check(struct rule_check *ctx, yyjson_mut_val *val,
+                       const struct tt_field_path *path)
+{
+    struct tt_field_path template = {.parent = path, .name = TT_STR("jobTemplate")};
+    struct tt_field_path here = {.parent = &template, .name = TT_STR("spec")};
+    struct tt_str schedule = tt_json_mut_get_str(val, "schedule");
+    struct tt_cron cron;
+    if (schedule.len > 0 && !tt_cron_parse(schedule, &cron)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "schedule",
+                   "Invalid value: \"%.*s\": five fields are wanted: minute, hour, day of the "
+                   "month, month and day of the week",
+                   TT_STR_ARG(tt_str_head(schedule, 128)));
+    }
+    check_restart(ctx, tt_json_mut_get(val, "jobTemplate.spec"), &here);
+}
+
+const struct tt_rule kinds_rules_batch[] = {
+    {"job", job_fill, job_check, job_update},
+    {"cronJobSpec", NULL, cron_check, NULL},
+};
+const size_t kinds_rules_batch_count = sizeof kinds_rules_batch / sizeof kinds_rules_batch[0];

@@ -1,0 +1,201 @@
+/* Validating whole objects: names, the schema, what may not change; and the wording of a 422. */
+#include "model/crd/cel_rules.h"
+#include "model/crd/crd.h"
+#include "model/crd/validate.h"
+#include "model/object/decode.h"
+#include "model/object/object.h"
+#include "model/schema/format.h"
+#include "model/schema/validation.h"
+
+enum { MESSAGE_SIZE_MAX = 64 << 10, IMMUTABLE_VALUE_MAX = 128 };
+
+static const char *name_problem(const struct tt_kind *kind, struct tt_str name)
+{
+    switch ((enum tt_name_rule)kind->name_rule) {
+    case TT_NAME_LABEL:
+        return format_dns1123_label(name);
+    case TT_NAME_LABEL_1035:
+        return format_dns1035_label(name);
+    case TT_NAME_PATH_SEGMENT:
+        return format_path_segment(name);
+    case TT_NAME_SUBDOMAIN:
+        break;
+    }
+    return format_dns1123_subdomain(name);
+}
+
+/* old_name: a rule that came later does not lock what was named before it. */
+static void check_names(const struct tt_object *object, struct tt_str old_name,
+                        struct tt_issues *causes)
+{
+    struct tt_str name = tt_object_name(object), ns = tt_object_namespace(object);
+    if (name.len == 0) {
+        tt_issues_add(causes, TT_ISSUE_REQUIRED, TT_STR("metadata.name"),
+                      "Required value: name or generateName is required");
+    } else if (!tt_str_eq(name, old_name)) {
+        const char *why = name_problem(object->kind, name);
+        if (why != NULL) {
+            tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.name"),
+                          "Invalid value: \"%.*s\": %s", TT_STR_ARG(tt_str_head(name, 260)), why);
+        }
+    }
+    if (object->kind->namespaced && ns.len == 0) {
+        tt_issues_add(causes, TT_ISSUE_REQUIRED, TT_STR("metadata.namespace"), "Required value");
+    } else if (object->kind->namespaced && format_dns1123_label(ns) != NULL) {
+        tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.namespace"),
+                      "Invalid value: \"%.*s\": %s", TT_STR_ARG(tt_str_head(ns, 260)),
+                      format_dns1123_label(ns));
+    }
+}
+
+static bool is_in(yyjson_mut_val *list, yyjson_mut_val *item)
+{
+    yyjson_mut_val *other;
+    size_t k, m;
+    yyjson_mut_arr_foreach(list, k, m, other)
+    {
+        if (k < TT_ISSUES_MAX && tt_json_equal(item, other)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whoever holds an object back must be known by a domain, or nobody knows whom to ask; `was`: those
+ * it had before, which stay until they are taken out. */
+static void check_finalizer_names(const struct tt_object *object, yyjson_mut_val *was,
+                                  struct tt_issues *causes)
+{
+    yyjson_mut_val *item;
+    size_t i, n;
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "metadata.finalizers"), i, n, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(item);
+        bool is_known = tt_str_eq_c(name, "kubernetes") || tt_str_eq_c(name, "orphan") ||
+                        tt_str_eq_c(name, "foregroundDeletion") ||
+                        tt_str_eq_c(name, TT_DEFINITION_FINALIZER);
+        if (object->kind->has_strategic && tt_str_find(name, '/') < 0 && !is_known &&
+            !is_in(was, item)) {
+            tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.finalizers"),
+                          "Invalid value: \"%.*s\": name is neither a standard finalizer name nor "
+                          "is it fully qualified (example.com/NAME)",
+                          TT_STR_ARG(tt_str_head(name, IMMUTABLE_VALUE_MAX)));
+        }
+    }
+}
+
+struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_str name,
+                                        const struct tt_issues *causes, struct tt_arena *arena)
+{
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, MESSAGE_SIZE_MAX);
+    tt_buf_printf(&buf, "%.*s%s%.*s \"%.*s\" is invalid: %s", TT_STR_ARG(kind->kind),
+                  kind->group.len > 0 ? "." : "", TT_STR_ARG(kind->group),
+                  TT_STR_ARG(tt_str_head(name, 260)), causes->count > 1 ? "[" : "");
+    for (size_t i = 0; i < causes->count; i++) {
+        tt_buf_printf(&buf, "%s%.*s: %.*s", i > 0 ? ", " : "", TT_STR_ARG(causes->items[i].field),
+                      TT_STR_ARG(causes->items[i].message));
+    }
+    if (causes->dropped > 0) {
+        tt_buf_printf(&buf, ", and %zu more", causes->dropped);
+    }
+    tt_buf_c(&buf, causes->count > 1 ? "]" : "");
+    const char *copy = tt_arena_strndup(arena, buf.ptr, buf.len);
+    return copy != NULL ? tt_str(copy, buf.len) : TT_STR("the object is invalid");
+}
+
+static int verdict(const struct tt_object *object, struct tt_issues *causes, struct tt_err *err)
+{
+    if (tt_issues_total(causes) == 0) {
+        return TT_OK;
+    }
+    causes->refusal =
+        tt_object_invalid_message(object->kind, tt_object_name(object), causes, causes->arena);
+    return TT_FAIL(err, TT_EINVALID, "%.*s", TT_STR_ARG(causes->refusal));
+}
+
+/* What every write must fit; old: what is stored, NULL: nothing; is_status: of its status alone. */
+static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bool is_status,
+                         struct tt_issues *causes)
+{
+    const struct tt_kind *kind = object->kind;
+    uint64_t work = SCHEMA_WORK_MAX;
+    kinds_validate(causes, kind->type, object->root, old, is_status);
+    if (kind->schema != NULL &&
+        schema_value_check(causes, kind->schema, object->root, NULL, &work)) {
+        schema_rules_judge(causes, schema_rules_of(kind), kind->schema, object->root, old, &work);
+    }
+}
+
+int tt_object_validate(const struct tt_object *object, struct tt_issues *ret_causes,
+                       struct tt_err *err)
+{
+    check_names(object, TT_STR(""), ret_causes);
+    check_finalizer_names(object, NULL, ret_causes);
+    check_schema(object, NULL, false, ret_causes);
+    return verdict(object, ret_causes, err);
+}
+
+static void check_immutable_paths(const struct tt_object *object, const struct tt_object *old,
+                                  struct tt_issues *causes)
+{
+    const struct tt_kind *kind = object->kind;
+    struct rule_check show = {.causes = causes, .arena = object->arena};
+    for (size_t i = 0; i < kind->immutable_count; i++) {
+        char *path = tt_arena_strndup(object->arena, kind->immutable_paths[i].ptr,
+                                      kind->immutable_paths[i].len);
+        if (path == NULL) {
+            causes->dropped++; /* refused rather than let through */
+            return;
+        }
+        yyjson_mut_val *is = tt_json_mut_get(object->root, path);
+        if (!tt_json_equal(is, tt_json_mut_get(old->root, path))) {
+            tt_issues_add(causes, TT_ISSUE_INVALID, kind->immutable_paths[i],
+                          "Invalid value: %s: field is immutable",
+                          is != NULL ? rule_show(&show, is) : "null");
+        }
+    }
+}
+
+/* An object that is going away only loses finalizers. */
+static void check_finalizers(const struct tt_object *object, const struct tt_object *old,
+                             struct tt_issues *causes)
+{
+    yyjson_mut_val *was = tt_json_mut_get(old->root, "metadata.finalizers"), *item;
+    size_t i, n;
+    if (tt_json_mut_get(old->root, "metadata.deletionTimestamp") == NULL) {
+        return;
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "metadata.finalizers"), i, n, item)
+    {
+        if (!is_in(was, item)) {
+            tt_issues_add(causes, TT_ISSUE_FORBIDDEN, TT_STR("metadata.finalizers"),
+                          "Forbidden: no new finalizers can be added if the object is being "
+                          "deleted, found new finalizers [\"%.*s\"]",
+                          TT_STR_ARG(tt_str_head(tt_json_mut_str_of(item), IMMUTABLE_VALUE_MAX)));
+        }
+    }
+}
+
+void tt_object_check_fixed(const struct tt_object *object, const struct tt_object *old,
+                           struct tt_issues *ret_causes)
+{
+    check_immutable_paths(object, old, ret_causes);
+    kinds_validate_update(ret_causes, object->kind->type, object->root, old->root);
+}
+
+int tt_object_validate_update(const struct tt_object *object, const struct tt_object *old,
+                              enum tt_object_part part, struct tt_issues *ret_causes,
+                              struct tt_err *err)
+{
+    check_names(object, tt_object_name(old), ret_causes);
+    check_finalizer_names(object, tt_json_mut_get(old->root, "metadata.finalizers"), ret_causes);
+    check_schema(object, old->root, part == TT_PART_STATUS, ret_causes);
+    if (part == TT_PART_MAIN) {
+        tt_object_check_fixed(object, old, ret_causes);
+        check_finalizers(object, old, ret_causes);
+    } else if (part == TT_PART_EPHEMERAL) {
+        kinds_validate_ephemeral(ret_causes, object->root, old->root);
+    }
+    return verdict(object, ret_causes, err);
+}

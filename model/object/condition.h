@@ -1,0 +1,23 @@
+/* Conditions in the status of an object that is being written.
+ *
+ * Ownership: borrows; what is written is copied into the object's document. Thread: the document's.
+ * Errors: false when the arena is full. */
+#ifndef MODEL_OBJECT_CONDITION_H
+#define MODEL_OBJECT_CONDITION_H
+
+#include "model/object/object.h"
+
+/* The entry of status.conditions with this type, NULL when there is none. */
+yyjson_mut_val *tt_object_condition(const struct tt_object *object, const char *type);
+/* A condition to write into status.conditions. */
+struct tt_condition {
+    const char *type;      /* CamelCase; identifies it; borrowed, as the others */
+    const char *status;    /* "True", "False", "Unknown" */
+    const char *reason;    /* CamelCase, why it has this status */
+    struct tt_str message; /* for people; may be empty */
+};
+/* Replaces or appends it; lastTransitionTime moves only when the status changes. */
+bool tt_object_set_condition(struct tt_object *object, const struct tt_condition *condition,
+                             uint64_t now_ms, bool with_update_time) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,199 @@
+/* The stored form: one pass over the members, metadata first, without resourceVersion; and putting
+ * resourceVersion back in on the way out. */
+#include "model/object/object.h"
+
+#include "model/crd/conversion.h"
+#include "model/object/decode.h"
+#include "model/object/storage_alias.h"
+
+static void write_key(struct tt_buf *buf, yyjson_mut_val *key)
+{
+    tt_json_mut_write(buf, key);
+    tt_buf_char(buf, ':');
+}
+
+static void write_metadata(struct tt_buf *buf, yyjson_mut_val *metadata)
+{
+    size_t i, n;
+    bool first = true;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_obj_foreach(metadata, i, n, key, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (tt_str_eq(name, TT_STR("resourceVersion"))) {
+            continue;
+        }
+        if (!first) {
+            tt_buf_char(buf, ',');
+        }
+        first = false;
+        write_key(buf, key);
+        tt_json_mut_write(buf, item);
+    }
+    tt_buf_char(buf, '}');
+}
+
+static bool is_head(struct tt_str name)
+{
+    return tt_str_eq(name, TT_STR("kind")) || tt_str_eq(name, TT_STR("apiVersion")) ||
+           tt_str_eq(name, TT_STR("metadata"));
+}
+
+static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
+                        struct tt_err *err)
+{
+    size_t start = buf->len, i, n;
+    yyjson_mut_val *metadata = yyjson_mut_obj_get(object->root, "metadata"), *key, *item;
+    TT_ASSERT(yyjson_mut_obj_size(metadata) > 0);
+    tt_buf_c(buf, "{\"kind\":\"");
+    tt_buf_str(buf, object->kind->kind);
+    tt_buf_c(buf, "\",\"apiVersion\":\"");
+    tt_buf_str(buf, object->kind->api_version);
+    tt_buf_c(buf, "\",\"metadata\":{");
+    size_t splice = buf->len - start;
+    write_metadata(buf, metadata);
+    yyjson_mut_obj_foreach(object->root, i, n, key, item)
+    {
+        if (!is_head(tt_json_mut_str_of(key))) {
+            tt_buf_char(buf, ',');
+            write_key(buf, key);
+            tt_json_mut_write(buf, item);
+        }
+    }
+    if (yyjson_mut_obj_size(object->versions) > 0) {
+        tt_buf_c(buf, ",\"" TT_VERSIONS_MEMBER "\":");
+        tt_json_mut_write(buf, object->versions);
+    }
+    tt_buf_char(buf, '}');
+    if (!tt_buf_ok(buf) || buf->len - start > TT_OBJECT_GROWN_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the object is larger than %d bytes",
+                       (int)TT_OBJECT_GROWN_MAX);
+    }
+    *ret_splice = (uint32_t)splice;
+    return TT_OK;
+}
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the object needs more memory than one request may use");
+}
+
+/* A dialect has words for what its own checks do not look at: they are made again. */
+static int enter_home(const struct tt_object *object, struct tt_object *ret_stored,
+                      struct tt_err *err)
+{
+    struct tt_object stored = {
+        .kind = object->kind->stored, .arena = object->arena, .doc = object->doc};
+    struct tt_issues issues;
+    tt_issues_init(&issues, object->arena);
+    stored.root = tt_json_copy(object->doc, object->root);
+    if (stored.root == NULL || !tt_home_enter(object->kind->home, stored.doc, stored.root)) {
+        return no_room(err);
+    }
+    int r = tt_object_adopt(&stored, TT_FIELDS_IGNORE, &issues, err);
+    r = r ? r : tt_object_validate(&stored, &issues, err);
+    *ret_stored = stored;
+    return r;
+}
+
+int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
+                     struct tt_err *err)
+{
+    struct tt_object stored = *object;
+    int r = object->kind->home != NULL ? enter_home(object, &stored, err) : TT_OK;
+    return r ? r : encode_as_is(&stored, buf, ret_splice, err);
+}
+
+void tt_object_write_status(struct tt_buf *buf, yyjson_val *stored, yyjson_mut_val *status)
+{
+    bool is_written = false, is_first = true;
+    yyjson_obj_iter it = yyjson_obj_iter_with(stored);
+    for (yyjson_val *key; (key = yyjson_obj_iter_next(&it)) != NULL; is_first = false) {
+        tt_buf_char(buf, is_first ? '{' : ',');
+        tt_json_write(buf, key);
+        tt_buf_char(buf, ':');
+        if (tt_str_eq_c(tt_json_str_of(key), "status")) {
+            tt_json_mut_write(buf, status);
+            is_written = true;
+        } else {
+            tt_json_write(buf, yyjson_obj_iter_get_val(key));
+        }
+    }
+    if (!is_written) {
+        tt_buf_c(buf, ",\"status\":");
+        tt_json_mut_write(buf, status);
+    }
+    tt_buf_char(buf, '}');
+}
+
+size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE])
+{
+    static const char head[] = "\"resourceVersion\":\"";
+    enum { HEAD_SIZE = sizeof head - 1 };
+    _Static_assert(HEAD_SIZE + TT_U64_DIGITS_MAX + 2 <= TT_SPLICE_SIZE, "room for any revision");
+    memcpy(out, head, HEAD_SIZE); /* each answer has one: snprintf would be dear */
+    size_t len = HEAD_SIZE + tt_u64_digits(revision, out + HEAD_SIZE);
+    out[len++] = '"';
+    out[len++] = ',';
+    return len;
+}
+
+void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t splice,
+                             uint64_t revision)
+{
+    char text[TT_SPLICE_SIZE];
+    TT_ASSERT(splice < stored.len);
+    size_t len = tt_object_splice(revision, text);
+    tt_buf_str(buf, tt_str_head(stored, splice));
+    tt_buf_append(buf, text, len);
+    tt_buf_str(buf, tt_str_skip(stored, splice));
+}
+
+/* Stored text in the words of a dialect, or as another version; is_late: with defaults that the
+ * definition got since. "": no room, and *splice is what it was. */
+static struct tt_str translate(const struct tt_kind *kind, struct tt_arena *arena,
+                               struct tt_str stored, bool is_late, uint32_t *splice)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_object object;
+    uint32_t own;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    if (tt_object_stored(kind, arena, stored, 0, &object, NULL) != TT_OK ||
+        (is_late && !kinds_fill_defaults(object.doc, kind->type, object.root, false))) {
+        return TT_STR("");
+    }
+    object.versions = NULL; /* not for clients */
+    if (encode_as_is(&object, &text, &own, NULL) != TT_OK) {
+        return TT_STR("");
+    }
+    char *copy = tt_arena_strndup(arena, text.ptr, text.len);
+    *splice = copy != NULL ? own : *splice;
+    return tt_str(copy, copy != NULL ? text.len : 0);
+}
+
+struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
+                             struct tt_str stored, uint64_t revision, uint32_t *splice)
+{
+    struct tt_str head = kind->head;
+    bool is_late = revision < kind->defined_at && kind->type->has_defaults;
+    struct tt_str filled =
+        is_late ? translate(kind, arena, stored, true, splice) : TT_STR(""); /* of a dialect none */
+    if (filled.len > 0) { /* else the object as it is has to do */
+        return filled;
+    }
+    if (kind->home != NULL || (kind->schema != NULL && tt_versions_in(stored))) {
+        return translate(kind, arena, stored, false, splice);
+    }
+    if (head.len == 0 || tt_str_starts(stored, head)) {
+        return stored;
+    }
+    size_t size = stored.len - *splice + head.len;
+    char *copy = tt_arena_alloc(arena, size);
+    if (copy == NULL) {
+        return TT_STR("");
+    }
+    memcpy(copy, head.ptr, head.len);
+    memcpy(copy + head.len, stored.ptr + *splice, stored.len - *splice);
+    *splice = (uint32_t)head.len;
+    return tt_str(copy, size);
+}

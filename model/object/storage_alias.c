@@ -1,0 +1,216 @@
+/* Members with other names are renamed in place. What autoscaling/v1 has no words for is kept in
+ * annotations while an object goes by, so that a client that writes back what it read loses
+ * nothing.
+ */
+#include "model/object/storage_alias.h"
+
+/* ---- autoscaling/v1 ---- */
+
+#define ANNOTATION "autoscaling.alpha.kubernetes.io/"
+
+static const struct {
+    const char *path, *annotation; /* where it is in v2, and meanwhile in v1 */
+} set_aside[] = {{"spec.metrics", ANNOTATION "metrics"},
+                 {"spec.behavior", ANNOTATION "behavior"},
+                 {"status.currentMetrics", ANNOTATION "current-metrics"},
+                 {"status.conditions", ANNOTATION "conditions"}};
+enum { SET_ASIDE = sizeof set_aside / sizeof set_aside[0], TEXT_SIZE_MAX = 1 << 20 };
+
+static bool is_processors(yyjson_mut_val *metric, const char *part)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(metric, "type"), "Resource") &&
+           tt_str_eq_c(tt_json_mut_get_str(metric, "resource.name"), "cpu") &&
+           tt_json_mut_get(metric, part) != NULL;
+}
+
+/* The first figure about processors leaves its list and becomes a member. */
+static bool take_processors(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *list,
+                            const char *part, const char *member)
+{
+    yyjson_mut_val *metrics = tt_json_mut_get(root, list), *metric;
+    size_t i, n;
+    yyjson_mut_arr_foreach(metrics, i, n, metric)
+    {
+        if (is_processors(metric, part)) {
+            int64_t percent = tt_json_mut_get_i64(metric, part, 0);
+            (void)yyjson_mut_arr_remove(metrics, i);
+            return tt_json_set(doc, root, member, yyjson_mut_sint(doc, percent));
+        }
+    }
+    return true;
+}
+
+static bool put_aside(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t index)
+{
+    yyjson_mut_val *value = tt_json_mut_get(root, set_aside[index].path);
+    yyjson_mut_val *notes = tt_json_mut_get(root, "metadata.annotations");
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    if (value == NULL) {
+        return true;
+    }
+    if (yyjson_mut_get_len(value) > 0) {
+        tt_json_mut_write(&text, value);
+        if (notes == NULL) {
+            notes = yyjson_mut_obj(doc);
+            if (!tt_json_set(doc, root, "metadata.annotations", notes)) {
+                return false;
+            }
+        }
+        if (!tt_buf_ok(&text) || !tt_json_put_str(doc, notes, tt_str_c(set_aside[index].annotation),
+                                                  tt_buf_view(&text))) {
+            return false;
+        }
+    }
+    (void)tt_json_remove_path(root, set_aside[index].path);
+    return true;
+}
+
+static bool leave_scaler(yyjson_mut_doc *doc, yyjson_mut_val *root)
+{
+    bool ok =
+        take_processors(doc, root, "spec.metrics", "resource.target.averageUtilization",
+                        "spec.targetCPUUtilizationPercentage") &&
+        take_processors(doc, root, "status.currentMetrics", "resource.current.averageUtilization",
+                        "status.currentCPUUtilizationPercentage");
+    for (size_t i = 0; ok && i < SET_ASIDE; i++) {
+        ok = put_aside(doc, root, i);
+    }
+    return ok;
+}
+
+/* What an annotation says that somebody else wrote may be anything: then it stays what it is. */
+static bool take_back(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t index)
+{
+    yyjson_mut_val *notes = tt_json_mut_get(root, "metadata.annotations");
+    struct tt_str name = tt_str_c(set_aside[index].annotation);
+    struct tt_str text = tt_json_mut_str_of(tt_json_member(notes, name));
+    yyjson_doc *parsed =
+        text.len > 0 ? yyjson_read(text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW) : NULL;
+    yyjson_mut_val *value = yyjson_val_mut_copy(doc, yyjson_doc_get_root(parsed));
+    bool is_list = yyjson_mut_is_arr(value);
+    yyjson_doc_free(parsed);
+    if (value == NULL || is_list != (index != 1)) { /* behavior is no list */
+        return true;
+    }
+    (void)tt_json_remove(notes, name);
+    return tt_json_set(doc, root, set_aside[index].path, value);
+}
+
+static bool add_processors(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *list,
+                           const char *part, const char *member)
+{
+    yyjson_mut_val *metrics = tt_json_mut_get(root, list), *metric = yyjson_mut_obj(doc);
+    int64_t percent = tt_json_mut_get_i64(root, member, 0);
+    if (tt_json_mut_get(root, member) == NULL) {
+        return true;
+    }
+    (void)tt_json_remove_path(root, member);
+    if (metrics == NULL) {
+        metrics = yyjson_mut_arr(doc);
+        if (!tt_json_set(doc, root, list, metrics)) {
+            return false;
+        }
+    }
+    return tt_json_set_str(doc, metric, "type", TT_STR("Resource")) &&
+           tt_json_set_str(doc, metric, "resource.name", TT_STR("cpu")) &&
+           tt_json_set(doc, metric, part, yyjson_mut_sint(doc, percent)) &&
+           yyjson_mut_arr_prepend(metrics, metric);
+}
+
+static bool enter_scaler(yyjson_mut_doc *doc, yyjson_mut_val *root)
+{
+    bool ok = true;
+    for (size_t i = 0; ok && i < SET_ASIDE; i++) {
+        ok = take_back(doc, root, i);
+    }
+    bool is_wanted = tt_json_mut_get(root, "spec.targetCPUUtilizationPercentage") != NULL;
+    ok = ok &&
+         add_processors(doc, root, "spec.metrics", "resource.target.averageUtilization",
+                        "spec.targetCPUUtilizationPercentage") &&
+         add_processors(doc, root, "status.currentMetrics", "resource.current.averageUtilization",
+                        "status.currentCPUUtilizationPercentage");
+    yyjson_mut_val *first = yyjson_mut_arr_get_first(tt_json_mut_get(root, "spec.metrics"));
+    return ok && (!is_wanted ||
+                  tt_json_set_str(doc, first, "resource.target.type", TT_STR("Utilization")));
+}
+
+/* ---- all of them ---- */
+
+static const struct tt_home_word no_words[] = {{NULL, NULL}};
+static const struct tt_home_word event_words[] = {{"regarding", "involvedObject"},
+                                                  {"note", "message"},
+                                                  {"reportingController", "reportingComponent"},
+                                                  {"deprecatedSource", "source"},
+                                                  {"deprecatedFirstTimestamp", "firstTimestamp"},
+                                                  {"deprecatedLastTimestamp", "lastTimestamp"},
+                                                  {"deprecatedCount", "count"},
+                                                  {NULL, NULL}};
+
+const struct tt_home *tt_home_find(struct tt_str group, struct tt_str version, struct tt_str kind)
+{
+    static const struct tt_home homes[] = {
+        {.group = {"events.k8s.io", 13},
+         .version = {"v1", 2},
+         .kind = {"Event", 5},
+         .stored_version = {"v1", 2},
+         .words = event_words},
+        {.group = {"autoscaling", 11},
+         .version = {"v1", 2},
+         .kind = {"HorizontalPodAutoscaler", 23},
+         .stored_version = {"autoscaling/v2", 14},
+         .words = no_words,
+         .enter = enter_scaler,
+         .leave = leave_scaler},
+    };
+    for (size_t i = 0; i < sizeof homes / sizeof homes[0]; i++) {
+        if (tt_str_eq(homes[i].group, group) && tt_str_eq(homes[i].version, version) &&
+            tt_str_eq(homes[i].kind, kind)) {
+            return &homes[i];
+        }
+    }
+    return NULL;
+}
+
+static void rename_members(const struct tt_home *home, yyjson_mut_val *root, bool is_entering)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *value;
+    yyjson_mut_obj_foreach(root, i, n, key, value)
+    {
+        const struct tt_home_word *word = home->words;
+        while (word->here != NULL &&
+               !tt_str_eq_c(tt_json_mut_str_of(key), is_entering ? word->here : word->stored)) {
+            word++;
+        }
+        if (word->here != NULL) {
+            (void)yyjson_mut_set_str(key, is_entering ? word->stored : word->here);
+        }
+    }
+}
+
+bool tt_home_enter(const struct tt_home *home, yyjson_mut_doc *doc, yyjson_mut_val *root)
+{
+    rename_members(home, root, true);
+    return (home->enter == NULL || home->enter(doc, root)) &&
+           tt_json_put_str(doc, root, TT_STR("apiVersion"), home->stored_version);
+}
+
+bool tt_home_leave(const struct tt_home *home, yyjson_mut_doc *doc, yyjson_mut_val *root)
+{
+    rename_members(home, root, false);
+    return home->leave == NULL || home->leave(doc, root);
+}
+
+const char *tt_home_path(const struct tt_home *home, struct tt_arena *arena, struct tt_str path)
+{
+    struct tt_str rest = path, first;
+    const struct tt_home_word *word = home->words;
+    (void)tt_str_cut(&rest, '.', &first); /* no path is NULL */
+    while (word->here != NULL && !tt_str_eq_c(first, word->here)) {
+        word++;
+    }
+    return word->here != NULL ? tt_arena_printf(arena, "%s%.*s", word->stored,
+                                                TT_STR_ARG(tt_str_skip(path, first.len)))
+                              : tt_arena_strndup(arena, path.ptr, path.len);
+}

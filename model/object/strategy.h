@@ -1,0 +1,93 @@
+/* What is special about a kind: the one table that admission, authorisation, deletion and sealing
+ * ask, so that none of them knows a kind by its name. Most kinds, and all that are defined by
+ * users, have no row: their schema says everything.
+ *
+ * Layers above this one name their part of a row by a value of an enum and keep one function for
+ * each (api/admission/hooks.c, api/auth/agent.c).
+ * Ownership: static, immutable. Thread: any. Errors: as the functions say. */
+#ifndef MODEL_OBJECT_STRATEGY_H
+#define MODEL_OBJECT_STRATEGY_H
+
+#include "model/object/object.h"
+
+/* What is added to, and demanded of, an object that is created or changed; api/admission/hooks.c.
+ */
+enum tt_admission_hook {
+    TT_ADMIT_PLAIN = 0,  /* nothing beyond the schema */
+    TT_ADMIT_NAMESPACE,  /* finalizer, phase, name label */
+    TT_ADMIT_POD,        /* what it has of its ServiceAccount */
+    TT_ADMIT_JOB,        /* how it selects its pods */
+    TT_ADMIT_NODE,       /* an agent steers no pods with it */
+    TT_ADMIT_RIGHTS,     /* gives away only what its writer has */
+    TT_ADMIT_STACK,      /* makes only what its writer may make */
+    TT_ADMIT_DEFINITION, /* the finalizer that takes its objects along */
+    TT_ADMIT_PLACEMENT,  /* its writer may send things to sites */
+    TT_ADMIT_DELIVERY,   /* its status says when the site said it */
+    TT_ADMIT_SERVICE,    /* address and ports of its own */
+    TT_ADMIT_SECRET,     /* access keys: who may act as their ServiceAccount */
+    TT_ADMIT_INGRESS,    /* the default class */
+    TT_ADMIT_CLAIM,      /* likewise, and the finalizer that keeps it while pods use it */
+    TT_ADMIT_VOLUME,     /* the finalizer that keeps it while a claim has it */
+    TT_ADMIT_APPROVAL,   /* decided once, by an assignee */
+    TT_ADMIT_EXECUTION,  /* what needs nothing from outside ends at once */
+    TT_ADMIT_PROVIDER,   /* hands out only Secrets that its writer may read */
+    TT_ADMIT_MACHINE,    /* acts on objects only as its writer may */
+    TT_ADMIT_VERSION,    /* is what its StateMachine is now; stays while an alias leads to it */
+    TT_ADMIT_ALIAS,      /* leads to versions that are there */
+    TT_ADMIT_WEBHOOKS,   /* all of them together stay small enough to be read at once */
+    TT_ADMIT_SIGNING,    /* says who asks; decided and signed by who may */
+    TT_ADMIT_COUNT
+};
+/* What the agent of a node may do with objects of the kind; api/auth/agent.c. */
+enum tt_agent_right {
+    TT_AGENT_NOTHING = 0,
+    TT_AGENT_NODE,    /* its own */
+    TT_AGENT_LEASE,   /* its own */
+    TT_AGENT_PODS,    /* those bound to it */
+    TT_AGENT_NEEDED,  /* reads those that its pods name, for as long as they are there */
+    TT_AGENT_TOKENS,  /* for accounts of its pods */
+    TT_AGENT_EVENTS,  /* about itself and its pods */
+    TT_AGENT_VOLUMES, /* reads all of them, and says what became of those on its node */
+    TT_AGENT_READER,  /* reads all of them: what they say is no secret among nodes */
+    TT_AGENT_COUNT
+};
+
+/* What another cluster may do with objects of the kind; api/auth/site.c. */
+enum tt_site_right {
+    TT_SITE_NOTHING = 0,
+    TT_SITE_SELF,       /* reads the Site of its own name, and writes its status */
+    TT_SITE_DELIVERIES, /* the same with those in the namespace that is the site's */
+    TT_SITE_COUNT
+};
+/* The namespace of a site's Deliveries is this and the site's name. */
+#define TT_SITE_NAMESPACE "site-"
+
+struct tt_behaviour {
+    const char *group, *resource;     /* "" for the core group; plural */
+    enum tt_admission_hook admission; /* of creates and updates */
+    enum tt_agent_right agents;       /* of node agents */
+    enum tt_site_right sites;         /* of other clusters */
+    /* Stored encrypted, shown to no server, and deleted last with its namespace: whoever cleans up
+     * outside may need it. */
+    bool is_sealed;
+    bool has_tags; /* spec.tags is for people: metadata.generation does not count its changes */
+    const char *const *lasting; /* names that cannot be deleted, NULL at the end; NULL: none */
+    /* Whoever wants it gone: TT_ECONFLICT and why, while it is needed. NULL: it never is. */
+    int (*check_delete)(const struct tt_object *object, struct tt_err *err);
+    /* Graceful deletion: seconds it may take to end, 0 when nothing has to. asked < 0: its own
+     * default. NULL: it goes at once. */
+    int64_t (*grace_seconds)(const struct tt_object *object, int64_t asked);
+    /* Does anything but metadata.finalizers hold it? NULL: no. */
+    bool (*is_held)(const struct tt_object *object);
+    /* Its status when it is first marked as deleted; false: no room. NULL: stays. */
+    bool (*set_ending)(struct tt_object *object);
+    /* Older names of fields become the newer ones, so that merges meet; false: no room. NULL: those
+     * of a pod template, if it has one. */
+    bool (*fold)(yyjson_mut_doc *doc, yyjson_mut_val *root);
+};
+
+/* Never NULL: without a row, that of a kind with nothing special. */
+const struct tt_behaviour *tt_behaviour_of(struct tt_str group, struct tt_str resource);
+const struct tt_behaviour *tt_kind_behaviour(const struct tt_kind *kind);
+
+#endif

@@ -1,0 +1,500 @@
+/* One idea carries all of it: a value and a set of fields are trees of the same shape, so that each
+ * function walks two or three of them side by side. Lists with items of their own are walked by the
+ * items' keys, in the notation of the set. */
+#include "model/patch/field_set.h"
+
+enum { STEPS_MAX = 64 << 20, KEY_SIZE_MAX = 64 << 10, SHOWN_SIZE_MAX = 200 };
+
+struct item {
+    struct tt_str key;   /* as in sets; "" when it lacks one */
+    yyjson_mut_val *val; /* borrowed */
+};
+struct items {
+    struct item *at; /* in the arena; NULL while count is 0 */
+    size_t count;    /* of at */
+    size_t next;     /* where the next look-up begins: lists are mostly in the same order */
+};
+
+static struct tt_str text_of(yyjson_mut_val *val)
+{
+    return tt_json_mut_str_of(val);
+}
+
+/* ---- places ---- */
+
+static bool has_members(struct kinds_place at, yyjson_mut_val *val)
+{
+    bool is_atomic =
+        (at.field != NULL && at.field->atomic_map) || (at.type != NULL && at.type->is_atomic);
+    return yyjson_mut_is_obj(val) && !is_atomic;
+}
+
+static bool has_items(struct kinds_place at, yyjson_mut_val *val)
+{
+    return yyjson_mut_is_arr(val) && at.field != NULL && at.field->list_type != TT_LIST_ATOMIC;
+}
+
+static const struct tt_field *declared(struct kinds_place at, struct tt_str name)
+{
+    return at.type != NULL && at.type->kind == TT_TYPE_OBJECT ? tt_type_field(at.type, name) : NULL;
+}
+
+static struct kinds_place member_of(struct kinds_place at, struct tt_str name)
+{
+    const struct tt_field *field = declared(at, name);
+    if (field != NULL) {
+        return (struct kinds_place){field->type, field};
+    }
+    bool is_map = at.type != NULL && at.type->kind == TT_TYPE_MAP;
+    return (struct kinds_place){is_map ? at.type->item : NULL, NULL};
+}
+
+static struct kinds_place item_of(struct kinds_place at)
+{
+    return (struct kinds_place){at.type != NULL ? at.type->item : NULL, NULL};
+}
+
+/* Looking up each of `count` names among as many may take that many steps squared: one object may
+ * not hold up everybody else. */
+static bool afford(struct kinds_fields *ctx, size_t count)
+{
+    if (count > STEPS_MAX / (count + 1) || ctx->steps + count * count > STEPS_MAX) {
+        ctx->is_full = true;
+        return false;
+    }
+    ctx->steps += count * count;
+    return true;
+}
+
+/* ---- keys ---- */
+
+static struct tt_str keep_text(struct kinds_fields *ctx, const char *prefix, yyjson_mut_val *val)
+{
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, KEY_SIZE_MAX);
+    tt_buf_c(&buf, prefix);
+    if (val != NULL) {
+        tt_json_mut_write(&buf, val);
+    }
+    char *copy =
+        val != NULL && tt_buf_ok(&buf) ? tt_arena_strndup(ctx->arena, buf.ptr, buf.len) : NULL;
+    ctx->is_full = ctx->is_full || copy == NULL;
+    return copy != NULL ? tt_str(copy, buf.len) : TT_STR("");
+}
+
+/* The key that comes after `last` in order of names; NULL: that was the last one. */
+static const struct tt_str *next_key(const struct tt_field *field, const struct tt_str *last)
+{
+    const struct tt_str *next = NULL;
+    for (uint16_t i = 0; i < field->list_key_count; i++) {
+        const struct tt_str *key = &field->list_keys[i];
+        if ((last == NULL || tt_str_cmp(*key, *last) > 0) &&
+            (next == NULL || tt_str_cmp(*key, *next) < 0)) {
+            next = key;
+        }
+    }
+    return next;
+}
+
+/* An item without a key has the key's default, which is filled in only later. */
+static struct tt_str key_of(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *item)
+{
+    if (at.field->list_type == TT_LIST_SET) {
+        return keep_text(ctx, "v:", item);
+    }
+    yyjson_mut_val *keys = yyjson_mut_obj(ctx->doc);
+    const struct tt_str *name = NULL;
+    while ((name = next_key(at.field, name)) != NULL) {
+        yyjson_mut_val *val = tt_json_member(item, *name);
+        const struct tt_field *field = declared(item_of(at), *name);
+        if (val != NULL) {
+            val = tt_json_copy(ctx->doc, val);
+        } else if (field != NULL && field->default_value != NULL) {
+            val = yyjson_val_mut_copy(ctx->doc, field->default_value);
+        } else {
+            return TT_STR("");
+        }
+        if (val == NULL || !tt_json_put(ctx->doc, keys, *name, val)) {
+            ctx->is_full = true;
+        }
+    }
+    return keep_text(ctx, "k:", keys);
+}
+
+static struct items items_of(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *arr)
+{
+    struct items items = {.count = yyjson_mut_arr_size(arr)};
+    if (items.count == 0) {
+        return items;
+    }
+    items.at = afford(ctx, items.count) ? tt_arena_alloc(ctx->arena, items.count * sizeof *items.at)
+                                        : NULL;
+    if (items.at == NULL) {
+        ctx->is_full = true;
+        return (struct items){0};
+    }
+    size_t i, n;
+    yyjson_mut_val *item;
+    yyjson_mut_arr_foreach(arr, i, n, item)
+    {
+        items.at[i] = (struct item){key_of(ctx, at, item), item};
+    }
+    return items;
+}
+
+static struct item *find(struct items *items, struct tt_str key)
+{
+    for (size_t i = 0; key.len > 0 && i < items->count; i++) {
+        size_t place = (items->next + i) % items->count;
+        if (tt_str_eq(items->at[place].key, key)) {
+            items->next = place + 1;
+            return &items->at[place];
+        }
+    }
+    return NULL;
+}
+
+/* ---- sets ---- */
+
+static void put(struct kinds_fields *ctx, yyjson_mut_val *obj, struct tt_str name,
+                yyjson_mut_val *val)
+{
+    if (val == NULL || !tt_json_put(ctx->doc, obj, name, val)) {
+        ctx->is_full = true;
+    }
+}
+
+/* Appends without a look at what is there: names come from an object and are different. */
+static void add(struct kinds_fields *ctx, yyjson_mut_val *set, struct tt_str key,
+                yyjson_mut_val *below)
+{
+    yyjson_mut_val *name = yyjson_mut_strncpy(ctx->doc, key.ptr, key.len);
+    if (name == NULL || below == NULL || !yyjson_mut_obj_add(set, name, below)) {
+        ctx->is_full = true;
+    }
+}
+
+static void add_member(struct kinds_fields *ctx, yyjson_mut_val *set, struct tt_str name,
+                       yyjson_mut_val *below)
+{
+    const char *key = tt_arena_printf(ctx->arena, "f:%.*s", TT_STR_ARG(name));
+    if (key == NULL) {
+        ctx->is_full = true;
+        return;
+    }
+    add(ctx, set, tt_str(key, name.len + 2), below);
+}
+
+/* The field itself belongs to the set, too. */
+static void include(struct kinds_fields *ctx, yyjson_mut_val *set)
+{
+    if (yyjson_mut_obj_size(set) > 0) {
+        put(ctx, set, TT_STR("."), yyjson_mut_obj(ctx->doc));
+    }
+}
+
+static bool includes_itself(yyjson_mut_val *set)
+{
+    return set != NULL &&
+           (yyjson_mut_obj_size(set) == 0 || tt_json_member(set, TT_STR(".")) != NULL);
+}
+
+void kinds_fields_unite(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more)
+{
+    yyjson_mut_obj_iter mine = yyjson_mut_obj_iter_with(set);
+    size_t i, n;
+    yyjson_mut_val *key, *theirs;
+    yyjson_mut_obj_foreach(more, i, n, key, theirs)
+    {
+        struct tt_str name = text_of(key);
+        yyjson_mut_val *same = yyjson_mut_obj_iter_getn(&mine, name.ptr, name.len);
+        if (same == NULL) {
+            add(ctx, set, name, tt_json_copy(ctx->doc, theirs));
+            mine = yyjson_mut_obj_iter_with(set);
+            continue;
+        }
+        bool both = includes_itself(same) || includes_itself(theirs);
+        kinds_fields_unite(ctx, same, theirs);
+        if (both) {
+            include(ctx, same);
+        }
+    }
+}
+
+void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *theirs;
+    if (less == NULL) {
+        return;
+    }
+    yyjson_mut_obj_foreach(less, i, n, key, theirs)
+    {
+        struct tt_str name = text_of(key);
+        yyjson_mut_val *mine = tt_json_member(set, name);
+        if (yyjson_mut_obj_size(mine) > 0 && yyjson_mut_obj_size(theirs) > 0) {
+            kinds_fields_subtract(mine, theirs);
+            mine = yyjson_mut_obj_size(mine) > 0 ? NULL : mine;
+        } else if (!includes_itself(theirs)) {
+            mine = NULL; /* only fields below it go */
+        }
+        if (mine != NULL) {
+            (void)tt_json_remove(set, name); /* it is there */
+        }
+    }
+}
+
+/* ---- values to sets ---- */
+
+static yyjson_mut_val *fields_of_list(struct kinds_fields *ctx, struct kinds_place at,
+                                      yyjson_mut_val *list)
+{
+    struct items items = items_of(ctx, at, list);
+    yyjson_mut_val *set = yyjson_mut_obj(ctx->doc);
+    for (size_t i = 0; i < items.count && !ctx->is_full; i++) {
+        struct item *item = &items.at[i];
+        items.next = 0;
+        if (item->key.len == 0) {
+            ctx->fault = tt_arena_printf(ctx->arena, "an item of %.*s lacks a key of the list",
+                                         TT_STR_ARG(at.field->name));
+        } else if (find(&items, item->key) != item) {
+            ctx->fault =
+                tt_arena_printf(ctx->arena, "duplicate entries for key %.*s of %.*s",
+                                TT_STR_ARG(tt_str_head(tt_str_skip(item->key, 2), SHOWN_SIZE_MAX)),
+                                TT_STR_ARG(at.field->name));
+        } else {
+            yyjson_mut_val *below = kinds_fields_of(ctx, item_of(at), item->val);
+            include(ctx, below);
+            add(ctx, set, item->key, below);
+        }
+    }
+    return items.count > 0 ? set : NULL;
+}
+
+yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
+                                yyjson_mut_val *val)
+{
+    if (has_items(at, val)) {
+        return fields_of_list(ctx, at, val);
+    }
+    yyjson_mut_val *set = yyjson_mut_obj(ctx->doc);
+    ctx->is_full = ctx->is_full || set == NULL;
+    if (!has_members(at, val) || ctx->is_full || !afford(ctx, yyjson_mut_obj_size(val))) {
+        return set;
+    }
+    size_t i, n;
+    yyjson_mut_val *key, *member;
+    yyjson_mut_obj_foreach(val, i, n, key, member)
+    {
+        yyjson_mut_val *below = kinds_fields_of(ctx, member_of(at, text_of(key)), member);
+        if (below != NULL) {
+            if (declared(at, text_of(key)) == NULL) {
+                include(ctx, below);
+            }
+            add_member(ctx, set, text_of(key), below);
+        }
+    }
+    return set;
+}
+
+static yyjson_mut_val *differ_below(struct kinds_fields *ctx, struct kinds_place at,
+                                    yyjson_mut_val *const both[2], unsigned differences)
+{
+    if (both[0] != NULL) {
+        return kinds_fields_differ(ctx, at, both, differences);
+    }
+    return (differences & KINDS_ADDED) != 0 ? kinds_fields_of(ctx, at, both[1]) : NULL;
+}
+
+static void differ_lists(struct kinds_fields *ctx, struct kinds_place at,
+                         yyjson_mut_val *const was_now[2], unsigned differences,
+                         yyjson_mut_val *set)
+{
+    struct items was = items_of(ctx, at, was_now[0]);
+    struct items now = items_of(ctx, at, was_now[1]);
+    for (size_t i = 0; i < now.count && !ctx->is_full; i++) {
+        struct item *old = find(&was, now.at[i].key);
+        yyjson_mut_val *const both[2] = {old != NULL ? old->val : NULL, now.at[i].val};
+        yyjson_mut_val *below = differ_below(ctx, item_of(at), both, differences);
+        if (below != NULL && old == NULL) {
+            include(ctx, below);
+        }
+        if (below != NULL && now.at[i].key.len > 0) {
+            put(ctx, set, now.at[i].key, below);
+        }
+    }
+}
+
+static void differ_members(struct kinds_fields *ctx, struct kinds_place at,
+                           yyjson_mut_val *const was_now[2], unsigned differences,
+                           yyjson_mut_val *set)
+{
+    yyjson_mut_obj_iter was = yyjson_mut_obj_iter_with(was_now[0]);
+    size_t i, n;
+    yyjson_mut_val *key, *now;
+    yyjson_mut_obj_foreach(was_now[1], i, n, key, now)
+    {
+        struct tt_str name = text_of(key);
+        yyjson_mut_val *const both[2] = {yyjson_mut_obj_iter_getn(&was, name.ptr, name.len), now};
+        yyjson_mut_val *below = differ_below(ctx, member_of(at, name), both, differences);
+        if (below != NULL) {
+            add_member(ctx, set, name, below);
+        }
+    }
+}
+
+yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place at,
+                                    yyjson_mut_val *const was_now[2], unsigned differences)
+{
+    yyjson_mut_val *set = yyjson_mut_obj(ctx->doc);
+    ctx->is_full = ctx->is_full || set == NULL;
+    if (ctx->is_full) {
+        return NULL;
+    }
+    if (has_members(at, was_now[0]) && has_members(at, was_now[1])) {
+        if (afford(ctx, yyjson_mut_obj_size(was_now[1]))) {
+            differ_members(ctx, at, was_now, differences, set);
+        }
+    } else if (has_items(at, was_now[0]) && has_items(at, was_now[1])) {
+        differ_lists(ctx, at, was_now, differences, set);
+    } else {
+        bool has_changed =
+            (differences & KINDS_CHANGED) != 0 && !tt_json_equal(was_now[0], was_now[1]);
+        return has_changed ? set : NULL;
+    }
+    return yyjson_mut_obj_size(set) > 0 ? set : NULL;
+}
+
+/* ---- merging ---- */
+
+static yyjson_mut_val *merged(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
+                              yyjson_mut_val *wish);
+
+static void append(struct kinds_fields *ctx, yyjson_mut_val *arr, yyjson_mut_val *val)
+{
+    if (val == NULL || !yyjson_mut_arr_append(arr, val)) {
+        ctx->is_full = true;
+    }
+}
+
+/* The wish's items in its order, at the places where its items stood; others stay where they are,
+ * so that two who apply in turns do not move each other's. */
+static yyjson_mut_val *merge_lists(struct kinds_fields *ctx, struct kinds_place at,
+                                   yyjson_mut_val *live, yyjson_mut_val *wish)
+{
+    struct items old = items_of(ctx, at, live);
+    struct items wished = items_of(ctx, at, wish);
+    yyjson_mut_val *result = yyjson_mut_arr(ctx->doc);
+    struct items slots = wished;
+    size_t taken = 0;
+    for (size_t i = 0; i < old.count + wished.count && !ctx->is_full; i++) {
+        bool is_slot = i >= old.count || find(&slots, old.at[i].key) != NULL;
+        if (is_slot && taken < wished.count) {
+            const struct item *item = &wished.at[taken++];
+            struct item *same = find(&old, item->key);
+            append(ctx, result,
+                   same != NULL
+                       ? merged(ctx, item_of(at), tt_json_copy(ctx->doc, same->val), item->val)
+                       : tt_json_copy(ctx->doc, item->val));
+        } else if (i < old.count) {
+            append(ctx, result, tt_json_copy(ctx->doc, old.at[i].val));
+        }
+    }
+    return result;
+}
+
+/* live or what takes its place. */
+static yyjson_mut_val *merged(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
+                              yyjson_mut_val *wish)
+{
+    if (has_members(at, live) && has_members(at, wish)) {
+        kinds_fields_merge(ctx, at, live, wish);
+        return live;
+    }
+    if (has_items(at, live) && has_items(at, wish)) {
+        return merge_lists(ctx, at, live, wish);
+    }
+    return tt_json_equal(live, wish) ? live : tt_json_copy(ctx->doc, wish);
+}
+
+void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
+                        yyjson_mut_val *wish)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *val;
+    yyjson_mut_obj_foreach(wish, i, n, key, val)
+    {
+        struct tt_str name = text_of(key);
+        yyjson_mut_val *is = tt_json_member(live, name);
+        yyjson_mut_val *becomes =
+            is != NULL ? merged(ctx, member_of(at, name), is, val) : tt_json_copy(ctx->doc, val);
+        if (becomes != is || becomes == NULL) {
+            put(ctx, live, name, becomes);
+        }
+    }
+}
+
+/* ---- pruning ---- */
+
+static void prune_list(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
+                       yyjson_mut_val *const dropped_kept[2])
+{
+    struct items items = items_of(ctx, at, live);
+    yyjson_mut_arr_clear(live);
+    for (size_t i = 0; i < items.count; i++) {
+        struct tt_str key = items.at[i].key;
+        yyjson_mut_val *const both[2] = {tt_json_member(dropped_kept[0], key),
+                                         tt_json_member(dropped_kept[1], key)};
+        /* An item stays while somebody has named it: some of its fields alone would be no item. */
+        if (both[0] == NULL || !includes_itself(both[0]) || includes_itself(both[1])) {
+            kinds_fields_prune(ctx, item_of(at), items.at[i].val, both);
+            append(ctx, live, items.at[i].val);
+        }
+    }
+}
+
+/* Nobody names anything in it any more: what defaults put there goes with it. Entries of their own
+ * (labels, finalizers) go one by one, as the control plane has some; so do the parts of an object.
+ */
+static bool goes_whole(struct kinds_place parent, struct kinds_place at, yyjson_mut_val *val)
+{
+    bool is_part = parent.field == NULL && declared(parent, TT_STR("metadata")) != NULL;
+    bool is_map = has_members(at, val) && (at.type == NULL || at.type->kind != TT_TYPE_OBJECT);
+    return !is_part && !is_map && !has_items(at, val);
+}
+
+static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
+                          yyjson_mut_val *const dropped_kept[2])
+{
+    size_t i, n;
+    yyjson_mut_val *key, *dropped;
+    yyjson_mut_obj_foreach(dropped_kept[0], i, n, key, dropped)
+    {
+        struct tt_str name = tt_str_skip(text_of(key), 2);
+        yyjson_mut_val *const both[2] = {dropped, tt_json_member(dropped_kept[1], text_of(key))};
+        if (!tt_str_starts(text_of(key), TT_STR("f:"))) {
+            continue; /* "." */
+        }
+        yyjson_mut_val *val = tt_json_member(live, name);
+        bool is_whole = both[1] == NULL && goes_whole(at, member_of(at, name), val);
+        if (!is_whole) {
+            kinds_fields_prune(ctx, member_of(at, name), val, both);
+        }
+        if (is_whole || (both[1] == NULL && yyjson_mut_get_len(val) == 0)) {
+            (void)tt_json_remove(live, name); /* it may have gone already */
+        }
+    }
+}
+
+void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
+                        yyjson_mut_val *const dropped_kept[2])
+{
+    if (dropped_kept[0] == NULL || ctx->is_full) {
+        return;
+    }
+    if (has_items(at, live)) {
+        prune_list(ctx, at, live, dropped_kept);
+    } else if (has_members(at, live)) {
+        prune_members(ctx, at, live, dropped_kept);
+    }
+}

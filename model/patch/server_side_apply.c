@@ -1,0 +1,495 @@
+/* Applying, in the order of tt_managed_apply:
+ *
+ *   merge     the configuration into a copy of what is stored
+ *   conflicts fields that thereby changed and that others own: refused, or taken with force
+ *   prune     fields that the manager applied last time and not now, unless others own them
+ *   record    the configuration's fields are the manager's; nobody owns what is gone
+ * Failure: nothing of it is kept; callers apply to copies. */
+#include "model/patch/server_side_apply.h"
+
+#include "base/clock.h"
+#include "model/patch/field_set.h"
+
+enum { MESSAGE_SIZE_MAX = 16 << 10, ENTRIES_MAX = 64 };
+_Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_MAX, "all fit");
+
+#define FIRST_MANAGER  "before-first-apply"
+#define OTHER_MANAGERS "ancient-changes"
+
+/* What identifies an object or is the server's to say belongs to nobody. */
+static const char *const unowned[] = {"f:name",
+                                      "f:namespace",
+                                      "f:generateName",
+                                      "f:uid",
+                                      "f:resourceVersion",
+                                      "f:generation",
+                                      "f:selfLink",
+                                      "f:creationTimestamp",
+                                      "f:deletionTimestamp",
+                                      "f:managedFields",
+                                      "f:deletionGracePeriodSeconds"};
+
+/* One object while its owners are looked after. */
+struct owners {
+    struct kinds_fields ctx;          /* makes new values in the object's document */
+    const struct tt_kind *kind;       /* of the object */
+    const struct tt_manager *manager; /* who writes */
+    yyjson_mut_val *managed;          /* the entries; changed in place */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(
+        err, TT_ETOOLARGE,
+        "the object has too many fields for metadata.managedFields to say who owns them");
+}
+
+yyjson_mut_val *tt_managed_get(const struct tt_object *object)
+{
+    return tt_json_mut_get(object->root, "metadata.managedFields");
+}
+
+int tt_managed_set(struct tt_object *object, yyjson_mut_val *managed, struct tt_err *err)
+{
+    if (yyjson_mut_arr_size(managed) == 0) {
+        (void)tt_json_remove_path(object->root, "metadata.managedFields"); /* absent is fine */
+        return TT_OK;
+    }
+    return tt_json_set(object->doc, object->root, "metadata.managedFields", managed) ? TT_OK
+                                                                                     : no_room(err);
+}
+
+bool tt_managed_equal(const struct tt_object *a, const struct tt_object *b)
+{
+    yyjson_mut_val *first = tt_managed_get(a);
+    yyjson_mut_val *second = tt_managed_get(b);
+    return first == NULL || second == NULL ? first == second : tt_json_equal(first, second);
+}
+
+static struct owners owners_of(const struct tt_object *object, yyjson_mut_val *managed,
+                               const struct tt_manager *manager)
+{
+    struct owners o = {.ctx = {.doc = object->doc, .arena = object->arena},
+                       .kind = object->kind,
+                       .manager = manager};
+    o.managed = managed != NULL ? tt_json_copy(object->doc, managed) : yyjson_mut_arr(object->doc);
+    o.ctx.is_full = o.managed == NULL;
+    TT_ASSERT(manager->name.len > 0);
+    return o;
+}
+
+static struct kinds_place root_of(const struct owners *o)
+{
+    return (struct kinds_place){o->kind->type, NULL};
+}
+
+/* The set without what nobody owns; NULL: nothing is left of it. */
+static yyjson_mut_val *ownable(const struct tt_kind *kind, yyjson_mut_val *set)
+{
+    yyjson_mut_val *metadata = tt_json_member(set, TT_STR("f:metadata"));
+    for (size_t i = 0; i < sizeof unowned / sizeof unowned[0]; i++) {
+        (void)tt_json_remove(metadata, tt_str_c(unowned[i])); /* absent is fine, here and below */
+    }
+    if (yyjson_mut_obj_size(metadata) == 0) {
+        (void)tt_json_remove(set, TT_STR("f:metadata"));
+    }
+    (void)tt_json_remove(set, TT_STR("f:kind"));
+    (void)tt_json_remove(set, TT_STR("f:apiVersion"));
+    if (kind->has_status) {
+        (void)tt_json_remove(set, TT_STR("f:status"));
+    }
+    return yyjson_mut_obj_size(set) > 0 ? set : NULL;
+}
+
+/* What `now` has that `was` has not, or has differently. */
+static yyjson_mut_val *differences(struct owners *o, yyjson_mut_val *was, yyjson_mut_val *now,
+                                   unsigned kinds)
+{
+    yyjson_mut_val *const was_now[2] = {was, now};
+    return ownable(o->kind, kinds_fields_differ(&o->ctx, root_of(o), was_now, kinds));
+}
+
+/* ---- entries ---- */
+
+static yyjson_mut_val *fields_in(yyjson_mut_val *entry)
+{
+    return tt_json_member(entry, TT_STR("fieldsV1"));
+}
+
+static yyjson_mut_val *find_entry(const struct owners *o, struct tt_str manager,
+                                  const char *operation)
+{
+    size_t i, n;
+    yyjson_mut_val *entry;
+    yyjson_mut_arr_foreach(o->managed, i, n, entry)
+    {
+        if (tt_str_eq(tt_json_mut_get_str(entry, "manager"), manager) &&
+            tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), operation) &&
+            tt_json_mut_get_str(entry, "subresource").len == 0) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+static size_t count_of(const struct owners *o, const char *operation)
+{
+    size_t i, n, count = 0;
+    yyjson_mut_val *entry;
+    yyjson_mut_arr_foreach(o->managed, i, n, entry)
+    {
+        count += tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), operation);
+    }
+    return count;
+}
+
+/* The manager owns these fields from now on; an entry that says so already keeps its time. */
+static void record(struct owners *o, struct tt_str manager, const char *operation,
+                   yyjson_mut_val *fields)
+{
+    yyjson_mut_val *entry = find_entry(o, manager, operation);
+    if (o->ctx.is_full || (entry != NULL && tt_json_equal(fields_in(entry), fields))) {
+        return;
+    }
+    char now[TT_TIME_TEXT_SIZE];
+    size_t len = tt_time_format(o->manager->now_ms, now);
+    if (entry == NULL) {
+        entry = yyjson_mut_arr_add_obj(o->ctx.doc, o->managed);
+    }
+    yyjson_mut_doc *doc = o->ctx.doc;
+    bool ok = entry != NULL && tt_json_put_str(doc, entry, TT_STR("manager"), manager) &&
+              tt_json_put_str(doc, entry, TT_STR("operation"), tt_str_c(operation)) &&
+              tt_json_put_str(doc, entry, TT_STR("apiVersion"), o->kind->api_version) &&
+              tt_json_put_str(doc, entry, TT_STR("time"), tt_str(now, len)) &&
+              tt_json_put_str(doc, entry, TT_STR("fieldsType"), TT_STR("FieldsV1")) &&
+              tt_json_put(doc, entry, TT_STR("fieldsV1"), fields);
+    o->ctx.is_full = !ok;
+}
+
+/* All but one entry (NULL: all) lose these fields. */
+static void lose(struct owners *o, yyjson_mut_val *fields, const yyjson_mut_val *but)
+{
+    size_t i, n;
+    yyjson_mut_val *entry;
+    yyjson_mut_arr_foreach(o->managed, i, n, entry)
+    {
+        if (entry != but) {
+            kinds_fields_subtract(fields_in(entry), fields);
+        }
+    }
+}
+
+static int finish(struct owners *o, struct tt_object *object, struct tt_err *err)
+{
+    size_t i = 0;
+    yyjson_mut_val *entry;
+    while ((entry = yyjson_mut_arr_get(o->managed, i)) != NULL) {
+        if (yyjson_mut_obj_size(fields_in(entry)) == 0) {
+            (void)yyjson_mut_arr_remove(o->managed, i); /* it owns nothing any more */
+        } else {
+            i++;
+        }
+    }
+    return o->ctx.is_full ? no_room(err) : tt_managed_set(object, o->managed, err);
+}
+
+/* ---- conflicts ---- */
+
+/* ".name", `[name="web"]`, `[="x"]` behind the path. */
+static struct tt_str step_below(struct tt_arena *arena, struct tt_str path, struct tt_str key)
+{
+    struct tt_str rest = tt_str_skip(key, key.len < 2 ? key.len : 2);
+    yyjson_mut_doc *doc = NULL;
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, MESSAGE_SIZE_MAX);
+    tt_buf_str(&buf, path);
+    if (tt_str_starts(key, TT_STR("f:"))) {
+        tt_buf_char(&buf, '.');
+        tt_buf_str(&buf, rest);
+    } else if (tt_str_starts(key, TT_STR("k:")) &&
+               tt_json_parse(arena, rest, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) == TT_OK) {
+        size_t i, n;
+        yyjson_mut_val *name, *val;
+        yyjson_mut_obj_foreach(yyjson_mut_doc_get_root(doc), i, n, name, val)
+        {
+            tt_buf_char(&buf, i > 0 ? ',' : '[');
+            tt_buf_str(&buf, tt_json_mut_str_of(name));
+            tt_buf_char(&buf, '=');
+            tt_json_mut_write(&buf, val);
+        }
+        tt_buf_char(&buf, ']');
+    } else {
+        tt_buf_printf(&buf, "[=%.*s]", TT_STR_ARG(rest));
+    }
+    const char *copy = tt_buf_ok(&buf) ? tt_arena_strndup(arena, buf.ptr, buf.len) : NULL;
+    return copy != NULL ? tt_str(copy, buf.len) : path;
+}
+
+/* One conflict for each field that changed and is owned. */
+static void compare(struct tt_issues *conflicts, yyjson_mut_val *entry,
+                    yyjson_mut_val *const changed_owned[2], struct tt_str path)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *changed;
+    yyjson_mut_obj_foreach(changed_owned[0], i, n, key, changed)
+    {
+        yyjson_mut_val *const both[2] = {changed,
+                                         tt_json_member(changed_owned[1], tt_json_mut_str_of(key))};
+        if (both[1] == NULL) {
+            continue;
+        }
+        struct tt_str field = step_below(conflicts->arena, path, tt_json_mut_str_of(key));
+        if (yyjson_mut_obj_size(changed) > 0) {
+            compare(conflicts, entry, both, field);
+            continue;
+        }
+        bool applies = tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), "Apply");
+        struct tt_str version = applies ? TT_STR("") : tt_json_mut_get_str(entry, "apiVersion");
+        tt_issues_add(conflicts, TT_ISSUE_MANAGER, field, "conflict with \"%.*s\"%s%.*s",
+                      TT_STR_ARG(tt_json_mut_get_str(entry, "manager")), applies ? "" : " using ",
+                      TT_STR_ARG(version));
+    }
+}
+
+/* As kubectl shows it: the fields below the manager that owns them. */
+static struct tt_str conflict_message(const struct tt_issues *conflicts)
+{
+    const struct tt_issue *items = conflicts->items;
+    size_t total = tt_issues_total(conflicts);
+    if (conflicts->count == 0) {
+        return TT_STR("Apply failed with conflicts");
+    }
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, MESSAGE_SIZE_MAX * TT_ISSUES_MAX);
+    if (total == 1) {
+        tt_buf_printf(&buf, "Apply failed with 1 conflict: %.*s: %.*s",
+                      TT_STR_ARG(items[0].message), TT_STR_ARG(items[0].field));
+    } else {
+        tt_buf_printf(&buf, "Apply failed with %zu conflicts: ", total);
+    }
+    for (size_t i = 0; total > 1 && i < conflicts->count; i++) {
+        if (i == 0 || !tt_str_eq(items[i].message, items[i - 1].message)) {
+            struct tt_str who = tt_str_skip(items[i].message, sizeof "conflict" - 1);
+            tt_buf_printf(&buf, "%sconflicts%.*s:", i > 0 ? "\n" : "", TT_STR_ARG(who));
+        }
+        tt_buf_printf(&buf, "\n- %.*s", TT_STR_ARG(items[i].field));
+    }
+    if (conflicts->dropped > 0) {
+        tt_buf_printf(&buf, "\nand %zu more", conflicts->dropped);
+    }
+    const char *copy =
+        tt_buf_ok(&buf) ? tt_arena_strndup(conflicts->arena, buf.ptr, buf.len) : NULL;
+    return copy != NULL ? tt_str(copy, buf.len) : TT_STR("Apply failed with conflicts");
+}
+
+static int settle_conflicts(struct owners *o, const yyjson_mut_val *own, yyjson_mut_val *changed,
+                            struct tt_issues *ret_conflicts, struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_mut_val *entry;
+    if (changed == NULL) {
+        return TT_OK;
+    }
+    if (o->manager->force) {
+        lose(o, changed, own);
+        return TT_OK;
+    }
+    yyjson_mut_arr_foreach(o->managed, i, n, entry)
+    {
+        yyjson_mut_val *const both[2] = {changed, fields_in(entry)};
+        if (entry != own) {
+            compare(ret_conflicts, entry, both, TT_STR(""));
+        }
+    }
+    if (tt_issues_total(ret_conflicts) == 0) {
+        return TT_OK;
+    }
+    ret_conflicts->refusal = conflict_message(ret_conflicts);
+    return TT_FAIL(err, TT_ECONFLICT, "%.*s", TT_STR_ARG(ret_conflicts->refusal));
+}
+
+/* ---- applying ---- */
+
+/* The fields of a configuration, without those it cannot set. */
+static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_val **ret_fields,
+                       struct tt_err *err)
+{
+    if (yyjson_mut_arr_size(tt_managed_get(config)) > 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "metadata.managedFields must be nil");
+    }
+    if (config->kind->has_status) {
+        (void)tt_json_remove(config->root, TT_STR("status")); /* absent is fine */
+    }
+    *ret_fields = ownable(o->kind, kinds_fields_of(&o->ctx, root_of(o), config->root));
+    if (o->ctx.fault != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "failed to create typed patch object: %s",
+                       o->ctx.fault);
+    }
+    return o->ctx.is_full ? no_room(err) : TT_OK;
+}
+
+/* Before the first apply nobody kept the owners: all that is there belongs to one manager, which no
+ * client is. */
+static void record_first(struct owners *o, yyjson_mut_val *root)
+{
+    yyjson_mut_val *fields = ownable(o->kind, kinds_fields_of(&o->ctx, root_of(o), root));
+    if (yyjson_mut_arr_size(o->managed) == 0 && fields != NULL) {
+        record(o, TT_STR(FIRST_MANAGER), "Update", fields);
+    }
+}
+
+static void prune(struct owners *o, yyjson_mut_val *root, const yyjson_mut_val *own,
+                  yyjson_mut_val *fields)
+{
+    yyjson_mut_val *kept = fields != NULL ? tt_json_copy(o->ctx.doc, fields) : NULL;
+    kept = kept != NULL ? kept : yyjson_mut_obj(o->ctx.doc);
+    size_t i, n;
+    yyjson_mut_val *entry, *last = NULL;
+    yyjson_mut_arr_foreach(o->managed, i, n, entry)
+    {
+        if (entry == own) {
+            last = fields_in(entry);
+        } else {
+            kinds_fields_unite(&o->ctx, kept, fields_in(entry));
+        }
+    }
+    yyjson_mut_val *const dropped_kept[2] = {last, kept};
+    kinds_fields_prune(&o->ctx, root_of(o), root, dropped_kept);
+}
+
+int tt_managed_apply(struct tt_object *object, struct tt_object *config,
+                     const struct tt_manager *manager, struct tt_issues *ret_conflicts,
+                     struct tt_err *err)
+{
+    TT_ASSERT(object->kind == config->kind);
+    struct owners o = owners_of(object, tt_managed_get(object), manager);
+    yyjson_mut_val *fields = NULL;
+    int r = o.ctx.is_full ? no_room(err) : read_config(&o, config, &fields, err);
+    if (r < 0) {
+        return r;
+    }
+    record_first(&o, object->root);
+    yyjson_mut_val *own = find_entry(&o, manager->name, "Apply");
+    if (own == NULL && count_of(&o, "Apply") >= TT_MANAGED_APPLIERS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "%d managers apply this object already",
+                       TT_MANAGED_APPLIERS_MAX);
+    }
+    yyjson_mut_val *old = tt_json_copy(object->doc, object->root);
+    if (old == NULL) {
+        return no_room(err);
+    }
+    kinds_fields_merge(&o.ctx, root_of(&o), object->root, config->root);
+    r = settle_conflicts(&o, own, differences(&o, old, object->root, KINDS_CHANGED), ret_conflicts,
+                         err);
+    if (r < 0) {
+        return r;
+    }
+    prune(&o, object->root, own, fields);
+    yyjson_mut_val *gone = differences(&o, object->root, old, KINDS_ADDED);
+    lose(&o, gone, own);
+    record(&o, manager->name, "Apply", fields != NULL ? fields : yyjson_mut_obj(object->doc));
+    return finish(&o, object, err);
+}
+
+int tt_managed_create(struct tt_object *config, const struct tt_manager *manager,
+                      struct tt_err *err)
+{
+    struct owners o = owners_of(config, NULL, manager);
+    yyjson_mut_val *fields = NULL;
+    int r = o.ctx.is_full ? no_room(err) : read_config(&o, config, &fields, err);
+    if (r == TT_OK && fields != NULL) {
+        record(&o, manager->name, "Apply", fields);
+    }
+    return r < 0 ? r : finish(&o, config, err);
+}
+
+/* ---- other writes ---- */
+
+static bool is_set(yyjson_mut_val *val)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *below;
+    if (!yyjson_mut_is_obj(val)) {
+        return false;
+    }
+    yyjson_mut_obj_foreach(val, i, n, key, below)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (!(tt_str_eq_c(name, ".") || (name.len >= 2 && name.ptr[1] == ':')) || !is_set(below)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int check_claimed(yyjson_mut_val *claimed, struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_mut_val *entry;
+    bool ok = yyjson_mut_arr_size(claimed) <= ENTRIES_MAX;
+    yyjson_mut_arr_foreach(claimed, i, n, entry)
+    {
+        struct tt_str operation = tt_json_mut_get_str(entry, "operation");
+        ok = ok && is_set(fields_in(entry)) &&
+             tt_json_mut_get_str(entry, "manager").len <= TT_MANAGER_SIZE_MAX &&
+             (tt_str_eq_c(operation, "Apply") || tt_str_eq_c(operation, "Update"));
+    }
+    return ok ? TT_OK
+              : TT_FAIL(err, TT_EINVALID,
+                        "metadata.managedFields: Invalid value: at most %d entries, each with an "
+                        "operation (Apply or Update), a manager of at most %d bytes and fieldsV1",
+                        ENTRIES_MAX, TT_MANAGER_SIZE_MAX);
+}
+
+/* An empty list, or one with an empty entry: how clients ask to forget the owners. */
+static bool is_reset(yyjson_mut_val *claimed)
+{
+    return yyjson_mut_arr_size(claimed) == 0 ||
+           (yyjson_mut_arr_size(claimed) == 1 &&
+            yyjson_mut_obj_size(yyjson_mut_arr_get_first(claimed)) == 0);
+}
+
+static void record_update(struct owners *o, yyjson_mut_val *written)
+{
+    struct tt_str name = o->manager->name;
+    yyjson_mut_val *own = find_entry(o, name, "Update");
+    if (own == NULL && count_of(o, "Update") >= TT_MANAGED_UPDATERS_MAX) {
+        name = TT_STR(OTHER_MANAGERS);
+        own = find_entry(o, name, "Update");
+    }
+    lose(o, written, own);
+    yyjson_mut_val *all = own != NULL ? tt_json_copy(o->ctx.doc, fields_in(own)) : written;
+    if (all != NULL && all != written) {
+        kinds_fields_unite(&o->ctx, all, written);
+    }
+    record(o, name, "Update", all);
+}
+
+int tt_managed_update(struct tt_object *object, const struct tt_object *old,
+                      yyjson_mut_val *claimed, const struct tt_manager *manager, struct tt_err *err)
+{
+    yyjson_mut_val *managed = tt_managed_get(old);
+    if (managed == NULL) {
+        return TT_OK;
+    }
+    if (yyjson_mut_is_arr(claimed) && !tt_json_equal(claimed, managed)) {
+        if (is_reset(claimed)) {
+            return tt_managed_set(object, NULL, err);
+        }
+        int r = check_claimed(claimed, err);
+        if (r < 0) {
+            return r;
+        }
+        managed = claimed;
+    }
+    struct owners o = owners_of(object, managed, manager);
+    if (o.ctx.is_full) {
+        return no_room(err);
+    }
+    yyjson_mut_val *written = differences(&o, old->root, object->root, KINDS_CHANGED | KINDS_ADDED);
+    lose(&o, differences(&o, object->root, old->root, KINDS_ADDED), NULL);
+    if (written != NULL) {
+        record_update(&o, written);
+    }
+    return finish(&o, object, err);
+}

@@ -1,0 +1,504 @@
+/* Snapshots of kinds.
+ *
+ * A snapshot is a sorted array of kinds and the units that own them. Readers take a reference under
+ * a lock that is held for two instructions; after that they read without any. define builds the
+ * next snapshot beside the current one and swaps the pointer; the old one lives until its last
+ * reader lets go. Units: one holds the built-in schemas and is part of each snapshot, because the
+ * types of the others refer to its types; each definition has one of its own, which later snapshots
+ * share while its row stays the same. Failure modes: a definition that is wrong, too large or wants
+ * a name that is taken is remembered with the reason and has no kinds. */
+#include "model/schema/registry.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/large.h"
+#include "model/crd/crd.h"
+#include "model/schema/builtin.h"
+#include "model/schema/load.h"
+
+/* One kind and where it comes from. */
+struct entry {
+    const struct tt_kind *kind; /* in the unit's arena */
+    struct kinds_unit *unit;    /* counted once per entry and once more for unit 0 */
+};
+/* What became of a definition. */
+struct defined {
+    char *name;              /* owned; NUL-terminated */
+    uint64_t revision;       /* of its row */
+    struct kinds_unit *unit; /* a reference; NULL: it could not be read */
+    char problem[256];       /* why it is not served; "": it is */
+};
+struct tt_kinds {
+    struct tt_registry *registry; /* whose lock guards refs */
+    uint32_t refs;                /* of readers, and one while it is current */
+    uint64_t generation;          /* from 1, one more with each that is published */
+    size_t count;                 /* of entries */
+    struct kinds_unit *builtin;   /* holds one reference */
+    struct defined *defined;      /* owned; as they were given */
+    size_t defined_count;         /* of defined */
+    struct entry entries[];       /* by group, version, plural */
+};
+struct tt_registry {
+    pthread_mutex_t lock;        /* current, and all reference counts */
+    uint32_t refs;               /* the owner and each snapshot */
+    struct tt_kinds *current;    /* one reference; NULL only while it is freed */
+    _Atomic uint64_t generation; /* of current: told without the lock */
+    _Atomic uint64_t revision;   /* of the newest define, likewise */
+};
+
+/* "v2beta1": 2, beta, 1. Others are not of this form. */
+struct version {
+    unsigned stage;        /* 3: stable, 2: beta, 1: alpha, 0: of another form */
+    uint64_t major, minor; /* the numbers; minor 0: none */
+};
+
+static struct version version_of(struct tt_str text)
+{
+    struct version version = {0};
+    struct tt_str rest = tt_str_skip(text, 1);
+    size_t digits = 0;
+    while (digits < rest.len && rest.ptr[digits] >= '0' && rest.ptr[digits] <= '9') {
+        digits++;
+    }
+    struct tt_str stage = tt_str_skip(rest, digits);
+    if (!tt_str_starts(text, TT_STR("v")) ||
+        !tt_str_to_u64(tt_str_head(rest, digits), &version.major)) {
+        return version;
+    }
+    bool is_beta = tt_str_starts(stage, TT_STR("beta"));
+    if (stage.len == 0) {
+        version.stage = 3;
+    } else if ((is_beta || tt_str_starts(stage, TT_STR("alpha"))) &&
+               tt_str_to_u64(tt_str_skip(stage, is_beta ? 4 : 5), &version.minor)) {
+        version.stage = is_beta ? 2 : 1;
+    }
+    return version;
+}
+
+/* What clients prefer comes first: stable ones, then the newest. */
+static int cmp_version(struct tt_str left, struct tt_str right)
+{
+    const struct version a = version_of(left), b = version_of(right);
+    if (a.stage != b.stage) {
+        return a.stage > b.stage ? -1 : 1;
+    }
+    if (a.stage > 0 && a.major != b.major) {
+        return a.major > b.major ? -1 : 1;
+    }
+    if (a.stage > 0 && a.minor != b.minor) {
+        return a.minor > b.minor ? -1 : 1;
+    }
+    return tt_str_cmp(left, right);
+}
+
+static int cmp_kind(const struct tt_kind *a, const struct tt_kind *b)
+{
+    int c = tt_str_cmp(a->group, b->group);
+    c = c != 0 ? c : cmp_version(a->version, b->version);
+    return c != 0 ? c : tt_str_cmp(a->plural, b->plural);
+}
+
+static int cmp_entry(const void *a, const void *b)
+{
+    const struct entry *x = a, *y = b;
+    return cmp_kind(x->kind, y->kind);
+}
+
+/* With the lock held. */
+static void unit_drop(struct kinds_unit *unit)
+{
+    TT_ASSERT(unit->refs > 0);
+    if (--unit->refs == 0) {
+        kinds_unit_free(unit);
+    }
+}
+
+static struct tt_kinds *snapshot_new(struct tt_registry *registry, struct kinds_unit *builtin,
+                                     size_t count)
+{
+    struct tt_kinds *kinds = tt_xcalloc(1, sizeof *kinds + count * sizeof(struct entry));
+    kinds->registry = registry;
+    kinds->refs = 1;
+    kinds->builtin = builtin;
+    builtin->refs++;
+    registry->refs++;
+    return kinds;
+}
+
+static void snapshot_push(struct tt_kinds *kinds, const struct tt_kind *kind,
+                          struct kinds_unit *unit)
+{
+    kinds->entries[kinds->count++] = (struct entry){kind, unit};
+    unit->refs++;
+}
+
+/* With the lock held; true: the registry itself is to be freed. */
+static bool snapshot_drop(struct tt_kinds *kinds)
+{
+    TT_ASSERT(kinds->refs > 0);
+    if (--kinds->refs > 0) {
+        return false;
+    }
+    for (size_t i = 0; i < kinds->count; i++) {
+        unit_drop(kinds->entries[i].unit);
+    }
+    for (size_t i = 0; i < kinds->defined_count; i++) {
+        if (kinds->defined[i].unit != NULL) {
+            unit_drop(kinds->defined[i].unit);
+        }
+        tt_free(kinds->defined[i].name);
+    }
+    tt_free(kinds->defined);
+    unit_drop(kinds->builtin);
+    bool last = --kinds->registry->refs == 0;
+    tt_free(kinds);
+    return last;
+}
+
+static void registry_destroy(struct tt_registry *registry)
+{
+    (void)pthread_mutex_destroy(&registry->lock); /* unlocked by construction */
+    tt_free(registry);
+}
+
+int tt_registry_new(struct tt_registry **ret_registry, struct tt_err *err)
+{
+    int r = kinds_registry_of(kinds_builtin, kinds_builtin_count, ret_registry, err);
+    tt_large_give_back(); /* the parsed files are more than what is left of them */
+    return r;
+}
+
+int kinds_registry_of(const struct kinds_builtin *files, size_t count,
+                      struct tt_registry **ret_registry, struct tt_err *err)
+{
+    TT_AUTO_FREE struct kinds_source *sources = tt_xcalloc(count, sizeof *sources);
+    for (size_t i = 0; i < count; i++) {
+        const char *text = (const char *)files[i].bytes;
+        sources[i] = (struct kinds_source){files[i].file, tt_str(text, files[i].size)};
+    }
+    struct kinds_unit *unit = NULL;
+    int r = kinds_unit_load(sources, count, NULL, &unit, err);
+    if (r < 0) {
+        return r;
+    }
+    struct tt_registry *registry = TT_NEW(struct tt_registry);
+    if (pthread_mutex_init(&registry->lock, NULL) != 0) {
+        tt_free(registry);
+        kinds_unit_free(unit);
+        return TT_FAIL(err, TT_EINTERNAL, "no mutex for the registry of kinds");
+    }
+    registry->refs = 1;
+    struct tt_kinds *kinds = snapshot_new(registry, unit, unit->kind_count);
+    for (size_t i = 0; i < unit->kind_count; i++) {
+        snapshot_push(kinds, unit->kinds[i], unit);
+    }
+    qsort(kinds->entries, kinds->count, sizeof(struct entry), cmp_entry);
+    kinds->generation = 1;
+    atomic_init(&registry->generation, kinds->generation);
+    unit->refs--; /* the loader's; the snapshot has its own */
+    registry->current = kinds;
+    *ret_registry = registry;
+    return TT_OK;
+}
+
+void tt_registry_free(struct tt_registry *registry)
+{
+    if (registry == NULL) {
+        return;
+    }
+    (void)pthread_mutex_lock(&registry->lock);
+    bool last = snapshot_drop(TT_TAKE(registry->current));
+    TT_ASSERT(!last); /* the owner's own reference is still there */
+    last = --registry->refs == 0;
+    (void)pthread_mutex_unlock(&registry->lock);
+    if (last) {
+        registry_destroy(registry);
+    }
+}
+
+/* ---- kinds that users define ---- */
+
+static bool is_in(const struct tt_str *list, size_t count, struct tt_str name)
+{
+    bool found = false;
+    for (size_t i = 0; i < count; i++) {
+        found |= tt_str_eq(list[i], name);
+    }
+    return found;
+}
+
+/* Would a client that names one of them not know which? */
+static bool is_ambiguous(const struct tt_kind *a, const struct tt_kind *b)
+{
+    bool same = tt_str_eq(a->kind, b->kind) || tt_str_eq(a->list_kind, b->kind) ||
+                tt_str_eq(a->kind, b->list_kind) || tt_str_eq(a->list_kind, b->list_kind) ||
+                tt_str_eq(a->plural, b->plural) || tt_str_eq(a->singular, b->singular) ||
+                tt_str_eq(a->singular, b->plural) || tt_str_eq(a->plural, b->singular);
+    for (size_t i = 0; !same && i < a->short_name_count; i++) {
+        struct tt_str name = a->short_names[i];
+        same = is_in(b->short_names, b->short_name_count, name) || tt_str_eq(name, b->plural) ||
+               tt_str_eq(name, b->singular);
+    }
+    return same;
+}
+
+/* A kind of the same group that has one of its names already. */
+static const struct tt_kind *find_rival(const struct tt_kinds *kinds, const struct tt_kind *kind)
+{
+    for (size_t i = 0; i < kinds->count; i++) {
+        const struct tt_kind *other = kinds->entries[i].kind;
+        if (tt_str_eq(other->group, kind->group) && is_ambiguous(kind, other)) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+static const struct defined *find_defined(const struct tt_kinds *kinds, struct tt_str name)
+{
+    for (size_t i = 0; i < kinds->defined_count; i++) {
+        if (tt_str_eq_c(name, kinds->defined[i].name)) {
+            return &kinds->defined[i];
+        }
+    }
+    return NULL;
+}
+
+/* Without the lock: only the one writer changes what is current. */
+static void define_one(struct tt_registry *registry, const struct tt_definition *definition,
+                       struct defined *defined)
+{
+    struct tt_kinds *current = registry->current;
+    const struct defined *was = find_defined(current, definition->name);
+    *defined =
+        (struct defined){.name = tt_str_xdup(definition->name), .revision = definition->revision};
+    if (was != NULL && was->revision == definition->revision && was->unit != NULL) {
+        (void)pthread_mutex_lock(&registry->lock);
+        defined->unit = was->unit;
+        defined->unit->refs++;
+        (void)pthread_mutex_unlock(&registry->lock);
+        return;
+    }
+    struct tt_err err;
+    tt_err_init(&err);
+    const struct tt_type *metadata =
+        tt_kinds_type(current, TT_STR("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"));
+    if (kinds_unit_define(definition, metadata, &defined->unit, &err) != TT_OK) {
+        (void)snprintf(defined->problem, sizeof defined->problem, "%s", tt_err_cause(&err));
+    }
+}
+
+/* With the lock held: serves it, or says why not. */
+static void accept(struct tt_kinds *next, struct defined *defined)
+{
+    struct kinds_unit *unit = defined->unit;
+    const struct tt_kind *rival = NULL;
+    for (size_t i = 0; i < unit->kind_count && rival == NULL; i++) {
+        rival = find_rival(next, unit->kinds[i]);
+    }
+    if (rival != NULL) {
+        (void)snprintf(defined->problem, sizeof defined->problem,
+                       "one of its names is already in use by %.*s.%.*s", TT_STR_ARG(rival->plural),
+                       TT_STR_ARG(rival->group));
+        return;
+    }
+    for (size_t i = 0; i < unit->kind_count; i++) {
+        snapshot_push(next, unit->kinds[i], unit);
+    }
+}
+
+static void publish(struct tt_registry *registry, struct tt_kinds *next)
+{
+    qsort(next->entries, next->count, sizeof(struct entry), cmp_entry);
+    next->generation = registry->current->generation + 1;
+    struct tt_kinds *old = registry->current;
+    registry->current = next;
+    atomic_store_explicit(&registry->generation, next->generation, memory_order_release);
+    (void)snapshot_drop(old); /* never the last: the owner is here */
+}
+
+static bool is_same(const struct tt_kinds *kinds, const struct tt_definition *definitions,
+                    size_t count)
+{
+    bool same = kinds->defined_count == count;
+    for (size_t i = 0; same && i < count; i++) {
+        same = tt_str_eq_c(definitions[i].name, kinds->defined[i].name) &&
+               definitions[i].revision == kinds->defined[i].revision;
+    }
+    return same;
+}
+
+static struct defined *define_all(struct tt_registry *registry,
+                                  const struct tt_definition *definitions, size_t count)
+{
+    struct defined *all = tt_xcalloc(count + 1, sizeof *all);
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++) {
+        size += definitions[i].json.len;
+        if (i < TT_DEFINITIONS_MAX && size <= TT_DEFINITIONS_SIZE_MAX) {
+            define_one(registry, &definitions[i], &all[i]);
+            continue;
+        }
+        all[i] = (struct defined){.name = tt_str_xdup(definitions[i].name),
+                                  .revision = definitions[i].revision};
+        (void)snprintf(all[i].problem, sizeof all[i].problem,
+                       "a cluster may have %d definitions of %d MiB together", TT_DEFINITIONS_MAX,
+                       TT_DEFINITIONS_SIZE_MAX >> 20);
+    }
+    return all;
+}
+
+void tt_registry_define(struct tt_registry *registry, const struct tt_definition *definitions,
+                        size_t count, uint64_t revision)
+{
+    /* One writer at a time, so that the current snapshot stays what it is without the lock. */
+    if (!is_same(registry->current, definitions, count)) {
+        struct defined *all = define_all(registry, definitions, count);
+        (void)pthread_mutex_lock(&registry->lock);
+        struct kinds_unit *builtin = registry->current->builtin;
+        size_t kinds = builtin->kind_count;
+        for (size_t i = 0; i < count; i++) {
+            kinds += all[i].unit != NULL ? all[i].unit->kind_count : 0;
+        }
+        struct tt_kinds *next = snapshot_new(registry, builtin, kinds);
+        next->defined = all;
+        next->defined_count = count;
+        for (size_t i = 0; i < builtin->kind_count; i++) {
+            snapshot_push(next, builtin->kinds[i], builtin);
+        }
+        for (size_t i = 0; i < count; i++) {
+            if (all[i].unit != NULL) {
+                accept(next, &all[i]);
+            }
+        }
+        publish(registry, next);
+        (void)pthread_mutex_unlock(&registry->lock);
+    }
+    atomic_store_explicit(&registry->revision, revision, memory_order_release);
+}
+
+uint64_t tt_registry_revision(const struct tt_registry *registry)
+{
+    return atomic_load_explicit(&registry->revision, memory_order_acquire);
+}
+
+bool tt_kinds_defined(const struct tt_kinds *kinds, struct tt_str name, const char **ret_problem)
+{
+    const struct defined *defined = find_defined(kinds, name);
+    if (defined != NULL) {
+        *ret_problem = defined->problem;
+    }
+    return defined != NULL;
+}
+
+struct tt_kinds *tt_registry_get(struct tt_registry *registry)
+{
+    (void)pthread_mutex_lock(&registry->lock);
+    struct tt_kinds *kinds = registry->current;
+    kinds->refs++;
+    (void)pthread_mutex_unlock(&registry->lock);
+    return kinds;
+}
+
+uint64_t tt_registry_generation(const struct tt_registry *registry)
+{
+    return atomic_load_explicit(&registry->generation, memory_order_acquire);
+}
+
+struct tt_kinds *tt_kinds_ref(struct tt_kinds *kinds)
+{
+    (void)pthread_mutex_lock(&kinds->registry->lock);
+    kinds->refs++;
+    (void)pthread_mutex_unlock(&kinds->registry->lock);
+    return kinds;
+}
+
+void tt_kinds_unref(struct tt_kinds *kinds)
+{
+    if (kinds == NULL) {
+        return;
+    }
+    struct tt_registry *registry = kinds->registry;
+    (void)pthread_mutex_lock(&registry->lock);
+    bool last = snapshot_drop(kinds);
+    (void)pthread_mutex_unlock(&registry->lock);
+    if (last) {
+        registry_destroy(registry);
+    }
+}
+
+void tt_kinds_free(struct tt_kinds *kinds)
+{
+    tt_kinds_unref(kinds);
+}
+
+uint64_t tt_kinds_generation(const struct tt_kinds *kinds)
+{
+    return kinds->generation;
+}
+
+const struct tt_kind *tt_kinds_resource(const struct tt_kinds *kinds, struct tt_str group,
+                                        struct tt_str version, struct tt_str plural)
+{
+    const struct tt_kind wanted = {.group = group, .version = version, .plural = plural};
+    size_t low = 0, high = kinds->count;
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        int c = cmp_kind(kinds->entries[mid].kind, &wanted);
+        if (c == 0) {
+            return kinds->entries[mid].kind;
+        }
+        low = c < 0 ? mid + 1 : low;
+        high = c < 0 ? high : mid;
+    }
+    return NULL;
+}
+
+const struct tt_kind *tt_kinds_kind(const struct tt_kinds *kinds, struct tt_str api_version,
+                                    struct tt_str kind)
+{
+    for (size_t i = 0; i < kinds->count; i++) {
+        const struct tt_kind *at = kinds->entries[i].kind;
+        if (tt_str_eq(at->kind, kind) && tt_str_eq(at->api_version, api_version)) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+const struct tt_type *tt_kinds_type(const struct tt_kinds *kinds, struct tt_str name)
+{
+    const struct tt_type *type = kinds_unit_type(kinds->builtin, name);
+    for (size_t i = 0; type == NULL && i < kinds->count; i++) {
+        if (kinds->entries[i].unit != kinds->builtin) {
+            type = kinds_unit_type(kinds->entries[i].unit, name);
+        }
+    }
+    return type;
+}
+
+size_t tt_kinds_count(const struct tt_kinds *kinds)
+{
+    return kinds->count;
+}
+
+const struct tt_kind *tt_kinds_at(const struct tt_kinds *kinds, size_t index)
+{
+    TT_ASSERT(index < kinds->count);
+    return kinds->entries[index].kind;
+}
+
+bool tt_kinds_has_group_version(const struct tt_kinds *kinds, struct tt_str group,
+                                struct tt_str version)
+{
+    for (size_t i = 0; i < kinds->count; i++) {
+        const struct tt_kind *at = kinds->entries[i].kind;
+        if (tt_str_eq(at->group, group) && tt_str_eq(at->version, version)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,163 @@
+/* Every object is filled in with samples where values are not known yet, then goes the way of a
+ * create. What must hold for values (limits, formats) is checked where all of them are known, and
+ * otherwise when they are. An inner Stack is read and checked the same way. Objects are made one
+ * after the other in a scratch arena; issues are copied out of it. */
+#include "model/stack/interpolate.h"
+
+enum {
+    SCRATCH_CHUNK = 64 << 10,
+    SCRATCH_MAX = 64 << 20,
+    FILLED_MAX = 256 << 20, /* bytes of all objects: parameters can make gigabytes of a megabyte */
+};
+
+struct check {
+    const struct tt_graph *graph; /* borrowed */
+    struct tt_issues *issues;     /* borrowed */
+    struct tt_arena *scratch;     /* owned; of one object */
+    size_t *filled;               /* borrowed; bytes so far, with those of outer stacks */
+};
+
+static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
+                       struct tt_issues *issues, size_t *filled, struct tt_err *err);
+
+static void take_over(struct check *check, const struct tt_issues *found,
+                      const struct tt_field_path *path)
+{
+    struct tt_str prefix = tt_field_path_format(path, check->scratch);
+    for (size_t i = 0; i < found->count; i++) {
+        const struct tt_issue *issue = &found->items[i];
+        const char *field = tt_arena_printf(check->scratch, "%.*s.%.*s", TT_STR_ARG(prefix),
+                                            TT_STR_ARG(issue->field));
+        tt_issues_add(check->issues, issue->kind, field != NULL ? tt_str_c(field) : prefix, "%.*s",
+                      TT_STR_ARG(issue->message));
+    }
+    check->issues->dropped += found->dropped;
+}
+
+static int check_inner(struct check *check, const struct tt_part *part, struct tt_issues *found,
+                       struct tt_err *err)
+{
+    const struct tt_graph_source source = {.arena = check->scratch,
+                                           .kinds = check->graph->kinds,
+                                           .ns = part->ref.ns,
+                                           .spec = yyjson_obj_get(part->object, "spec")};
+    struct tt_graph inner;
+    int r = tt_graph_read(&source, found, &inner, err);
+    return r != TT_OK ? r
+                      : check_graph(&inner, yyjson_obj_get(source.spec, "outputs"), NULL, found,
+                                    check->filled, err);
+}
+
+/* As it would be created; unknown_count > 0: with samples in it. */
+static int check_object(struct tt_object *object, size_t unknown_count, struct tt_issues *found,
+                        struct tt_err *err)
+{
+    const struct tt_object_create params = {.ns = tt_object_namespace(object),
+                                            .uid = "00000000-0000-0000-0000-000000000000",
+                                            .name_suffix = "xxxxx"};
+    int r = tt_object_adopt(object, TT_FIELDS_WARN, found, err);
+    if (r == TT_OK) {
+        r = tt_object_prepare_create(object, &params, err);
+    }
+    return r == TT_OK && unknown_count == 0 ? tt_object_validate(object, found, err) : r;
+}
+
+static int check_part(struct check *check, const struct tt_part *part,
+                      const struct tt_field_path *path, struct tt_err *err)
+{
+    struct tt_fill fill = {
+        .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
+    struct tt_object object = {.kind = part->kind, .arena = check->scratch, .doc = fill.doc};
+    struct tt_issues found;
+    struct tt_err own;
+    tt_err_init(&own);
+    tt_issues_init(&found, check->scratch);
+    size_t before = tt_issues_total(check->issues);
+    int r = fill.doc != NULL ? tt_fill_part(&fill, part, path, &object.root, err)
+                             : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
+    if (r != TT_OK || tt_issues_total(check->issues) > before) {
+        return r;
+    }
+    yyjson_mut_doc_set_root(object.doc, object.root);
+    r = check_object(&object, fill.unknown_count, &found, &own);
+    if (r == TT_OK && tt_kind_is_stack(part->kind)) {
+        r = check_inner(check, part, &found, &own);
+    }
+    if (r != TT_OK && tt_issues_total(&found) == 0) {
+        tt_issues_add(check->issues, TT_ISSUE_INVALID, tt_field_path_format(path, check->scratch),
+                      "%s", tt_err_cause(&own));
+    }
+    if (tt_issues_total(&found) > 0) {
+        take_over(check, &found, path);
+    }
+    return TT_OK;
+}
+
+static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err *err)
+{
+    struct tt_field_path spec = {.name = TT_STR("spec")};
+    struct tt_field_path path = {.parent = &spec, .name = TT_STR("outputs")};
+    struct tt_fill fill = {
+        .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
+    yyjson_mut_val *value = NULL;
+    return outputs == NULL || fill.doc == NULL ? TT_OK
+                                               : tt_fill(&fill, NULL, outputs, &path, &value, err);
+}
+
+/* What lies in the scratch arena is counted, and goes. */
+static int count_filled(struct check *check, struct tt_err *err)
+{
+    *check->filled += tt_arena_used(check->scratch);
+    tt_arena_reset(check->scratch);
+    tt_arena_hold_secret(check->scratch); /* the next one may be a Secret, too */
+    return *check->filled <= FILLED_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "spec: with its parameters filled in, the stack takes more than %d MiB: "
+                         "make several stacks of it",
+                         FILLED_MAX >> 20);
+}
+
+/* What is found of an object follows from its own text, from parameters, and from the kinds that it
+ * refers to. An inner stack is counted with all that its parameters make of it. */
+static bool may_differ(const struct tt_graph *graph, const bool *is_edited, uint32_t at)
+{
+    const struct tt_part *part = &graph->parts[at];
+    bool may = is_edited == NULL || is_edited[at] || part->has_parameters || part->refers_beside ||
+               tt_kind_is_stack(part->kind);
+    for (uint32_t n = 0; !may && n < part->need_count; n++) {
+        may = is_edited[part->needs[n]];
+    }
+    return may;
+}
+
+static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
+                       struct tt_issues *issues, size_t *filled, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct check check = {graph, issues, scratch, filled};
+    struct tt_field_path spec = {.name = TT_STR("spec")};
+    struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
+    struct tt_field_path item = {.parent = &list};
+    struct tt_field_path path = {.parent = &item, .name = TT_STR("object")};
+    int r = TT_OK;
+    tt_arena_hold_secret(scratch); /* a stack may hold Secrets */
+    for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
+        if (!may_differ(graph, is_edited, i)) {
+            continue;
+        }
+        item.index = i;
+        r = check_part(&check, &graph->parts[i], &path, err);
+        r = r == TT_OK ? count_filled(&check, err) : r;
+    }
+    r = r == TT_OK ? check_outputs(&check, outputs, err) : r;
+    r = r == TT_OK ? count_filled(&check, err) : r;
+    return r == TT_OK ? tt_issues_fail(issues, err) : r;
+}
+
+int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
+                   struct tt_issues *issues, struct tt_err *err)
+{
+    size_t filled = 0;
+    return check_graph(graph, outputs, is_edited, issues, &filled, err);
+}

@@ -1,0 +1,317 @@
+/* Recursion follows both objects and is bounded by the depth of documents. */
+#include "model/stack/diff.h"
+
+#include <openssl/sha.h>
+
+#include "model/patch/three_way.h"
+#include "model/stack/interpolate.h"
+#include "model/stack/retention.h"
+
+struct walk {
+    yyjson_mut_doc *doc;     /* of list */
+    yyjson_mut_val *list;    /* what was found */
+    struct tt_arena *arena;  /* owned; for paths */
+    size_t count;            /* found, listed or not */
+    bool is_secret;          /* values are not shown */
+    yyjson_mut_val *secrets; /* as of tt_diff */
+    bool is_full;            /* the document */
+    uint64_t revision;       /* as of tt_diff */
+    struct tt_buf *more;     /* borrowed; the fields that are not listed, to be hashed */
+};
+/* A value on both sides; NULL where there is none. */
+struct both {
+    yyjson_mut_val *before; /* may be NULL */
+    yyjson_mut_val *after;  /* likewise */
+};
+
+static void compare(struct walk *walk, const struct tt_type *type, struct both vals,
+                    const struct tt_field_path *path);
+
+static bool put(struct walk *walk, yyjson_mut_val *item, const char *name, yyjson_mut_val *val)
+{
+    return val == NULL ||
+           tt_json_put(walk->doc, item, tt_str_c(name), tt_json_copy(walk->doc, val));
+}
+
+/* spec.parameters[NAME], or something in it. */
+static bool is_secret_parameter(const struct walk *walk, const struct tt_field_path *path)
+{
+    const struct tt_field_path *list = path != NULL ? path->parent : NULL;
+    while (list != NULL && list->parent != NULL && list->parent->parent != NULL) {
+        path = list;
+        list = list->parent;
+    }
+    return list != NULL && list->parent != NULL && tt_str_eq_c(list->parent->name, "spec") &&
+           tt_str_eq_c(list->name, "parameters") &&
+           tt_json_member(walk->secrets, path->name) != NULL;
+}
+
+static bool is_hidden(const struct walk *walk, const struct tt_field_path *path)
+{
+    if (is_secret_parameter(walk, path)) {
+        return true;
+    }
+    while (path != NULL && path->parent != NULL) {
+        path = path->parent;
+    }
+    return walk->is_secret && path != NULL && !tt_str_eq_c(path->name, "metadata");
+}
+
+static bool add_values(struct walk *walk, yyjson_mut_val *item, struct both vals, bool is_secret)
+{
+    struct tt_str text = tt_json_mut_str_of(vals.after);
+    ptrdiff_t at = tt_str_find_str(text, TT_STR(TT_UNKNOWN));
+    if (is_secret) {
+        return tt_json_put(walk->doc, item, TT_STR("isSecret"), yyjson_mut_true(walk->doc));
+    }
+    if (!put(walk, item, "before", vals.before)) {
+        return false;
+    }
+    return at < 0 ? put(walk, item, "after", vals.after)
+                  : tt_json_put_str(walk->doc, item, TT_STR("unknown"),
+                                    tt_str_skip(text, (size_t)at + sizeof TT_UNKNOWN - 1));
+}
+
+/* A secret does not go into the hash, against which guesses could be tried. */
+static void add_more(struct walk *walk, struct both vals, const struct tt_field_path *path)
+{
+    yyjson_mut_val *const sides[] = {vals.before, vals.after};
+    if (!tt_buf_ok(walk->more)) {
+        return;
+    }
+    tt_buf_str(walk->more, tt_field_path_format(path, walk->arena));
+    if (is_hidden(walk, path)) {
+        tt_buf_printf(walk->more, "\n@%llu\n", (unsigned long long)walk->revision);
+        return;
+    }
+    for (size_t i = 0; i < sizeof sides / sizeof sides[0]; i++) {
+        tt_buf_char(walk->more, '\n');
+        if (sides[i] != NULL) {
+            tt_json_mut_write(walk->more, sides[i]);
+        }
+    }
+    tt_buf_char(walk->more, '\n');
+}
+
+static void tell(struct walk *walk, struct both vals, const struct tt_field_path *path)
+{
+    tt_arena_reset(walk->arena);
+    if (walk->count++ >= TT_DIFF_FIELDS_MAX) {
+        add_more(walk, vals, path);
+        return;
+    }
+    yyjson_mut_val *item = yyjson_mut_obj(walk->doc);
+    if (!tt_json_put_str(walk->doc, item, TT_STR("path"),
+                         tt_field_path_format(path, walk->arena)) ||
+        !add_values(walk, item, vals, is_hidden(walk, path)) ||
+        !yyjson_mut_arr_append(walk->list, item)) {
+        walk->is_full = true;
+    }
+}
+
+/* ---- lists ---- */
+
+/* There may be thousands, mostly in the same order: it is looked for behind the one that was found
+ * last, once around. */
+static yyjson_mut_val *same_item(yyjson_mut_val *list, yyjson_mut_arr_iter *last,
+                                 yyjson_mut_val *like, struct tt_str key)
+{
+    yyjson_mut_val *wanted = tt_json_member(like, key);
+    size_t count = wanted != NULL ? yyjson_mut_arr_size(list) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!yyjson_mut_arr_iter_has_next(last)) {
+            *last = yyjson_mut_arr_iter_with(list);
+        }
+        yyjson_mut_val *item = yyjson_mut_arr_iter_next(last);
+        if (tt_json_equal(tt_json_member(item, key), wanted)) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+static bool all_have(yyjson_mut_val *list, struct tt_str key)
+{
+    yyjson_mut_val *item;
+    size_t i, n;
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        if (tt_json_mut_str_of(tt_json_member(item, key)).len == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The member that names an item; "" when there is none. */
+static struct tt_str key_of(const struct tt_field *field, struct both lists)
+{
+    struct tt_str key = field != NULL ? field->merge_key : TT_STR("");
+    if (key.len == 0 && field != NULL && field->list_key_count == 1) {
+        key = field->list_keys[0];
+    }
+    return key.len > 0 && all_have(lists.before, key) && all_have(lists.after, key) ? key
+                                                                                    : TT_STR("");
+}
+
+static void compare_keyed(struct walk *walk, const struct tt_type *type, struct both lists,
+                          const struct tt_field_path *path, struct tt_str key)
+{
+    yyjson_mut_val *item;
+    size_t i, n;
+    struct tt_field_path here = {.parent = path, .is_key = true};
+    yyjson_mut_arr_iter before = yyjson_mut_arr_iter_with(lists.before);
+    yyjson_mut_arr_iter after = yyjson_mut_arr_iter_with(lists.after);
+    yyjson_mut_arr_foreach(lists.before, i, n, item)
+    {
+        here.name = tt_json_mut_str_of(tt_json_member(item, key));
+        compare(walk, type, (struct both){item, same_item(lists.after, &after, item, key)}, &here);
+    }
+    yyjson_mut_arr_foreach(lists.after, i, n, item)
+    {
+        here.name = tt_json_mut_str_of(tt_json_member(item, key));
+        if (same_item(lists.before, &before, item, key) == NULL) {
+            compare(walk, type, (struct both){NULL, item}, &here);
+        }
+    }
+}
+
+static void compare_lists(struct walk *walk, const struct tt_field *field, struct both lists,
+                          const struct tt_field_path *path)
+{
+    const struct tt_type *type = field != NULL ? field->type->item : NULL;
+    struct tt_str key = key_of(field, lists);
+    struct tt_field_path here = {.parent = path};
+    size_t count[2] = {yyjson_mut_arr_size(lists.before), yyjson_mut_arr_size(lists.after)};
+    if (key.len > 0) {
+        compare_keyed(walk, type, lists, path, key);
+        return;
+    }
+    yyjson_mut_arr_iter iters[2] = {yyjson_mut_arr_iter_with(lists.before),
+                                    yyjson_mut_arr_iter_with(lists.after)};
+    for (size_t i = 0; i < count[0] || i < count[1]; i++) {
+        here.index = i;
+        compare(
+            walk, type,
+            (struct both){yyjson_mut_arr_iter_next(&iters[0]), yyjson_mut_arr_iter_next(&iters[1])},
+            &here);
+    }
+}
+
+/* ---- objects ---- */
+
+/* Of the object itself: what nobody asks for. */
+static bool is_kept_for_itself(const struct tt_field_path *path)
+{
+    static const char *const roots[] = {"apiVersion", "kind", "status"};
+    static const char *const metadata[] = {"name",       "namespace",         "uid",
+                                           "generation", "creationTimestamp", "resourceVersion",
+                                           "selfLink",   "managedFields",     "finalizers"};
+    const struct tt_field_path *parent = path->parent;
+    for (size_t i = 0; parent == NULL && i < sizeof roots / sizeof roots[0]; i++) {
+        if (tt_str_eq_c(path->name, roots[i])) {
+            return true;
+        }
+    }
+    bool is_metadata =
+        parent != NULL && parent->parent == NULL && tt_str_eq_c(parent->name, "metadata");
+    for (size_t i = 0; is_metadata && i < sizeof metadata / sizeof metadata[0]; i++) {
+        if (tt_str_eq_c(path->name, metadata[i])) {
+            return true;
+        }
+    }
+    static const char *const annotations[] = {TT_LAST_APPLIED, TT_STACK_MARK, TT_STACK_BACK,
+                                              TT_STACK_STAYS};
+    for (size_t i = 0; i < sizeof annotations / sizeof annotations[0]; i++) {
+        if (tt_str_eq_c(path->name, annotations[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void compare_member(struct walk *walk, const struct tt_type *type, struct tt_str name,
+                           struct both vals, const struct tt_field_path *path)
+{
+    bool is_map = type != NULL && type->kind == TT_TYPE_MAP;
+    const struct tt_field *field =
+        type != NULL && type->kind == TT_TYPE_OBJECT ? tt_type_field(type, name) : NULL;
+    struct tt_field_path here = {.parent = path, .name = name, .is_key = is_map};
+    bool is_list = (vals.before == NULL || yyjson_mut_is_arr(vals.before)) &&
+                   (vals.after == NULL || yyjson_mut_is_arr(vals.after));
+    if (is_kept_for_itself(&here)) {
+        return;
+    }
+    if (is_list) {
+        compare_lists(walk, field, vals, &here);
+    } else {
+        compare(walk, is_map ? type->item : field != NULL ? field->type : NULL, vals, &here);
+    }
+}
+
+static void compare_objects(struct walk *walk, const struct tt_type *type, struct both vals,
+                            const struct tt_field_path *path)
+{
+    yyjson_mut_val *key, *val;
+    size_t i, n;
+    yyjson_mut_obj_foreach(vals.before, i, n, key, val)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        compare_member(walk, type, name, (struct both){val, tt_json_member(vals.after, name)},
+                       path);
+    }
+    yyjson_mut_obj_foreach(vals.after, i, n, key, val)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (tt_json_member(vals.before, name) == NULL) {
+            compare_member(walk, type, name, (struct both){NULL, val}, path);
+        }
+    }
+}
+
+static void compare(struct walk *walk, const struct tt_type *type, struct both vals,
+                    const struct tt_field_path *path)
+{
+    bool is_object = (vals.before == NULL || yyjson_mut_is_obj(vals.before)) &&
+                     (vals.after == NULL || yyjson_mut_is_obj(vals.after));
+    size_t members = yyjson_mut_obj_size(vals.before) + yyjson_mut_obj_size(vals.after);
+    if (is_object && members > 0) {
+        compare_objects(walk, type, vals, path);
+    } else if (vals.before == NULL || vals.after == NULL ||
+               !tt_json_equal(vals.before, vals.after)) {
+        tell(walk, vals, path);
+    }
+}
+
+static bool hash_more(const struct tt_buf *more, char ret_text[TT_DIFF_HASH_TEXT_SIZE])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1, "two digits a byte");
+    if (!tt_buf_ok(more) || SHA256((const uint8_t *)more->ptr, more->len, hash) == NULL) {
+        return false;
+    }
+    (void)tt_hex_encode(hash, sizeof hash, ret_text); /* fixed size */
+    return true;
+}
+
+int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list, struct tt_err *err)
+{
+    enum { PATHS_CHUNK = 16 << 10, PATHS_MAX = 1 << 20, MORE_MAX = 64 << 20 };
+    const struct tt_kind *kind = diff->kind;
+    TT_ASSERT(kind != NULL);
+    TT_AUTO(tt_arena) arena = tt_arena_new(PATHS_CHUNK, PATHS_MAX);
+    TT_AUTO_BUF struct tt_buf more;
+    tt_buf_init(&more, MORE_MAX);
+    struct walk walk = {.doc = doc,
+                        .list = list,
+                        .arena = arena,
+                        .is_secret = tt_kind_holds_secrets(kind),
+                        .secrets = diff->secrets,
+                        .revision = diff->revision,
+                        .more = &more};
+    compare_objects(&walk, kind->type, (struct both){diff->before, diff->after}, NULL);
+    diff->count = walk.count;
+    diff->more_hash[0] = '\0';
+    walk.is_full |= walk.count > TT_DIFF_FIELDS_MAX && !hash_more(&more, diff->more_hash);
+    return walk.is_full ? TT_FAIL(err, TT_ETOOLARGE, "the plan is too large") : TT_OK;
+}

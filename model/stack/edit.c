@@ -1,0 +1,201 @@
+/* Both lists are walked side by side. Where names differ, something was added or taken out, and the
+ * stored resource is looked up by name; one that lies behind us has changed its place. The first
+ * resource that is the same stays in both: an empty list would be taken for none. */
+#include "model/stack/edit.h"
+
+#include "base/map.h"
+
+/* A stored resource. */
+struct item {
+    yyjson_val *stored;     /* borrowed */
+    yyjson_mut_val *wished; /* the same in the wish, where both are left out; else NULL */
+};
+struct paring {
+    struct item *items;     /* in the arena, as listed */
+    size_t count;           /* of items */
+    size_t next;            /* of items: those before it are behind us */
+    struct tt_map *by_name; /* owned; name → item; NULL until it is needed */
+    struct tt_str kept;     /* the one that is the same and stays in both; "": none yet */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+}
+
+static struct tt_str name_of(yyjson_val *resource)
+{
+    return tt_json_str_of(yyjson_obj_get(resource, "name"));
+}
+
+/* The wish says the same, or leaves to defaults what it does not say. Doubt says no. */
+static bool is_same(const struct tt_type *type, yyjson_mut_val *wish, yyjson_val *stored)
+{
+    yyjson_val *key, *val;
+    size_t i, n, said_count = 0;
+    yyjson_obj_foreach(stored, i, n, key, val)
+    {
+        yyjson_mut_val *said = tt_json_member(wish, tt_json_str_of(key));
+        const struct tt_field *field = tt_type_field(type, tt_json_str_of(key));
+        if (field == NULL ||
+            !(said != NULL ? tt_json_same(said, val) : yyjson_equals(field->default_value, val))) {
+            return false;
+        }
+        said_count += said != NULL;
+    }
+    return said_count == yyjson_mut_obj_size(wish);
+}
+
+/* NULL: no stored resource has this name. */
+static struct item *find_item(struct paring *paring, struct tt_str name)
+{
+    struct item *items = paring->items;
+    if (paring->next < paring->count && tt_str_eq(name_of(items[paring->next].stored), name)) {
+        return &items[paring->next];
+    }
+    if (paring->by_name == NULL) {
+        paring->by_name = tt_map_new(paring->count + 1, NULL);
+        for (size_t i = 0; i < paring->count; i++) {
+            int r = tt_map_set(paring->by_name, name_of(items[i].stored), &items[i], NULL);
+            TT_ASSERT(r == TT_OK); /* there is room for all */
+        }
+    }
+    return tt_map_get(paring->by_name, name);
+}
+
+/* False: one has changed its place, or is there twice. type: of a resource. */
+static bool pair_up(struct paring *paring, const struct tt_type *type, yyjson_mut_val *list)
+{
+    yyjson_mut_val *wished;
+    size_t i, n;
+    yyjson_mut_arr_foreach(list, i, n, wished)
+    {
+        struct tt_str name = tt_json_mut_str_of(yyjson_mut_obj_get(wished, "name"));
+        struct item *item = name.len > 0 ? find_item(paring, name) : NULL;
+        if (item == NULL) {
+            continue;
+        }
+        if (item < &paring->items[paring->next]) {
+            return false;
+        }
+        paring->next = (size_t)(item - paring->items) + 1;
+        if (is_same(type, wished, item->stored)) {
+            item->wished = paring->kept.len > 0 ? wished : NULL;
+            paring->kept = paring->kept.len > 0 ? paring->kept : name;
+        }
+    }
+    return true;
+}
+
+/* A copy of object in which the member of that name is `instead`. NULL: no room, as for instead. */
+static yyjson_mut_val *copy_but(yyjson_mut_doc *doc, yyjson_val *object, const char *name,
+                                yyjson_mut_val *instead)
+{
+    yyjson_mut_val *copy = yyjson_mut_obj(doc);
+    yyjson_val *key, *val;
+    size_t i, n;
+    yyjson_obj_foreach(object, i, n, key, val)
+    {
+        bool is_it = yyjson_equals_str(key, name);
+        if (!yyjson_mut_obj_add(copy, yyjson_val_mut_copy(doc, key),
+                                is_it ? instead : yyjson_val_mut_copy(doc, val))) {
+            return NULL;
+        }
+    }
+    return copy;
+}
+
+/* NULL: no room. */
+static yyjson_mut_val *pare_stored(const struct paring *paring, yyjson_mut_doc *doc,
+                                   yyjson_val *stored)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(doc);
+    for (size_t i = 0; i < paring->count; i++) {
+        const struct item *item = &paring->items[i];
+        if (item->wished == NULL &&
+            !yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, item->stored))) {
+            return NULL;
+        }
+    }
+    return copy_but(doc, stored, "spec",
+                    copy_but(doc, yyjson_obj_get(stored, "spec"), "resources", list));
+}
+
+/* The list goes round once: those that are left out come in the order of the items. */
+static void pare_wish(const struct paring *paring, yyjson_mut_val *list)
+{
+    size_t next = 0;
+    for (size_t left = yyjson_mut_arr_size(list); left > 0; left--) {
+        yyjson_mut_val *wished = yyjson_mut_arr_remove_first(list);
+        while (next < paring->count && paring->items[next].wished == NULL) {
+            next++;
+        }
+        if (next < paring->count && paring->items[next].wished == wished) {
+            next++;
+        } else {
+            (void)yyjson_mut_arr_append(list, wished); /* needs no room */
+        }
+    }
+    TT_ASSERT(yyjson_mut_arr_size(list) > 0);
+}
+
+int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_object *ret_old,
+                 struct tt_str *ret_kept, struct tt_err *err)
+{
+    TT_ASSERT(tt_kind_is_stack(wish->kind));
+    const struct tt_type *type = tt_path_type(wish->kind->type, TT_STR("spec.resources"));
+    yyjson_mut_val *list = tt_json_mut_get(wish->root, "spec.resources");
+    yyjson_val *before = tt_json_get(stored, "spec.resources"), *val;
+    struct paring paring = {.count = yyjson_arr_size(before)};
+    size_t i, n;
+    if (paring.count == 0 || yyjson_mut_arr_size(list) == 0) {
+        return TT_OK;
+    }
+    yyjson_mut_doc *doc = tt_json_new(wish->arena);
+    paring.items = tt_arena_alloc(wish->arena, paring.count * sizeof *paring.items);
+    if (doc == NULL || paring.items == NULL) {
+        return no_room(err);
+    }
+    yyjson_arr_foreach(before, i, n, val)
+    {
+        paring.items[i] = (struct item){.stored = val};
+    }
+    bool is_in_order = pair_up(&paring, type->item, list);
+    tt_map_free(paring.by_name);
+    if (!is_in_order) {
+        return TT_OK;
+    }
+    yyjson_mut_val *root = pare_stored(&paring, doc, stored);
+    if (root == NULL) {
+        return no_room(err);
+    }
+    pare_wish(&paring, list);
+    *ret_kept = paring.kept;
+    yyjson_mut_doc_set_root(doc, root);
+    *ret_old =
+        (struct tt_object){.kind = wish->kind, .arena = wish->arena, .doc = doc, .root = root};
+    return TT_OK;
+}
+
+const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *before,
+                         const struct tt_graph *after, struct tt_arena *arena)
+{
+    bool *is_edited = tt_arena_alloc(arena, after->part_count * sizeof *is_edited);
+    yyjson_mut_val *resource;
+    size_t i, n;
+    if (is_edited == NULL) {
+        return NULL;
+    }
+    memset(is_edited, 0, after->part_count * sizeof *is_edited);
+    yyjson_mut_arr_foreach(tt_json_mut_get(stack->root, "spec.resources"), i, n, resource)
+    {
+        struct tt_str name = tt_json_mut_get_str(resource, "name");
+        const struct tt_part *was = tt_graph_part(before, name), *is = tt_graph_part(after, name);
+        if (is == NULL) {
+            return NULL;
+        }
+        is_edited[is - after->parts] =
+            was == NULL || !tt_json_same(yyjson_mut_obj_get(resource, "object"), was->object);
+    }
+    return is_edited;
+}

@@ -1,0 +1,578 @@
+/* Happy path: every resource is read, named, and given its kind and place; then its references and
+ * dependsOn become edges; then the order is found by taking away, again and again, what needs
+ * nothing that is left. What cannot be taken away lies on a cycle or behind one, and the cycle is
+ * told. */
+#include "model/stack/graph.h"
+
+enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
+
+struct reader {
+    struct tt_graph *graph;     /* being made */
+    struct tt_issues *issues;   /* borrowed */
+    const struct tt_kind *kind; /* of the last part that was fine; the next has often the same */
+    uint32_t *edges;            /* of the part that is read: its needs */
+    uint32_t *seen;             /* part → 1 + the newest part that was found to need it */
+    uint32_t edge_count;        /* of edges */
+    uint32_t part;              /* that is read */
+    bool is_full;               /* the arena */
+};
+
+int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err)
+{
+    if (tt_issues_total(issues) == 0) {
+        return TT_OK;
+    }
+    const struct tt_issue *first = &issues->items[0];
+    return tt_issues_total(issues) == 1
+               ? TT_FAIL(err, TT_EINVALID, "%.*s: %.*s", TT_STR_ARG(first->field),
+                         TT_STR_ARG(first->message))
+               : TT_FAIL(err, TT_EINVALID, "%.*s: %.*s (and %zu more)", TT_STR_ARG(first->field),
+                         TT_STR_ARG(first->message), tt_issues_total(issues) - 1);
+}
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+}
+
+bool tt_kind_is_stack(const struct tt_kind *kind)
+{
+    return tt_str_eq_c(kind->group, TT_STACK_GROUP) && tt_str_eq_c(kind->plural, TT_STACK_PLURAL);
+}
+
+bool tt_kind_holds_secrets(const struct tt_kind *kind)
+{
+    return kind->group.len == 0 && tt_str_eq_c(kind->plural, "secrets");
+}
+
+/* ---- names ---- */
+
+static uint32_t *slot_of(const struct tt_graph *graph, struct tt_str name)
+{
+    uint32_t at = (uint32_t)tt_str_hash(name) & graph->slot_mask;
+    while (graph->slots[at] != 0 && !tt_str_eq(graph->parts[graph->slots[at] - 1].name, name)) {
+        at = (at + 1) & graph->slot_mask;
+    }
+    return &graph->slots[at];
+}
+
+const struct tt_part *tt_graph_part(const struct tt_graph *graph, struct tt_str name)
+{
+    uint32_t index = graph->part_count > 0 ? *slot_of(graph, name) : 0;
+    return index > 0 ? &graph->parts[index - 1] : NULL;
+}
+
+bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref *b)
+{
+    return tt_str_eq(a->name, b->name) && tt_str_eq(a->ns, b->ns) &&
+           tt_str_eq(a->resource, b->resource) && tt_str_eq(a->group, b->group);
+}
+
+static uint32_t *object_slot_of(const struct tt_graph *graph, const struct tt_object_ref *ref)
+{
+    uint64_t hash = tt_str_hash(ref->name) ^ (3 * tt_str_hash(ref->resource));
+    uint32_t at = (uint32_t)hash & graph->slot_mask;
+    while (graph->object_slots[at] != 0 &&
+           !tt_is_same_object(&graph->parts[graph->object_slots[at] - 1].ref, ref)) {
+        at = (at + 1) & graph->slot_mask;
+    }
+    return &graph->object_slots[at];
+}
+
+const struct tt_part *tt_graph_part_of(const struct tt_graph *graph,
+                                       const struct tt_object_ref *ref)
+{
+    uint32_t index = graph->part_count > 0 ? *object_slot_of(graph, ref) : 0;
+    return index > 0 ? &graph->parts[index - 1] : NULL;
+}
+
+int tt_graph_index(struct tt_graph *graph, struct tt_err *err)
+{
+    memset(graph->object_slots, 0, (graph->slot_mask + (size_t)1) * sizeof *graph->object_slots);
+    for (uint32_t i = 0; i < graph->part_count; i++) {
+        const struct tt_part *part = &graph->parts[i];
+        uint32_t *slot = object_slot_of(graph, &part->ref);
+        if (*slot != 0) {
+            return TT_FAIL(err, TT_EINVALID,
+                           "the resources %.*s and %.*s are the same object, %.*s: give one of "
+                           "them another name",
+                           TT_STR_ARG(graph->parts[*slot - 1].name), TT_STR_ARG(part->name),
+                           TT_STR_ARG(part->ref.name));
+        }
+        *slot = i + 1;
+    }
+    return TT_OK;
+}
+
+/* ---- successors ---- */
+
+struct tt_str tt_part_first_name(const struct tt_part *part)
+{
+    struct tt_str name = tt_json_get_str(part->object, "metadata.name");
+    return name.len > 0 ? name : part->name;
+}
+
+/* 1: the first object of the resource; 0: none of its objects. */
+static uint64_t number_of(const struct tt_part *part, struct tt_str name)
+{
+    struct tt_str first = tt_part_first_name(part);
+    uint64_t number = 0;
+    if (tt_str_eq(name, first)) {
+        return 1;
+    }
+    bool is_later = tt_str_starts(name, first) && name.len > first.len + 1 &&
+                    name.ptr[first.len] == '-' &&
+                    tt_str_to_u64(tt_str_skip(name, first.len + 1), &number);
+    return is_later && number > 1 ? number : 0;
+}
+
+struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_part *part,
+                                 struct tt_arena *arena)
+{
+    struct tt_str first = tt_part_first_name(part);
+    struct tt_object_ref ref = part->ref;
+    uint64_t number = number_of(part, ref.name);
+    const struct tt_part *taken = part;
+    for (uint32_t i = 0; taken != NULL && i <= graph->part_count; i++) { /* one of them is free */
+        const char *name =
+            tt_arena_printf(arena, "%.*s-%llu", TT_STR_ARG(first), (unsigned long long)++number);
+        ref.name = name != NULL ? tt_str_c(name) : TT_STR("");
+        taken = name != NULL ? tt_graph_part_of(graph, &ref) : NULL;
+    }
+    return ref.name;
+}
+
+void tt_graph_place(struct tt_part *part, const struct tt_object_ref *ref, struct tt_str first)
+{
+    struct tt_str own = tt_part_first_name(part);
+    part->ref.name = tt_str_eq(first, own) ? ref->name : own;
+    if (!tt_is_same_object(&part->ref, ref)) {
+        part->ref.name = own; /* it was another kind of object, or lay elsewhere */
+    }
+}
+
+const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str word)
+{
+    const struct tt_kind *found = NULL;
+    size_t count = tt_kinds_count(graph->kinds);
+    for (size_t i = 0; i < count; i++) {
+        const struct tt_kind *kind = tt_kinds_at(graph->kinds, i);
+        bool is_called_so =
+            tt_str_eq_nocase(kind->kind, word) || tt_str_eq_nocase(kind->plural, word);
+        if (is_called_so && !kind->is_other_version) {
+            if (found != NULL) {
+                return NULL;
+            }
+            found = kind;
+        }
+    }
+    return found;
+}
+
+/* ---- parts ---- */
+
+/* What the API does to these beyond storing them nobody would do for a stack. */
+static const struct {
+    const char *group, *plural; /* of the kind */
+    const char *instead;        /* what there is in its place */
+} refused[] = {
+    {"", "pods", "a Deployment makes them"},
+    {"", "namespaces", "a stack lies in one that is there"},
+    {"", "nodes", "agents write them"},
+    {"", "events", "they say what happened"},
+    {"events.k8s.io", "events", "they say what happened"},
+    {"certificates.k8s.io", "certificatesigningrequests", "who wants a certificate asks himself"},
+};
+
+static const char *refusal_of(const struct tt_kind *kind)
+{
+    if (kind == NULL) {
+        return "there is no such kind";
+    }
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        if (tt_str_eq_c(kind->group, refused[i].group) &&
+            tt_str_eq_c(kind->plural, refused[i].plural)) {
+            return refused[i].instead;
+        }
+    }
+    return tt_kind_has_verb(kind, TT_STR("create")) && tt_kind_has_verb(kind, TT_STR("delete"))
+               ? NULL
+               : "they are not kept";
+}
+
+static void part_issue(struct reader *reader, enum tt_issue_kind kind, const char *field,
+                       const char *message, struct tt_str value)
+{
+    struct tt_field_path spec = {.name = TT_STR("spec")};
+    struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
+    struct tt_field_path item = {.parent = &list, .index = reader->part};
+    struct tt_field_path here = {.parent = &item, .name = tt_str_c(field)};
+    tt_issues_add(reader->issues, kind, tt_field_path_format(&here, reader->issues->arena),
+                  "\"%.*s\": %s", TT_STR_ARG(tt_str_head(value, WORD_MAX)), message);
+}
+
+static bool has_references(struct tt_str text)
+{
+    return tt_str_find_str(text, TT_STR("${")) >= 0;
+}
+
+/* Where the object lies is never the result of something else: rights on it are checked when the
+ * stack is written. */
+static void place_part(struct reader *reader, struct tt_part *part)
+{
+    struct tt_str name = tt_part_first_name(part);
+    struct tt_str ns = tt_json_get_str(part->object, "metadata.namespace");
+    if (has_references(name) || has_references(ns)) {
+        part_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata",
+                   "name and namespace cannot hold references", name);
+    }
+    if (!part->kind->namespaced && ns.len > 0) {
+        part_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata.namespace",
+                   "objects of this kind lie in no namespace", ns);
+    }
+    part->ref = (struct tt_object_ref){part->kind->group, part->kind->plural, TT_STR(""), name};
+    if (part->kind->namespaced) {
+        part->ref.ns = ns.len > 0 ? ns : reader->graph->ns;
+    }
+    uint32_t *slot = object_slot_of(reader->graph, &part->ref);
+    if (*slot != 0) {
+        part_issue(reader, TT_ISSUE_DUPLICATE, "object", "another resource is the same object",
+                   part->ref.name);
+    } else {
+        *slot = reader->part + 1;
+    }
+}
+
+static void read_part(struct reader *reader, yyjson_val *val, struct tt_part *part)
+{
+    yyjson_val *object = yyjson_obj_get(val, "object");
+    struct tt_str version = tt_json_get_str(object, "apiVersion");
+    struct tt_str kind = tt_json_get_str(object, "kind");
+    bool is_as_last = reader->kind != NULL && tt_str_eq(reader->kind->kind, kind) &&
+                      tt_str_eq(reader->kind->api_version, version);
+    *part = (struct tt_part){
+        .name = tt_json_get_str(val, "name"),
+        .object = object,
+        .kind = is_as_last ? reader->kind : tt_kinds_kind(reader->graph->kinds, version, kind),
+        .is_protected = yyjson_is_true(yyjson_obj_get(val, "protect")),
+        .is_retained = tt_str_eq_c(tt_json_get_str(val, "deletionPolicy"), "Retain"),
+        .may_adopt = yyjson_is_true(yyjson_obj_get(val, "adopt")),
+        .is_made_first = tt_str_eq_c(tt_json_get_str(val, "replacementPolicy"), "CreateFirst")};
+    uint32_t *slot = slot_of(reader->graph, part->name);
+    if (part->name.len == 0 || tt_str_eq_c(part->name, "parameters")) {
+        part_issue(reader, TT_ISSUE_INVALID, "name", "must be a name other than \"parameters\"",
+                   part->name);
+    } else if (*slot != 0) {
+        part_issue(reader, TT_ISSUE_DUPLICATE, "name", "another resource has this name",
+                   part->name);
+    } else {
+        *slot = reader->part + 1;
+    }
+    const char *refusal = is_as_last ? NULL : refusal_of(part->kind);
+    if (refusal != NULL) {
+        part_issue(reader, TT_ISSUE_NOT_SUPPORTED, "object.kind", refusal, kind);
+    } else {
+        reader->kind = part->kind;
+        place_part(reader, part);
+    }
+}
+
+/* ---- edges ---- */
+
+static int visit_text(struct tt_str text, const struct tt_field_path *path,
+                      const struct tt_reference_visit *visit)
+{
+    struct tt_str piece;
+    enum tt_piece what;
+    int r = 0;
+    while (r == 0 && (what = tt_piece_next(&text, &piece)) != TT_PIECE_END) {
+        if (what != TT_PIECE_TEXT) {
+            r = visit->each(visit->ctx, piece, path);
+        }
+    }
+    return r;
+}
+
+/* Bounded by the depth of documents. */
+static int visit_value(yyjson_val *val, const struct tt_field_path *path,
+                       const struct tt_reference_visit *visit)
+{
+    struct tt_field_path here = {.parent = path};
+    yyjson_val *key, *item;
+    size_t i, n;
+    int r = 0;
+    if (yyjson_is_str(val)) {
+        return visit_text(tt_json_str_of(val), path, visit);
+    }
+    yyjson_obj_foreach(val, i, n, key, item)
+    {
+        here.name = tt_json_str_of(key);
+        r = r == 0 ? visit_value(item, &here, visit) : r;
+    }
+    here.name = TT_STR_NONE;
+    yyjson_arr_foreach(val, here.index, n, item)
+    {
+        r = r == 0 ? visit_value(item, &here, visit) : r;
+    }
+    return r;
+}
+
+int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
+                       const struct tt_field_path *path, const struct tt_reference_visit *visit)
+{
+    struct tt_field_path metadata = {.parent = path, .name = TT_STR("metadata")};
+    struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
+    struct tt_field_path parameters = {.parent = &spec, .name = TT_STR("parameters")};
+    if (kind == NULL || !tt_kind_is_stack(kind)) {
+        return visit_value(object, path, visit);
+    }
+    int r = visit_value(yyjson_obj_get(object, "metadata"), &metadata, visit);
+    return r ? r : visit_value(tt_json_get(object, "spec.parameters"), &parameters, visit);
+}
+
+static void add_edge(struct reader *reader, uint32_t needed)
+{
+    if (reader->seen[needed] != reader->part + 1) {
+        reader->seen[needed] = reader->part + 1;
+        reader->edges[reader->edge_count++] = needed;
+    }
+}
+
+static void issue_at(struct reader *reader, const struct tt_field_path *path, struct tt_str value,
+                     const char *message)
+{
+    tt_issues_add(reader->issues, TT_ISSUE_INVALID,
+                  tt_field_path_format(path, reader->issues->arena), "%.*s: %s",
+                  TT_STR_ARG(tt_str_head(value, WORD_MAX)), message);
+}
+
+static int found_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    struct reader *reader = ctx;
+    struct tt_reference reference;
+    if (!tt_reference_parse(text, &reference)) {
+        issue_at(reader, path, text,
+                 "is no reference: write NAME.FIELD, parameters.NAME or KIND/NAME:FIELD; $${ is "
+                 "the text ${ itself");
+    } else if (reference.kind == TT_REFERENCE_PARAMETER &&
+               yyjson_obj_getn(reader->graph->parameters, reference.name.ptr, reference.name.len) ==
+                   NULL) {
+        issue_at(reader, path, text, "there is no such parameter in spec.parameters");
+    } else if (reference.kind == TT_REFERENCE_PART) {
+        const struct tt_part *part = tt_graph_part(reader->graph, reference.name);
+        if (part == NULL) {
+            issue_at(reader, path, text, "there is no resource of this name; $${ is the text ${");
+        } else {
+            add_edge(reader, (uint32_t)(part - reader->graph->parts));
+        }
+    } else {
+        struct tt_part *part = &reader->graph->parts[reader->part];
+        part->refers_beside |= reference.kind == TT_REFERENCE_OBJECT;
+        part->has_parameters |= reference.kind == TT_REFERENCE_PARAMETER;
+    }
+    return 0;
+}
+
+static void read_edges(struct reader *reader, yyjson_val *val, struct tt_part *part)
+{
+    struct tt_field_path spec = {.name = TT_STR("spec")};
+    struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
+    struct tt_field_path item = {.parent = &list, .index = reader->part};
+    struct tt_field_path object = {.parent = &item, .name = TT_STR("object")};
+    struct tt_field_path named = {.parent = &item, .name = TT_STR("dependsOn")};
+    struct tt_field_path here = {.parent = &named};
+    const struct tt_reference_visit visit = {found_reference, reader};
+    yyjson_val *name;
+    size_t n;
+    reader->edge_count = 0;
+    TT_IGNORE(tt_references_each(part->kind, part->object, &object, &visit)); /* it gives 0 */
+    yyjson_arr_foreach(yyjson_obj_get(val, "dependsOn"), here.index, n, name)
+    {
+        const struct tt_part *needed = tt_graph_part(reader->graph, tt_json_str_of(name));
+        if (needed == NULL) {
+            issue_at(reader, &here, tt_json_str_of(name), "there is no resource of this name");
+        } else {
+            add_edge(reader, (uint32_t)(needed - reader->graph->parts));
+        }
+    }
+    size_t size = reader->edge_count * sizeof *reader->edges;
+    uint32_t *copy = size > 0 ? tt_arena_alloc(reader->graph->arena, size) : NULL;
+    if (copy != NULL) {
+        memcpy(copy, reader->edges, size);
+    }
+    reader->is_full |= size > 0 && copy == NULL;
+    part->needs = copy;
+    part->need_count = copy != NULL ? reader->edge_count : 0;
+}
+
+/* ---- order ---- */
+
+/* A need of the part that is not in the order either: one that is left always has one. */
+static uint32_t need_left(const struct tt_graph *graph, const uint32_t *left, uint32_t at)
+{
+    const struct tt_part *part = &graph->parts[at];
+    uint32_t i = 0;
+    while (left[part->needs[i]] == 0) {
+        i++;
+        TT_ASSERT(i < part->need_count);
+    }
+    return part->needs[i];
+}
+
+/* Follows what is left until a part comes again. */
+static void tell_cycle(struct reader *reader, const uint32_t *left)
+{
+    const struct tt_graph *graph = reader->graph;
+    TT_AUTO_BUF struct tt_buf text;
+    uint32_t at = 0, shown = 0;
+    while (left[at] == 0) {
+        at++;
+    }
+    memset(reader->seen, 0, graph->part_count * sizeof *reader->seen);
+    while (reader->seen[at] == 0) {
+        reader->seen[at] = 1;
+        at = need_left(graph, left, at);
+    }
+    uint32_t first = at;
+    tt_buf_init(&text, CYCLE_TEXT_MAX);
+    do {
+        uint32_t next = need_left(graph, left, at);
+        tt_buf_printf(&text, "%s%.*s needs %.*s", at != first ? ", " : "",
+                      TT_STR_ARG(graph->parts[at].name), TT_STR_ARG(graph->parts[next].name));
+        at = next;
+    } while (at != first && ++shown < CYCLE_SHOWN_MAX);
+    reader->part = first;
+    part_issue(reader, TT_ISSUE_INVALID, "object", text.ptr, graph->parts[first].name);
+}
+
+/* left: needs of each part that are not in the order yet. dependents are walked by their needs
+ * turned around: first[i] … first[i + 1] of back. */
+struct turned {
+    uint32_t *first; /* part_count + 1 */
+    uint32_t *back;  /* parts that need it */
+    uint32_t *left;  /* part_count */
+    uint32_t *order; /* part_count */
+};
+
+static bool turn(const struct tt_graph *graph, struct turned *ret)
+{
+    uint32_t count = graph->part_count, edges = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        edges += graph->parts[i].need_count;
+    }
+    uint32_t *all = tt_arena_alloc(graph->arena, (3 * (size_t)count + 2 + edges) * sizeof *all);
+    if (all == NULL) {
+        return false;
+    }
+    memset(all, 0, (3 * (size_t)count + 2 + edges) * sizeof *all);
+    *ret = (struct turned){all, all + count + 2, all + count + 2 + edges,
+                           all + 2 * (size_t)count + 2 + edges};
+    for (uint32_t i = 0; i < count; i++) {
+        ret->left[i] = graph->parts[i].need_count;
+        for (uint32_t n = 0; n < graph->parts[i].need_count; n++) {
+            ret->first[graph->parts[i].needs[n] + 2]++;
+        }
+    }
+    for (uint32_t i = 2; i < count + 2; i++) {
+        ret->first[i] += ret->first[i - 1];
+    }
+    for (uint32_t i = 0; i < count; i++) { /* moves first[i + 1] to where i + 1 begins */
+        for (uint32_t n = 0; n < graph->parts[i].need_count; n++) {
+            ret->back[ret->first[graph->parts[i].needs[n] + 1]++] = i;
+        }
+    }
+    return true;
+}
+
+static void find_order(struct reader *reader)
+{
+    struct tt_graph *graph = reader->graph;
+    struct turned turned;
+    uint32_t done = 0, taken = 0;
+    if (!turn(graph, &turned)) {
+        reader->is_full = true;
+        return;
+    }
+    for (uint32_t i = 0; i < graph->part_count; i++) {
+        if (turned.left[i] == 0) {
+            turned.order[done++] = i;
+        }
+    }
+    for (; taken < done; taken++) {
+        uint32_t at = turned.order[taken];
+        for (uint32_t n = turned.first[at]; n < turned.first[at + 1]; n++) {
+            if (--turned.left[turned.back[n]] == 0) {
+                turned.order[done++] = turned.back[n];
+            }
+        }
+    }
+    graph->order = turned.order;
+    if (done < graph->part_count) {
+        tell_cycle(reader, turned.left);
+    }
+}
+
+/* ---- the whole ---- */
+
+static bool make_room(struct reader *reader, uint32_t count)
+{
+    struct tt_graph *graph = reader->graph;
+    uint32_t slots = 2;
+    while (slots < 2 * count) {
+        slots *= 2;
+    }
+    graph->part_count = count;
+    graph->slot_mask = slots - 1;
+    graph->slots = tt_arena_alloc(graph->arena, 2 * slots * sizeof *graph->slots);
+    graph->parts = tt_arena_alloc(graph->arena, (count + 1) * sizeof *graph->parts);
+    reader->edges = tt_arena_alloc(graph->arena, (count + 1) * sizeof *reader->edges);
+    reader->seen = tt_arena_alloc(graph->arena, (count + 1) * sizeof *reader->seen);
+    if (!graph->slots || !graph->parts || !reader->edges || !reader->seen) {
+        return false;
+    }
+    graph->object_slots = graph->slots + slots;
+    memset(graph->slots, 0, 2 * slots * sizeof *graph->slots);
+    memset(graph->parts, 0, (count + 1) * sizeof *graph->parts);
+    memset(reader->seen, 0, (count + 1) * sizeof *reader->seen);
+    return true;
+}
+
+int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
+                  struct tt_graph *ret_graph, struct tt_err *err)
+{
+    yyjson_val *list =
+        source->resources != NULL ? source->resources : yyjson_obj_get(source->spec, "resources");
+    yyjson_val *val;
+    struct tt_graph graph = {.parameters = yyjson_obj_get(source->spec, "parameters"),
+                             .arena = source->arena,
+                             .kinds = source->kinds,
+                             .ns = source->ns};
+    struct reader reader = {.graph = &graph, .issues = issues};
+    size_t count = yyjson_arr_size(list), i, n;
+    if (count > TT_STACK_PARTS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu, at most %d are allowed", count,
+                       TT_STACK_PARTS_MAX);
+    }
+    if (!make_room(&reader, (uint32_t)count)) {
+        return no_room(err);
+    }
+    yyjson_arr_foreach(list, i, n, val)
+    {
+        reader.part = (uint32_t)i;
+        read_part(&reader, val, &graph.parts[i]);
+    }
+    if (source->is_places_only) {
+        *ret_graph = graph;
+        return tt_issues_fail(issues, err);
+    }
+    yyjson_arr_foreach(list, i, n, val)
+    {
+        reader.part = (uint32_t)i;
+        read_edges(&reader, val, &graph.parts[i]);
+    }
+    if (tt_issues_total(issues) == 0) {
+        find_order(&reader);
+    }
+    *ret_graph = graph;
+    return reader.is_full ? no_room(err) : tt_issues_fail(issues, err);
+}

@@ -1,0 +1,489 @@
+/* Recursion follows the wish and is bounded by the depth of documents. Types go along with values:
+ * they decide what a number becomes, and, while checking, what may stand where. */
+#include "model/stack/interpolate.h"
+
+#include "model/object/strategy.h"
+#include "model/patch/three_way.h"
+
+enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
+
+/* What a reference leads to. */
+struct source {
+    const struct tt_kind *kind; /* NULL: a parameter */
+    struct tt_object_ref ref;   /* of the object */
+    yyjson_val *value;          /* of a parameter */
+    struct tt_str path;         /* below it */
+};
+/* Where a value goes. */
+struct place {
+    const struct tt_kind *kind;       /* of the object; NULL: none */
+    const struct tt_type *type;       /* of the field; NULL: any */
+    const struct tt_field_path *path; /* of the field, for messages */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
+}
+
+static bool is_any(const struct tt_type *type)
+{
+    return type == NULL || type->kind == TT_TYPE_ANY;
+}
+
+static bool is_text(const struct tt_type *type)
+{
+    return type->kind == TT_TYPE_STRING || type->kind == TT_TYPE_QUANTITY ||
+           type->kind == TT_TYPE_INT_OR_STRING || type->kind == TT_TYPE_TIME ||
+           type->kind == TT_TYPE_MICRO_TIME || type->kind == TT_TYPE_DURATION;
+}
+
+static bool is_number(const struct tt_type *type)
+{
+    return type->kind == TT_TYPE_INT32 || type->kind == TT_TYPE_INT64 ||
+           type->kind == TT_TYPE_NUMBER;
+}
+
+static bool is_scalar(const struct tt_type *type)
+{
+    return is_text(type) || is_number(type) || type->kind == TT_TYPE_BOOL;
+}
+
+static bool fits(const struct tt_type *from, const struct tt_type *to)
+{
+    if (is_any(from) || is_any(to) || from->kind == to->kind) {
+        return true;
+    }
+    return (is_text(to) && is_scalar(from)) || (is_number(to) && is_number(from)) ||
+           (is_number(to) && from->kind == TT_TYPE_INT_OR_STRING);
+}
+
+static const char *type_name(const struct tt_type *type)
+{
+    static const char *const names[] = {[TT_TYPE_OBJECT] = "an object",
+                                        [TT_TYPE_LIST] = "a list",
+                                        [TT_TYPE_MAP] = "a map",
+                                        [TT_TYPE_STRING] = "a text",
+                                        [TT_TYPE_INT32] = "a whole number",
+                                        [TT_TYPE_INT64] = "a whole number",
+                                        [TT_TYPE_BOOL] = "true or false",
+                                        [TT_TYPE_NUMBER] = "a number",
+                                        [TT_TYPE_QUANTITY] = "a quantity",
+                                        [TT_TYPE_INT_OR_STRING] = "a number or text",
+                                        [TT_TYPE_TIME] = "a time",
+                                        [TT_TYPE_MICRO_TIME] = "a time",
+                                        [TT_TYPE_DURATION] = "a duration",
+                                        [TT_TYPE_BYTES] = "bytes in base64",
+                                        [TT_TYPE_ANY] = "any value"};
+    return names[type->kind];
+}
+
+/* ---- where references lead ---- */
+
+static void issue(struct tt_fill *fill, const struct place *place, struct tt_str reference,
+                  const char *message, const char *more)
+{
+    tt_issues_add(fill->issues, TT_ISSUE_INVALID,
+                  tt_field_path_format(place->path, fill->issues->arena), "${%.*s}: %s%s",
+                  TT_STR_ARG(tt_str_head(reference, SHOWN_MAX)), message, more);
+}
+
+/* False: it leads nowhere, which the graph has told, or is told here while checking. */
+static bool source_of(const struct tt_graph *graph, struct tt_str text, struct source *ret_source)
+{
+    struct tt_reference reference;
+    if (!tt_reference_parse(text, &reference)) {
+        return false;
+    }
+    *ret_source = (struct source){.path = reference.path};
+    if (reference.kind == TT_REFERENCE_PARAMETER) {
+        ret_source->value =
+            yyjson_obj_getn(graph->parameters, reference.name.ptr, reference.name.len);
+        return ret_source->value != NULL;
+    }
+    if (reference.kind == TT_REFERENCE_PART) {
+        const struct tt_part *part = tt_graph_part(graph, reference.name);
+        ret_source->kind = part != NULL ? part->kind : NULL;
+        ret_source->ref = part != NULL ? part->ref : ret_source->ref;
+        return part != NULL;
+    }
+    const struct tt_kind *kind = tt_graph_kind(graph, reference.type);
+    ret_source->kind = kind;
+    if (kind != NULL) {
+        ret_source->ref = (struct tt_object_ref){
+            kind->group, kind->plural, kind->namespaced ? graph->ns : TT_STR(""), reference.name};
+    }
+    return kind != NULL;
+}
+
+static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_value,
+                   struct tt_err *err)
+{
+    struct source source;
+    yyjson_val *root = NULL;
+    int r = TT_OK;
+    if (!source_of(fill->graph, text, &source)) {
+        return TT_FAIL(err, TT_EINVALID, "${%.*s} leads nowhere",
+                       TT_STR_ARG(tt_str_head(text, SHOWN_MAX)));
+    }
+    if (source.kind == NULL) {
+        root = source.value;
+    } else {
+        r = fill->find(fill->ctx, &source.ref, &root, err);
+    }
+    yyjson_val *value = r == TT_OK ? tt_path_value(root, source.path) : NULL;
+    bool is_unknown = tt_str_find_str(tt_json_str_of(value), TT_STR(TT_UNKNOWN)) >= 0;
+    *ret_value = is_unknown ? NULL : value;
+    return r;
+}
+
+/* ---- checking ---- */
+
+/* Below metadata. One annotation holds the whole object as it was applied. */
+static bool includes_wish(struct tt_str path)
+{
+    struct tt_str member, annotation;
+    if (!tt_path_next(&path, &member)) {
+        return true;
+    }
+    return tt_str_eq_c(member, "annotations") &&
+           (!tt_path_next(&path, &annotation) || tt_str_eq_c(annotation, TT_LAST_APPLIED));
+}
+
+/* What a Secret holds goes into Secrets only, and of a Stack, which may hold Secrets, nothing but
+ * its metadata and what it says of itself. Whatever else is stored sealed is so since it may hold
+ * either. */
+static const char *leak_of(const struct source *source, const struct place *place)
+{
+    struct tt_str path = source->path, first = TT_STR("");
+    bool is_named = tt_path_next(&path, &first);
+    bool is_metadata = is_named && tt_str_eq_c(first, "metadata");
+    if (source->kind == NULL || (is_metadata && !includes_wish(path))) {
+        return NULL;
+    }
+    if (tt_kind_is_stack(source->kind)) {
+        return is_named && tt_str_eq_c(first, "status") ? NULL
+                                                        : "of a Stack only status can be used";
+    }
+    if (!tt_kind_behaviour(source->kind)->is_sealed ||
+        (place->kind != NULL && tt_kind_holds_secrets(place->kind))) {
+        return NULL;
+    }
+    return tt_kind_holds_secrets(source->kind)
+               ? "what a Secret holds can only go into another Secret"
+               : "it may hold Secrets, and so can only go into a Secret";
+}
+
+static int found_open(void *ctx, struct tt_str reference, const struct tt_field_path *path)
+{
+    (void)ctx;
+    (void)reference;
+    (void)path;
+    return 1;
+}
+
+/* A parameter of an inner stack may itself be given by a reference. */
+static bool is_open(yyjson_val *parameter)
+{
+    const struct tt_reference_visit visit = {found_open, NULL};
+    return tt_references_each(NULL, parameter, NULL, &visit) != 0;
+}
+
+/* The type it leads to; NULL: any, or something is wrong and was told. */
+static const struct tt_type *check_reference(struct tt_fill *fill, struct tt_str text,
+                                             const struct place *place)
+{
+    struct source source;
+    if (!source_of(fill->graph, text, &source)) {
+        issue(fill, place, text, "leads nowhere", "");
+        fill->unknown_count++;
+        return NULL;
+    }
+    const char *leak = leak_of(&source, place);
+    if (leak != NULL) {
+        issue(fill, place, text, leak, "");
+    }
+    if (place->kind != NULL && tt_str_eq_c(place->kind->group, "rbac.authorization.k8s.io")) {
+        issue(fill, place, text, "rights are written out, so that they can be checked", "");
+    }
+    if (source.kind == NULL) {
+        fill->unknown_count += is_open(source.value);
+        return NULL;
+    }
+    fill->unknown_count++;
+    const struct tt_type *type = tt_path_type(source.kind->type, source.path);
+    if (type == NULL) {
+        issue(fill, place, text, "there is no such field in a ",
+              tt_arena_printf(fill->issues->arena, "%.*s", TT_STR_ARG(source.kind->kind)));
+    }
+    return type;
+}
+
+static yyjson_mut_val *sample(yyjson_mut_doc *doc, const struct tt_type *type)
+{
+    switch (type != NULL ? type->kind : TT_TYPE_ANY) {
+    case TT_TYPE_INT32:
+    case TT_TYPE_INT64:
+    case TT_TYPE_NUMBER:
+    case TT_TYPE_INT_OR_STRING:
+        return yyjson_mut_int(doc, 1);
+    case TT_TYPE_BOOL:
+        return yyjson_mut_bool(doc, false);
+    case TT_TYPE_QUANTITY:
+        return yyjson_mut_str(doc, "1");
+    case TT_TYPE_TIME:
+    case TT_TYPE_MICRO_TIME:
+        return yyjson_mut_null(doc);
+    case TT_TYPE_DURATION:
+        return yyjson_mut_str(doc, "1s");
+    case TT_TYPE_OBJECT:
+    case TT_TYPE_MAP:
+        return yyjson_mut_obj(doc);
+    case TT_TYPE_LIST:
+        return yyjson_mut_arr(doc);
+    case TT_TYPE_BYTES:
+        return yyjson_mut_str(doc, "");
+    case TT_TYPE_STRING:
+    case TT_TYPE_ANY:
+        break;
+    }
+    return yyjson_mut_str(doc, "x");
+}
+
+/* False: parameters alone say what it becomes. */
+static bool check_text(struct tt_fill *fill, struct tt_str text, const struct place *place)
+{
+    size_t before = fill->unknown_count;
+    struct tt_str piece, whole;
+    enum tt_piece what;
+    bool is_whole = tt_is_reference(text, &whole);
+    while ((what = tt_piece_next(&text, &piece)) != TT_PIECE_END) {
+        const struct tt_type *type =
+            what == TT_PIECE_TEXT ? NULL : check_reference(fill, piece, place);
+        if (is_any(type)) {
+            continue;
+        }
+        if (is_whole && !fits(type, place->type)) {
+            issue(fill, place, piece, type_name(type),
+                  tt_arena_printf(fill->issues->arena, ", and the field wants %s",
+                                  type_name(place->type)));
+        } else if (!is_whole && !is_scalar(type)) {
+            issue(fill, place, piece, type_name(type), " cannot stand inside of a text");
+        }
+    }
+    return fill->unknown_count > before;
+}
+
+/* ---- values ---- */
+
+static yyjson_mut_val *unknown(struct tt_fill *fill, struct tt_str text)
+{
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TEXT_SIZE_MAX);
+    tt_buf_c(&buf, TT_UNKNOWN);
+    tt_buf_str(&buf, text);
+    if (fill->unknown_count++ == 0) {
+        fill->unknown = text;
+    }
+    return tt_buf_ok(&buf) ? yyjson_mut_strncpy(fill->doc, buf.ptr, buf.len) : NULL;
+}
+
+static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference,
+                  struct tt_err *err)
+{
+    if (yyjson_is_ctn(value)) {
+        return TT_FAIL(err, TT_EINVALID, "${%.*s} is no text or number and stands inside of a text",
+                       TT_STR_ARG(tt_str_head(reference, SHOWN_MAX)));
+    }
+    if (yyjson_is_str(value)) {
+        tt_buf_str(buf, tt_json_str_of(value));
+    } else {
+        tt_json_write(buf, value);
+    }
+    return TT_OK;
+}
+
+static int fill_whole(struct tt_fill *fill, struct tt_str reference, const struct place *place,
+                      yyjson_mut_val **ret_val, struct tt_err *err)
+{
+    yyjson_val *value = NULL;
+    int r = look_up(fill, reference, &value, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (value == NULL) {
+        *ret_val = unknown(fill, reference);
+    } else if (place->type != NULL && place->type->kind == TT_TYPE_STRING &&
+               !yyjson_is_str(value) && !yyjson_is_ctn(value)) {
+        TT_AUTO_BUF struct tt_buf buf;
+        tt_buf_init(&buf, TEXT_SIZE_MAX);
+        tt_json_write(&buf, value);
+        *ret_val = yyjson_mut_strncpy(fill->doc, buf.ptr, buf.len);
+    } else {
+        *ret_val = yyjson_val_mut_copy(fill->doc, value);
+    }
+    return TT_OK;
+}
+
+static int fill_pieces(struct tt_fill *fill, struct tt_str text, yyjson_mut_val **ret_val,
+                       struct tt_err *err)
+{
+    struct tt_str rest = text, piece;
+    enum tt_piece what;
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TEXT_SIZE_MAX);
+    while ((what = tt_piece_next(&rest, &piece)) != TT_PIECE_END) {
+        yyjson_val *value = NULL;
+        int r = what == TT_PIECE_TEXT ? TT_OK : look_up(fill, piece, &value, err);
+        if (r == TT_OK && what == TT_PIECE_TEXT) {
+            tt_buf_str(&buf, piece);
+        } else if (r == TT_OK && value == NULL) {
+            *ret_val = unknown(fill, text);
+            return TT_OK;
+        } else if (r == TT_OK) {
+            r = append(&buf, value, piece, err);
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    *ret_val =
+        tt_buf_ok(&buf) ? yyjson_mut_strncpy(fill->doc, buf.len > 0 ? buf.ptr : "", buf.len) : NULL;
+    return TT_OK;
+}
+
+static int fill_text(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+                     yyjson_mut_val **ret_val, struct tt_err *err)
+{
+    struct tt_str text = tt_json_str_of(val), reference;
+    if (fill->is_literal || tt_str_find_str(text, TT_STR("${")) < 0) {
+        *ret_val = yyjson_val_mut_copy(fill->doc, val);
+        return TT_OK;
+    }
+    if (fill->issues != NULL && check_text(fill, text, place)) {
+        *ret_val = sample(fill->doc, place->type);
+        return TT_OK;
+    }
+    return tt_is_reference(text, &reference) ? fill_whole(fill, reference, place, ret_val, err)
+                                             : fill_pieces(fill, text, ret_val, err);
+}
+
+static const struct tt_type *type_of_member(const struct tt_type *type, struct tt_str name)
+{
+    if (type == NULL || type->kind != TT_TYPE_OBJECT) {
+        return type != NULL && type->kind == TT_TYPE_MAP ? type->item : NULL;
+    }
+    const struct tt_field *field = tt_type_field(type, name);
+    return field != NULL ? field->type : NULL;
+}
+
+static int fill_value(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+                      yyjson_mut_val **ret_val, struct tt_err *err);
+
+static int fill_object(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+                       yyjson_mut_val *object, struct tt_err *err)
+{
+    yyjson_val *key, *item;
+    size_t i, n;
+    yyjson_obj_foreach(val, i, n, key, item)
+    {
+        struct tt_field_path here = {.parent = place->path, .name = tt_json_str_of(key)};
+        struct place below = {place->kind, type_of_member(place->type, here.name), &here};
+        yyjson_mut_val *value = NULL;
+        int r = fill_value(fill, item, &below, &value, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        yyjson_mut_val *name = yyjson_val_mut_copy(fill->doc, key);
+        if (value == NULL || name == NULL || !yyjson_mut_obj_add(object, name, value)) {
+            return no_room(err);
+        }
+    }
+    return TT_OK;
+}
+
+static int fill_array(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+                      yyjson_mut_val *array, struct tt_err *err)
+{
+    struct tt_field_path here = {.parent = place->path};
+    bool is_list = place->type != NULL && place->type->kind == TT_TYPE_LIST;
+    const struct place below = {place->kind, is_list ? place->type->item : NULL, &here};
+    yyjson_val *item;
+    size_t n;
+    yyjson_arr_foreach(val, here.index, n, item)
+    {
+        yyjson_mut_val *value = NULL;
+        int r = fill_value(fill, item, &below, &value, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        if (value == NULL || !yyjson_mut_arr_append(array, value)) {
+            return no_room(err);
+        }
+    }
+    return TT_OK;
+}
+
+static int fill_value(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+                      yyjson_mut_val **ret_val, struct tt_err *err)
+{
+    int r = TT_OK;
+    if (yyjson_is_str(val)) {
+        r = fill_text(fill, val, place, ret_val, err);
+    } else if (yyjson_is_obj(val)) {
+        *ret_val = yyjson_mut_obj(fill->doc);
+        r = *ret_val != NULL ? fill_object(fill, val, place, *ret_val, err) : TT_OK;
+    } else if (yyjson_is_arr(val)) {
+        *ret_val = yyjson_mut_arr(fill->doc);
+        r = *ret_val != NULL ? fill_array(fill, val, place, *ret_val, err) : TT_OK;
+    } else {
+        *ret_val = yyjson_val_mut_copy(fill->doc, val);
+    }
+    return r == TT_OK && *ret_val == NULL ? no_room(err) : r;
+}
+
+/* An inner Stack fills in its own references; only what it is given comes from here. */
+static int fill_stack(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+                      yyjson_mut_val **ret_val, struct tt_err *err)
+{
+    static const char *const given[] = {"metadata", "spec.parameters"};
+    struct tt_field_path spec = {.parent = place->path, .name = TT_STR("spec")};
+    const struct tt_field_path paths[] = {{.parent = place->path, .name = TT_STR("metadata")},
+                                          {.parent = &spec, .name = TT_STR("parameters")}};
+    *ret_val = yyjson_val_mut_copy(fill->doc, val);
+    for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
+        yyjson_val *part = tt_json_get(val, given[i]);
+        const struct place below = {place->kind, NULL, &paths[i]};
+        yyjson_mut_val *value = NULL;
+        int r = part != NULL ? fill_value(fill, part, &below, &value, err) : TT_OK;
+        if (r != TT_OK) {
+            return r;
+        }
+        if (*ret_val == NULL ||
+            (part != NULL && !tt_json_set(fill->doc, *ret_val, given[i], value))) {
+            return no_room(err);
+        }
+    }
+    return TT_OK;
+}
+
+int tt_fill_part(struct tt_fill *fill, const struct tt_part *part, const struct tt_field_path *path,
+                 yyjson_mut_val **ret_object, struct tt_err *err)
+{
+    int r = tt_fill(fill, part->kind, part->object, path, ret_object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    bool ok = tt_json_set_str(fill->doc, *ret_object, "metadata.name", part->ref.name) &&
+              (part->ref.ns.len == 0 ||
+               tt_json_set_str(fill->doc, *ret_object, "metadata.namespace", part->ref.ns));
+    return ok ? TT_OK : no_room(err);
+}
+
+int tt_fill(struct tt_fill *fill, const struct tt_kind *kind, yyjson_val *val,
+            const struct tt_field_path *path, yyjson_mut_val **ret_val, struct tt_err *err)
+{
+    const struct place place = {kind, kind != NULL ? kind->type : NULL, path};
+    return kind != NULL && tt_kind_is_stack(kind) ? fill_stack(fill, val, &place, ret_val, err)
+                                                  : fill_value(fill, val, &place, ret_val, err);
+}

@@ -1,0 +1,220 @@
+#include "model/stack/inventory.h"
+
+#include "base/json.h"
+
+enum { ROW_CHUNK = 4 << 10, ROW_MAX = 64 << 20 };
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+}
+
+static bool read_row(struct tt_arena *arena, const struct tt_item *item, size_t prefix_size,
+                     struct tt_holding *ret_holding)
+{
+    yyjson_doc *doc = NULL;
+    if (tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
+        return false;
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    ret_holding->name = tt_str_skip(item->key, prefix_size);
+    ret_holding->id = tt_str_skip(item->key, sizeof "t/" TT_STACK_TABLE "/" - 1);
+    ret_holding->kind = tt_json_get_str(root, "kind");
+    ret_holding->ref =
+        (struct tt_object_ref){tt_json_get_str(root, "group"), tt_json_get_str(root, "resource"),
+                               tt_json_get_str(root, "namespace"), tt_json_get_str(root, "name")};
+    struct tt_str first = tt_json_get_str(root, "first");
+    ret_holding->first = first.len > 0 ? first : ret_holding->ref.name;
+    ret_holding->needs = yyjson_obj_get(root, "needs");
+    ret_holding->is_retained = yyjson_is_true(yyjson_obj_get(root, "retain"));
+    ret_holding->past =
+        (yyjson_is_true(yyjson_obj_get(root, "adopted")) ? TT_HOLDING_ADOPTED : 0) |
+        (yyjson_is_true(yyjson_obj_get(root, "replaced")) ? TT_HOLDING_REPLACED : 0);
+    ret_holding->is_protected = yyjson_is_true(yyjson_obj_get(root, "protect"));
+    ret_holding->item = item;
+    return true;
+}
+
+void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix)
+{
+    tt_buf_printf(prefix, "t/" TT_STACK_TABLE "/%.*s.%.*s.", TT_STR_ARG(stack->ns),
+                  TT_STR_ARG(stack->name));
+}
+
+/* The rows that are asked for. */
+struct rows {
+    struct tt_version *version;     /* borrowed */
+    struct tt_str from, to;         /* their keys lie between */
+    const struct tt_listed *listed; /* but for those about its objects; NULL: all */
+    struct tt_arena *scratch;       /* borrowed; of one row */
+};
+
+/* One that cannot be read is not, so that this is told. */
+static bool is_listed(const struct rows *rows, const struct tt_item *item)
+{
+    const struct tt_listed *listed = rows->listed;
+    struct tt_holding holding;
+    const struct tt_part *part =
+        item->mod_revision <= listed->settled_at
+            ? tt_graph_part(listed->graph, tt_str_skip(item->key, rows->from.len))
+            : NULL;
+    if (part != NULL && !listed->is_edited[part - listed->graph->parts]) {
+        return true;
+    }
+    tt_arena_reset(rows->scratch);
+    return read_row(rows->scratch, item, rows->from.len, &holding) &&
+           tt_graph_part_of(listed->graph, &holding.ref) != NULL;
+}
+
+/* NULL: there is none. */
+static const struct tt_item *next_row(const struct rows *rows, struct tt_scan *scan)
+{
+    const struct tt_item *item = tt_scan_next(scan);
+    while (item != NULL && rows->listed != NULL && is_listed(rows, item)) {
+        item = tt_scan_next(scan);
+    }
+    return item;
+}
+
+/* They are counted first, so that the arena holds no more than these. */
+static int read_rows(const struct rows *rows, struct tt_arena *arena,
+                     struct tt_inventory *ret_inventory, struct tt_err *err)
+{
+    TT_AUTO(tt_scan) counting = NULL;
+    TT_AUTO(tt_scan) scan = NULL;
+    size_t count = 0;
+    int r = tt_scan_new(rows->version, rows->from, rows->to, 0, &counting, err);
+    while (r == TT_OK && next_row(rows, counting) != NULL) {
+        count++;
+    }
+    struct tt_inventory inventory = {.items =
+                                         tt_arena_alloc(arena, count * sizeof *inventory.items)};
+    r = r == TT_OK && inventory.items == NULL ? no_room(err) : r;
+    r = r ? r : tt_scan_new(rows->version, rows->from, rows->to, 0, &scan, err);
+    for (; r == TT_OK && inventory.count < count; inventory.count++) {
+        const struct tt_item *item = next_row(rows, scan);
+        TT_ASSERT(item != NULL); /* a version does not change */
+        if (!read_row(arena, item, rows->from.len, &inventory.items[inventory.count])) {
+            return TT_FAIL(err, TT_ECORRUPT, "the row %.*s cannot be read", TT_STR_ARG(item->key));
+        }
+    }
+    *ret_inventory = inventory;
+    return r;
+}
+
+int tt_inventory_read(struct tt_version *version, struct tt_arena *arena,
+                      const struct tt_stack_id *stack, struct tt_inventory *ret_inventory,
+                      struct tt_err *err)
+{
+    return tt_inventory_unlisted(version, arena, stack, NULL, ret_inventory, err);
+}
+
+int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
+                          const struct tt_stack_id *stack, const struct tt_listed *listed,
+                          struct tt_inventory *ret_inventory, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(ROW_CHUNK, ROW_MAX);
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    tt_inventory_prefix(stack, &from);
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), listed, scratch};
+    return read_rows(&rows, arena, ret_inventory, err);
+}
+
+int tt_holding_get(const struct tt_version *version, struct tt_arena *arena,
+                   const struct tt_stack_id *stack, struct tt_str name,
+                   struct tt_holding *ret_holding, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    tt_inventory_prefix(stack, &key);
+    size_t prefix_size = key.len;
+    tt_buf_str(&key, name);
+    const struct tt_item *item =
+        tt_buf_ok(&key) ? tt_version_get(version, tt_buf_view(&key)) : NULL;
+    *ret_holding = (struct tt_holding){0};
+    return item == NULL || read_row(arena, item, prefix_size, ret_holding)
+               ? TT_OK
+               : TT_FAIL(err, TT_ECORRUPT, "the row %.*s cannot be read", TT_STR_ARG(item->key));
+}
+
+int tt_inventory_place(const struct tt_version *version, struct tt_arena *arena,
+                       const struct tt_stack_id *stack, struct tt_graph *graph, struct tt_err *err)
+{
+    bool is_any = false;
+    for (uint32_t i = 0; i < graph->part_count; i++) {
+        struct tt_part *part = &graph->parts[i];
+        struct tt_holding holding;
+        if (!part->is_made_first && !part->is_protected) {
+            continue;
+        }
+        int r = tt_holding_get(version, arena, stack, part->name, &holding, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        tt_graph_place(part, &holding.ref, holding.first);
+        is_any = true;
+    }
+    return is_any ? tt_graph_index(graph, err) : TT_OK;
+}
+
+void tt_holding_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
+                      const struct tt_part *part, unsigned past, struct tt_buf *id,
+                      struct tt_buf *json)
+{
+    struct tt_json_writer w;
+    tt_buf_printf(id, "%.*s.%.*s.%.*s", TT_STR_ARG(stack->ns), TT_STR_ARG(stack->name),
+                  TT_STR_ARG(part->name));
+    tt_json_begin(&w, json);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "kind", part->kind->kind);
+    tt_json_str(&w, "group", part->ref.group);
+    tt_json_str(&w, "resource", part->ref.resource);
+    tt_json_str(&w, "namespace", part->ref.ns);
+    tt_json_str(&w, "name", part->ref.name);
+    if (!tt_str_eq(part->ref.name, tt_part_first_name(part))) {
+        tt_json_str(&w, "first", tt_part_first_name(part));
+    }
+    if (part->is_retained) {
+        tt_json_bool(&w, "retain", true);
+    }
+    if (past & TT_HOLDING_ADOPTED) {
+        tt_json_bool(&w, "adopted", true);
+    }
+    if (past & TT_HOLDING_REPLACED) {
+        tt_json_bool(&w, "replaced", true);
+    }
+    if (part->is_protected) {
+        tt_json_bool(&w, "protect", true);
+    }
+    if (part->need_count > 0) {
+        tt_json_array(&w, "needs");
+        for (uint32_t i = 0; i < part->need_count; i++) {
+            tt_json_str(&w, NULL, graph->parts[part->needs[i]].name);
+        }
+        tt_json_array_end(&w);
+    }
+    tt_json_object_end(&w);
+}
+
+struct tt_str tt_stack_mark(yyjson_val *object)
+{
+    yyjson_val *annotations = tt_json_get(object, "metadata.annotations");
+    struct tt_str mark = tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_MARK));
+    return mark.ptr != NULL ? mark : TT_STR("");
+}
+
+bool tt_stack_is_sent_back(yyjson_val *stack)
+{
+    return yyjson_obj_get(tt_json_get(stack, "metadata.annotations"), TT_STACK_BACK) != NULL;
+}
+
+bool tt_is_marked_by(yyjson_val *object, const struct tt_stack_id *stack)
+{
+    struct tt_str mark = tt_stack_mark(object);
+    return mark.len == stack->ns.len + 1 + stack->name.len && tt_str_starts(mark, stack->ns) &&
+           mark.ptr[stack->ns.len] == '/' && tt_str_ends(mark, stack->name);
+}

@@ -1,0 +1,127 @@
+#include "model/stack/reference.h"
+
+#define OPENING "${"
+
+enum tt_piece tt_piece_next(struct tt_str *rest, struct tt_str *ret_piece)
+{
+    ptrdiff_t at = tt_str_find_str(*rest, TT_STR(OPENING));
+    if (rest->len == 0) {
+        return TT_PIECE_END;
+    }
+    if (at != 0) { /* what comes before; one more $ before it makes it text */
+        bool is_text = at > 0 && rest->ptr[at - 1] == '$';
+        size_t size = at < 0 ? rest->len : (size_t)at - is_text;
+        if (is_text && size == 0) {
+            *ret_piece = TT_STR(OPENING);
+            *rest = tt_str_skip(*rest, 1 + sizeof OPENING - 1);
+            return TT_PIECE_TEXT;
+        }
+        *ret_piece = tt_str_head(*rest, size);
+        *rest = tt_str_skip(*rest, size);
+        return TT_PIECE_TEXT;
+    }
+    ptrdiff_t end = tt_str_find(*rest, '}');
+    size_t size = end < 0 ? rest->len : (size_t)end;
+    *ret_piece = tt_str_skip(tt_str_head(*rest, size), sizeof OPENING - 1);
+    *rest = tt_str_skip(*rest, size + 1);
+    return end < 0 ? TT_PIECE_OPEN : TT_PIECE_REFERENCE;
+}
+
+bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference)
+{
+    return tt_str_starts(text, TT_STR(OPENING)) &&
+           tt_piece_next(&text, ret_reference) == TT_PIECE_REFERENCE && text.len == 0;
+}
+
+/* "secret/zone-key:data.secret" */
+static bool parse_object(struct tt_str text, struct tt_reference *ret_reference)
+{
+    ptrdiff_t slash = tt_str_find(text, '/'), colon = tt_str_find(text, ':');
+    if (slash <= 0 || colon <= slash + 1) {
+        return false;
+    }
+    *ret_reference =
+        (struct tt_reference){.kind = TT_REFERENCE_OBJECT,
+                              .type = tt_str_head(text, (size_t)slash),
+                              .name = tt_str(text.ptr + slash + 1, (size_t)(colon - slash - 1)),
+                              .path = tt_str_skip(text, (size_t)colon + 1)};
+    return ret_reference->path.len > 0;
+}
+
+bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference)
+{
+    struct tt_str path = text, first;
+    ptrdiff_t colon = tt_str_find(text, ':');
+    if (colon >= 0) {
+        return parse_object(text, ret_reference);
+    }
+    if (!tt_path_next(&path, &first)) {
+        return false;
+    }
+    *ret_reference = (struct tt_reference){TT_REFERENCE_PART, TT_STR_NONE, first, path};
+    if (tt_str_eq_c(first, "parameters")) {
+        ret_reference->kind = TT_REFERENCE_PARAMETER;
+        return tt_path_next(&ret_reference->path, &ret_reference->name);
+    }
+    return path.len > 0;
+}
+
+bool tt_path_next(struct tt_str *path, struct tt_str *ret_member)
+{
+    bool is_quoted = path->len > 0 && path->ptr[0] == '[';
+    size_t from = is_quoted ? 1 : 0, size = 0;
+    while (from + size < path->len) {
+        char c = path->ptr[from + size];
+        if (is_quoted ? c == ']' : c == '.' || c == '[') {
+            break;
+        }
+        size++;
+    }
+    if (size == 0 || (is_quoted && from + size == path->len)) {
+        return false;
+    }
+    *ret_member = tt_str(path->ptr + from, size);
+    *path = tt_str_skip(*path, from + size + (is_quoted ? 1 : 0));
+    if (path->len > 1 && path->ptr[0] == '.') {
+        *path = tt_str_skip(*path, 1);
+    }
+    return true;
+}
+
+yyjson_val *tt_path_value(yyjson_val *root, struct tt_str path)
+{
+    struct tt_str member;
+    while (root != NULL && path.len > 0) {
+        uint64_t index;
+        if (!tt_path_next(&path, &member)) {
+            return NULL;
+        }
+        if (yyjson_is_arr(root)) {
+            root = tt_str_to_u64(member, &index) ? yyjson_arr_get(root, (size_t)index) : NULL;
+        } else {
+            root = yyjson_obj_getn(root, member.ptr, member.len);
+        }
+    }
+    return yyjson_is_null(root) ? NULL : root;
+}
+
+const struct tt_type *tt_path_type(const struct tt_type *type, struct tt_str path)
+{
+    struct tt_str member;
+    while (type != NULL && path.len > 0 && type->kind != TT_TYPE_ANY) {
+        uint64_t index;
+        if (!tt_path_next(&path, &member)) {
+            return NULL;
+        }
+        if (type->kind == TT_TYPE_OBJECT) {
+            const struct tt_field *field = tt_type_field(type, member);
+            type = field != NULL ? field->type : NULL;
+        } else if (type->kind == TT_TYPE_MAP ||
+                   (type->kind == TT_TYPE_LIST && tt_str_to_u64(member, &index))) {
+            type = type->item;
+        } else {
+            type = NULL;
+        }
+    }
+    return type;
+}

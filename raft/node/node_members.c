@@ -1,0 +1,159 @@
+/* Who is heard, and what for. A certificate says who somebody is, not that he belongs here: every
+ * frame is judged by what is known of the members when it arrives (docs/adr/0050).
+ *
+ * Known are the members of
+ *   - the newest committed configuration: that of our own log, or a newer one that a member tells
+ *     (MemberInfo). So somebody who was away hears those who came meanwhile, whose entries he
+ * cannot have: a member that he knows vouches for them;
+ *   - the newest configuration of our log behind that, committed or not;
+ *   - while we know neither so new: the configuration that --join was answered with (introduce).
+ *
+ * Roles: who leads or asks for votes is a voter by its own log. Ours may not have the promotion
+ * yet, and with two voters it may be our vote that is missing: so a standby is heard like a voter,
+ * and only its own votes do not count. A spare has no log and only hands on what its clients ask.
+ *
+ * Failure: what is not heard is dropped and counted, as if it had been lost. */
+#include "raft/node/node_parts.h"
+
+#include "base/log.h"
+
+enum { SOURCES_MAX = 3 };
+_Static_assert(SOURCES_MAX *TT_MEMBERS_MAX < TT_MARKS_MAX, "a mark for each, and for who comes");
+
+/* The configurations that count now, the committed one first. */
+static size_t sources(const struct tt_node *node, const struct tt_membership *out[SOURCES_MAX])
+{
+    size_t count = 0;
+    out[count++] = &node->known;
+    if (node->config_index > node->known_index) {
+        out[count++] = &node->membership;
+    }
+    if (node->introduced_index > node->known_index) {
+        out[count++] = &node->introduced;
+    }
+    return count;
+}
+
+/* By the highest role that any of them gives: nobody is ever demoted. An addition that was rolled
+ * back may have left its id to another server: then the committed one counts. */
+const struct tt_member *node_member(const struct tt_node *node, uint64_t id)
+{
+    const struct tt_membership *from[SOURCES_MAX];
+    const struct tt_member *best = NULL;
+    size_t count = sources(node, from);
+    for (size_t i = 0; i < count; i++) {
+        const struct tt_member *member = tt_membership_get(from[i], id);
+        if (member &&
+            (!best || (member->role > best->role && strcmp(member->name, best->name) == 0))) {
+            best = member;
+        }
+    }
+    return best;
+}
+
+bool tt_node_is_member(const struct tt_node *node, uint64_t id, const char *name)
+{
+    const struct tt_member *member = node_member(node, id);
+    return member != NULL && strcmp(member->name, name) == 0;
+}
+
+bool node_may_say(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message)
+{
+    const struct tt_member *member = node_member(node, id);
+    if (!member) {
+        return false;
+    }
+    switch ((int)message->body_case) {
+    case TT__PEER__MESSAGE__BODY_FORWARD:
+    case TT__PEER__MESSAGE__BODY_CHANGE:
+    case TT__PEER__MESSAGE__BODY_READ_INDEX:
+    case TT__PEER__MESSAGE__BODY_MEMBER_INFO:
+        return true;
+    case TT__PEER__MESSAGE__BODY_REQUEST_VOTE_RESULT:
+        /* Counted by our own configuration; and whoever has no vote must not end our term. */
+        return tt_membership_is_voter(&node->membership, id);
+    default:
+        return member->role != TT_ROLE_SPARE;
+    }
+}
+
+void node_members_changed(struct tt_node *node)
+{
+    const struct tt_membership *from[SOURCES_MAX];
+    struct tt_member *members = tt_xcalloc(NODE_PEERS_MAX, sizeof *members);
+    size_t count = 0;
+    size_t source_count = sources(node, from);
+    for (size_t i = 0; i < source_count; i++) {
+        for (size_t m = 0; m < from[i]->count && count < NODE_PEERS_MAX; m++) {
+            uint64_t id = from[i]->members[m].id;
+            size_t at = 0;
+            while (at < count && members[at].id != id) {
+                at++;
+            }
+            if (at == count) {
+                members[count++] = *node_member(node, id);
+                (void)node_peer(node, id);
+            }
+        }
+    }
+    node->config.io.peers_changed(node->config.io.ctx, members, count);
+    tt_free(members);
+}
+
+bool node_members_committed(struct tt_node *node, uint64_t index, struct tt_str config)
+{
+    struct tt_membership membership = {.count = 0};
+    if (index < node->known_index || tt_membership_decode(config, &membership, NULL) != 0) {
+        return false;
+    }
+    node->known = membership;
+    node->known_index = index;
+    if (node->config.io.committed != NULL) {
+        node->config.io.committed(node->config.io.ctx, index, &node->known);
+    }
+    return true;
+}
+
+void node_members_told(struct tt_node *node, struct node_peer *peer,
+                       const Tt__Peer__MemberInfo *info)
+{
+    const struct tt_member *teller = node_member(node, peer->id);
+    peer->known_index = info->known_index;
+    if (!teller || teller->role == TT_ROLE_SPARE || info->known.len == 0 ||
+        info->known_index <= node->known_index) {
+        return;
+    }
+    struct tt_str config = tt_str((const char *)info->known.data, info->known.len);
+    if (node_members_committed(node, info->known_index, config)) {
+        TT_LOG(TT_LOG_INFO, "raft", "a member tells of a newer configuration",
+               TT_F_U64("peer", peer->id), TT_F_U64("index", info->known_index));
+        node_members_changed(node);
+    }
+}
+
+struct tt_bytes *node_members_tell(struct tt_node *node, uint64_t peer_id,
+                                   Tt__Peer__MemberInfo *info)
+{
+    const struct node_peer *peer = node_peer_find(node, peer_id);
+    struct tt_bytes *config = NULL;
+    info->known_index = node->known_index;
+    bool behind = node->known.count > 0 && peer && peer->known_index < node->known_index;
+    if (behind && tt_membership_encode(&node->known, &config, NULL) == 0) {
+        info->known.data = (uint8_t *)(uintptr_t)config->ptr;
+        info->known.len = config->size;
+    }
+    return config;
+}
+
+void tt_node_introduce(struct tt_node *node, uint64_t index, const struct tt_member *members,
+                       size_t count)
+{
+    TT_ASSERT(count <= TT_MEMBERS_MAX);
+    if (index <= node->known_index || !node_live(node)) {
+        return;
+    }
+    memcpy(node->introduced.members, members, count * sizeof members[0]);
+    node->introduced.count = count;
+    node->introduced_index = index;
+    node_members_changed(node);
+}

@@ -1,0 +1,153 @@
+/* The service `kubernetes` of `default`, as programs in pods and kubectl look for it: its Service
+ * with the address that is kept for it, and Endpoints and an EndpointSlice with the servers.
+ *
+ * Who is a member is no object of the store: so the plan looks every few seconds, too. A slice has
+ * one port: servers whose API listens at another one than the leader's are left out. Nodes lead
+ * connections to the servers that they were given themselves (agent/network/api_service.h). */
+#include "base/host_port.h"
+#include "lib/json/build.h"
+#include "model/kinds/core/service_range.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/network/derived.h"
+#include "store/proposer.h"
+
+#define API_NS     "default"
+#define API_NAME   "kubernetes"
+#define API_KEY    API_NS "/" API_NAME
+#define SLICE_NAME "kubernetes.io/service-name"
+enum { PORT = 443, LOOK_MS = 5000 };
+
+struct api_service {
+    struct tt_controller base;  /* first member */
+    struct tt_cluster *cluster; /* kept; its members are asked for */
+};
+
+/* Where clients reach it: an address, as endpoints have to be, and not of this machine alone. */
+static bool reach(const struct tt_member *member, char host[TT_ADDRESS_SIZE], uint16_t *ret_port)
+{
+    uint32_t address;
+    return tt_host_port(member->api_address, host, TT_ADDRESS_SIZE, ret_port, NULL) == TT_OK &&
+           tt_ipv4_parse(tt_str_c(host), &address) && address >> 24 != 127;
+}
+
+static uint16_t port_of(const struct tt_cluster_status *status)
+{
+    char host[TT_ADDRESS_SIZE];
+    uint16_t port = 0;
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        if (status->members[i].id == status->self_id && !reach(&status->members[i], host, &port)) {
+            port = 0;
+        }
+    }
+    return port;
+}
+
+static int ensure_service(struct tt_pass *pass, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("services"), .ns = TT_STR(API_NS), .name = TT_STR(API_NAME)};
+    char address[TT_IPV4_TEXT_SIZE];
+    struct tt_view view;
+    int r = tt_pass_get(pass, &ref, &view, err);
+    if (r != TT_OK || view.item != NULL) {
+        return r;
+    }
+    tt_ipv4_format(TT_SERVICE_API, address);
+    yyjson_mut_doc *doc = tt_json_new(pass->arena);
+    yyjson_mut_val *root =
+        TT_JSON_BUILD(doc,
+                      "{metadata: {name: %, labels: {component: %, provider: %}},"
+                      " spec: {clusterIP: %, ports: [{name: %, port: %, protocol: %}]}}",
+                      TT_IN(ref.name), TT_IN("apiserver"), TT_IN("kubernetes"), TT_IN(address),
+                      TT_IN("https"), TT_IN((int)PORT), TT_IN("TCP"));
+    if (root == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the API's Service");
+    }
+    yyjson_mut_doc_set_root(doc, root);
+    return tt_pass_create(pass, tt_pass_kind(pass, &ref), ref.ns, doc, err);
+}
+
+/* What a slice and Endpoints say of the servers at this port. */
+static int write_servers(struct tt_pass *pass, const struct tt_cluster_status *status,
+                         uint16_t port, struct tt_err *err)
+{
+    static const char *const of_slice[2] = {"endpoints", "ports"};
+    static const char *const of_endpoints[2] = {"subsets", NULL};
+    const struct tt_object_ref endpoints = {
+        .resource = TT_STR("endpoints"), .ns = TT_STR(API_NS), .name = TT_STR(API_NAME)};
+    const struct tt_object_ref slice = {TT_STR("discovery.k8s.io"), TT_STR("endpointslices"),
+                                        TT_STR(API_NS), TT_STR(API_NAME)};
+    yyjson_mut_doc *doc = tt_json_new(pass->arena);
+    yyjson_mut_val *in_slice = yyjson_mut_arr(doc), *addresses = yyjson_mut_arr(doc);
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        char host[TT_ADDRESS_SIZE];
+        uint16_t own = 0;
+        if (!reach(&status->members[i], host, &own) || own != port) {
+            continue;
+        }
+        const char *ip = tt_arena_strndup(pass->arena, host, strlen(host));
+        yyjson_mut_val *endpoint =
+            TT_JSON_BUILD(doc, "{addresses: [%], conditions: {ready: true}}", TT_IN(ip));
+        yyjson_mut_val *address = TT_JSON_BUILD(doc, "{ip: %}", TT_IN(ip));
+        if (!yyjson_mut_arr_append(in_slice, endpoint) ||
+            !yyjson_mut_arr_append(addresses, address)) {
+            return TT_FAIL(err, TT_ETOOLARGE, "no room for the servers' addresses");
+        }
+    }
+    yyjson_mut_val *ports = TT_JSON_BUILD(doc, "[{name: %, port: %, protocol: %}]", TT_IN("https"),
+                                          TT_IN((int)port), TT_IN("TCP"));
+    yyjson_mut_val *labels = yyjson_mut_obj(doc);
+    if (!tt_json_put_str(doc, labels, TT_STR(SLICE_NAME), TT_STR(API_NAME))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the servers' addresses");
+    }
+    yyjson_mut_val *root = TT_JSON_BUILD(
+        doc, "{metadata: {name: %, labels: %}, addressType: %, endpoints: %, ports: %}",
+        TT_IN(slice.name), TT_IN(labels), TT_IN("IPv4"), TT_IN(in_slice),
+        TT_IN(tt_json_copy(doc, ports)));
+    int r = write_derived(pass, &slice, root, of_slice, err);
+    root = TT_JSON_BUILD(doc, "{metadata: {name: %}, subsets: [{addresses: %, ports: %}]}",
+                         TT_IN(endpoints.name), TT_IN(addresses), TT_IN(ports));
+    return r != TT_OK ? r : write_derived(pass, &endpoints, root, of_endpoints, err);
+}
+
+static int plan_api_service(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
+{
+    struct api_service *self = TT_CONTAINER_OF(base, struct api_service, base);
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = TT_STR(API_NS)};
+    struct tt_cluster_status *status = tt_arena_alloc(pass->arena, sizeof *status);
+    struct tt_view ns;
+    TT_ASSERT(tt_str_eq_c(key, API_KEY) && status != NULL);
+    pass->recheck_ms = LOOK_MS;
+    int r = tt_pass_get(pass, &ref, &ns, err);
+    if (r != TT_OK || ns.item == NULL) {
+        return r; /* a cluster's first moments */
+    }
+    self->cluster->status(self->cluster, status);
+    uint16_t port = port_of(status);
+    r = ensure_service(pass, err);
+    return r == TT_OK && port != 0 ? write_servers(pass, status, port, err) : r;
+}
+
+static void observe_api_service(struct tt_controller *self, const struct tt_change *change,
+                                const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self, (void)change; /* whatever became of it is looked at */
+    if (tt_str_eq_c(ref->ns, API_NS) && tt_str_eq_c(ref->name, API_NAME) &&
+        (tt_str_eq_c(ref->resource, "services") || tt_str_eq_c(ref->resource, "endpoints") ||
+         tt_str_eq_c(ref->resource, "endpointslices"))) {
+        tt_observe_object(observer, ref->ns, ref->name);
+    }
+}
+
+struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster)
+{
+    struct api_service *self = TT_NEW(struct api_service);
+    self->base.name = "api-service";
+    self->base.always_key = API_KEY;
+    self->base.observe = observe_api_service;
+    self->base.plan = plan_api_service;
+    self->base.is_machinery = true;
+    self->cluster = cluster;
+    return &self->base;
+}

@@ -1,0 +1,402 @@
+/* Where services lead: for each Service with a selector its Endpoints and EndpointSlices, from the
+ * pods that it selects.
+ *
+ *   a pod matches, has an address and has not ended → an endpoint; ready when the pod is, or when
+ *   the Service publishes the others, too; never when the pod is ending
+ *   pods whose ports have the same names and different numbers → a slice for each set of numbers
+ * A pod that changes wakes the Services whose first selector pair it has, or had. Slices belong to
+ * their Service and go with it. Those of Services without a selector are written by others, as
+ * slices or as Endpoints, which then become slices (mirror.h). */
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/network/derived.h"
+#include "reconciler/containers/network/mirror.h"
+#include "reconciler/containers/pods.h"
+#include "reconciler/engine/index.h"
+
+enum {
+    SERVICES_MAX = 1 << 20,
+    ENDPOINTS_MAX = 1000, /* of a Service; as many as a slice may have */
+    GROUPS_MAX = 4,       /* sets of port numbers; pods of further ones are left out */
+    PORTS_MAX = 64,
+    TERM_MAX = 1024,
+    NAME_MAX_SIZE = 254,
+    NAME_KEPT = 200 /* of the Service's name in that of a slice */
+};
+#define SLICE_GROUP "discovery.k8s.io"
+
+struct endpoint_controller {
+    struct tt_controller base; /* what the engine sees; freed with it */
+    struct tt_index *services; /* owned: from a namespace and a pair of labels to Services */
+};
+struct group {
+    int64_t ports[PORTS_MAX]; /* number of each port of the Service; 0: these pods have none */
+    yyjson_mut_val *slice;    /* array of its endpoints, for the EndpointSlice */
+    yyjson_mut_val *ready;    /* array of addresses, for Endpoints */
+    yyjson_mut_val *others;   /* likewise, those that are not ready */
+};
+struct endpoint_plan {
+    struct tt_pass *pass;            /* borrowed */
+    struct tt_view service;          /* the key */
+    yyjson_val *selector;            /* of it; an object that is not empty */
+    yyjson_val *ports;               /* of it; at most PORTS_MAX count */
+    yyjson_mut_doc *doc;             /* of what is built */
+    struct group groups[GROUPS_MAX]; /* by port numbers */
+    size_t group_count;              /* of groups in use; at least 1 */
+    size_t count;                    /* of endpoints in all */
+};
+
+/* ---- pods ---- */
+
+static bool selects(yyjson_val *selector, yyjson_val *labels)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *key;
+    yyjson_val *value;
+    yyjson_obj_foreach(selector, index, count, key, value)
+    {
+        yyjson_val *label = yyjson_obj_getn(labels, yyjson_get_str(key), yyjson_get_len(key));
+        if (!tt_str_eq(tt_json_str_of(label), tt_json_str_of(value))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void resolve_ports(const struct endpoint_plan *plan, const struct tt_view *pod,
+                          int64_t *numbers)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *port;
+    yyjson_arr_foreach(plan->ports, index, count, port)
+    {
+        yyjson_val *target = yyjson_obj_get(port, "targetPort");
+        if (index == PORTS_MAX) {
+            return;
+        }
+        if (!tt_json_to_i64(target, &numbers[index])) {
+            numbers[index] =
+                pod_port(pod, tt_json_str_of(target), tt_json_get_str(port, "protocol"));
+        }
+    }
+}
+
+static struct group *group_of(struct endpoint_plan *plan, const int64_t *numbers)
+{
+    for (size_t i = 0; i < plan->group_count; i++) {
+        if (memcmp(plan->groups[i].ports, numbers, sizeof plan->groups[i].ports) == 0) {
+            return &plan->groups[i];
+        }
+    }
+    if (plan->count > 0 && plan->group_count == GROUPS_MAX) {
+        return NULL;
+    }
+    if (plan->count > 0) {
+        plan->group_count++;
+    }
+    struct group *group = &plan->groups[plan->group_count - 1];
+    memcpy(group->ports, numbers, sizeof group->ports);
+    return group;
+}
+
+static bool add_endpoint(struct endpoint_plan *plan, struct group *group, const struct tt_view *pod,
+                         bool is_ready)
+{
+    yyjson_mut_doc *doc = plan->doc;
+    bool is_ending = tt_view_is_deleting(pod);
+    bool is_serving = tt_view_condition_true(pod, "Ready", NULL);
+    struct tt_str address = tt_view_str(pod, "status.podIP");
+    struct tt_str node = tt_view_str(pod, "spec.nodeName");
+    /* A pod has a name of its own below the Service that it names. */
+    bool is_named = tt_str_eq(tt_view_str(pod, "spec.subdomain"), plan->service.ref.name);
+    struct tt_str host = is_named ? tt_view_str(pod, "spec.hostname") : TT_STR("");
+    yyjson_mut_val *target =
+        TT_JSON_BUILD(doc, "{kind: %, namespace: %, name: %, uid: %}", TT_IN("Pod"),
+                      TT_IN(pod->ref.ns), TT_IN(pod->ref.name), TT_IN(tt_view_uid(pod)));
+    yyjson_mut_val *same = tt_json_copy(doc, target);
+    yyjson_mut_val *in_slice = TT_JSON_BUILD(
+        doc,
+        "{addresses: [%], conditions: {ready: %, serving: %, terminating: %}, hostname: %?,"
+        " targetRef: %, nodeName: %?}",
+        TT_IN(address), TT_IN(is_ready), TT_IN(is_serving), TT_IN(is_ending), TT_IN(host),
+        TT_IN(target), TT_IN(node));
+    yyjson_mut_val *in_list =
+        TT_JSON_BUILD(doc, "{ip: %, hostname: %?, nodeName: %?, targetRef: %}", TT_IN(address),
+                      TT_IN(host), TT_IN(node), TT_IN(same));
+    return in_slice != NULL && in_list != NULL && yyjson_mut_arr_append(group->slice, in_slice) &&
+           yyjson_mut_arr_append(is_ready ? group->ready : group->others, in_list);
+}
+
+static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct endpoint_plan *plan = ctx;
+    int64_t numbers[PORTS_MAX] = {0};
+    struct tt_str phase = tt_view_str(pod, "status.phase");
+    if (pod->root == NULL || !selects(plan->selector, tt_json_get(pod->root, "metadata.labels")) ||
+        tt_view_str(pod, "status.podIP").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
+        tt_str_eq_c(phase, "Failed") || plan->count == ENDPOINTS_MAX) {
+        return TT_OK;
+    }
+    resolve_ports(plan, pod, numbers);
+    struct group *group = group_of(plan, numbers);
+    if (group == NULL) {
+        return TT_OK;
+    }
+    bool publishes =
+        yyjson_is_true(tt_json_get(plan->service.root, "spec.publishNotReadyAddresses"));
+    bool is_ready =
+        publishes || (tt_view_condition_true(pod, "Ready", NULL) && !tt_view_is_deleting(pod));
+    plan->count++;
+    return add_endpoint(plan, group, pod, is_ready)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's endpoints");
+}
+
+/* The text that every pod with the selector's first pair has. */
+static int see_pods(struct endpoint_plan *plan, struct tt_err *err)
+{
+    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = plan->service.ref.ns};
+    yyjson_obj_iter iter = yyjson_obj_iter_with(plan->selector);
+    yyjson_val *key = yyjson_obj_iter_next(&iter);
+    const char *pair = tt_arena_printf(plan->pass->arena, "\"%s\":\"%s\"", yyjson_get_str(key),
+                                       yyjson_get_str(yyjson_obj_iter_get_val(key)));
+    if (pair == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's selector");
+    }
+    const struct tt_pass_search search = {
+        .prefix = &pods, .needle = tt_str_c(pair), .each = see_pod, .ctx = plan};
+    return tt_pass_search(plan->pass, &search, err);
+}
+
+/* ---- what is written ---- */
+
+static yyjson_mut_val *ports_of(const struct endpoint_plan *plan, const struct group *group)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(plan->doc);
+    size_t index;
+    size_t count;
+    yyjson_val *port;
+    yyjson_arr_foreach(plan->ports, index, count, port)
+    {
+        if (index < PORTS_MAX && group->ports[index] != 0) {
+            yyjson_mut_val *one =
+                TT_JSON_BUILD(plan->doc, "{name: %, port: %, protocol: %, appProtocol: %?}",
+                              TT_IN(tt_json_get_str(port, "name")), TT_IN(group->ports[index]),
+                              TT_IN(tt_json_get_str(port, "protocol")),
+                              TT_IN(tt_json_get_str(port, "appProtocol")));
+            if (one == NULL || !yyjson_mut_arr_append(list, one)) {
+                return NULL;
+            }
+        }
+    }
+    return list;
+}
+
+static yyjson_mut_val *metadata_of(const struct endpoint_plan *plan, struct tt_str name,
+                                   bool is_slice)
+{
+    const struct tt_view *service = &plan->service;
+    yyjson_mut_val *owner = TT_JSON_BUILD(
+        plan->doc, "{apiVersion: %, kind: %, name: %, uid: %, controller: true}", TT_IN("v1"),
+        TT_IN("Service"), TT_IN(service->ref.name), TT_IN(tt_view_uid(service)));
+    yyjson_mut_val *metadata =
+        TT_JSON_BUILD(plan->doc, "{name: %, ownerReferences: [%]}", TT_IN(name), TT_IN(owner));
+    yyjson_mut_val *labels = yyjson_mut_obj(plan->doc);
+    if (metadata == NULL || labels == NULL || !is_slice) {
+        return metadata;
+    }
+    return tt_json_put_str(plan->doc, labels, TT_STR("kubernetes.io/service-name"),
+                           service->ref.name) &&
+                   tt_json_put_str(plan->doc, labels,
+                                   TT_STR("endpointslice.kubernetes.io/managed-by"),
+                                   TT_STR("endpointslice-controller.k8s.io")) &&
+                   tt_json_put(plan->doc, metadata, TT_STR("labels"), labels)
+               ? metadata
+               : NULL;
+}
+
+/* Named after the Service, and told apart from what others write by its uid. */
+static void slice_name(const struct endpoint_plan *plan, size_t group, char out[NAME_MAX_SIZE])
+{
+    struct tt_str name = tt_str_head(plan->service.ref.name, NAME_KEPT);
+    (void)snprintf(out, NAME_MAX_SIZE, "%.*s-%.*s%zu", TT_STR_ARG(name),
+                   TT_STR_ARG(tt_str_head(tt_view_uid(&plan->service), 5)), group);
+}
+
+static int write_slice(struct endpoint_plan *plan, size_t i, struct tt_err *err)
+{
+    static const char *const members[2] = {"endpoints", "ports"};
+    const struct group *group = &plan->groups[i];
+    char name[NAME_MAX_SIZE];
+    slice_name(plan, i, name);
+    const struct tt_object_ref ref = {TT_STR(SLICE_GROUP), TT_STR("endpointslices"),
+                                      plan->service.ref.ns, tt_str_c(name)};
+    if (i < plan->group_count) {
+        yyjson_mut_val *root =
+            TT_JSON_BUILD(plan->doc, "{metadata: %, addressType: %, endpoints: %, ports: %}",
+                          TT_IN(metadata_of(plan, ref.name, true)), TT_IN("IPv4"),
+                          TT_IN(group->slice), TT_IN(ports_of(plan, group)));
+        return write_derived(plan->pass, &ref, root, members, err);
+    }
+    struct tt_view old;
+    int r = tt_pass_get(plan->pass, &ref, &old, err);
+    return r != TT_OK || old.item == NULL ? r : tt_pass_delete(plan->pass, &old, -1, err);
+}
+
+static int write_endpoints(struct endpoint_plan *plan, struct tt_err *err)
+{
+    static const char *const members[2] = {"subsets", NULL};
+    const struct tt_object_ref ref = {.resource = TT_STR("endpoints"),
+                                      .ns = plan->service.ref.ns,
+                                      .name = plan->service.ref.name};
+    yyjson_mut_val *subsets = yyjson_mut_arr(plan->doc);
+    for (size_t i = 0; plan->count > 0 && i < plan->group_count; i++) {
+        const struct group *group = &plan->groups[i];
+        yyjson_mut_val *subset =
+            TT_JSON_BUILD(plan->doc, "{addresses: %, notReadyAddresses: %, ports: %}",
+                          TT_IN(group->ready), TT_IN(group->others), TT_IN(ports_of(plan, group)));
+        if (subset == NULL || !yyjson_mut_arr_append(subsets, subset)) {
+            return TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's endpoints");
+        }
+    }
+    yyjson_mut_val *root = TT_JSON_BUILD(plan->doc, "{metadata: %, subsets: %}",
+                                         TT_IN(metadata_of(plan, ref.name, false)), TT_IN(subsets));
+    return write_derived(plan->pass, &ref, root, members, err);
+}
+
+static int plan_service(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                        struct tt_err *err)
+{
+    struct endpoint_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
+    struct tt_object_ref ref = {.resource = TT_STR("services")};
+    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
+    (void)base; /* what is observed says only whom to plan */
+    TT_ASSERT(split && plan != NULL);
+    *plan = (struct endpoint_plan){.pass = pass, .group_count = 1, .doc = tt_json_new(pass->arena)};
+    int r = tt_pass_get(pass, &ref, &plan->service, err);
+    if (r != TT_OK || plan->service.item == NULL || tt_view_is_deleting(&plan->service)) {
+        return r; /* the garbage collector takes what belongs to it */
+    }
+    plan->selector = tt_json_get(plan->service.root, "spec.selector");
+    plan->ports = tt_json_get(plan->service.root, "spec.ports");
+    if (tt_str_eq_c(tt_view_str(&plan->service, "spec.type"), "ExternalName")) {
+        return TT_OK;
+    }
+    if (yyjson_obj_size(plan->selector) == 0) { /* others say where it leads */
+        return mirror_endpoints(pass, &plan->service, err);
+    }
+    for (size_t i = 0; i < GROUPS_MAX; i++) {
+        plan->groups[i].slice = yyjson_mut_arr(plan->doc);
+        plan->groups[i].ready = yyjson_mut_arr(plan->doc);
+        plan->groups[i].others = yyjson_mut_arr(plan->doc);
+    }
+    r = see_pods(plan, err);
+    r = r != TT_OK ? r : write_endpoints(plan, err);
+    for (size_t i = 0; r == TT_OK && i < GROUPS_MAX; i++) {
+        r = write_slice(plan, i, err);
+    }
+    r = r != TT_OK ? r : mirror_endpoints(pass, &plan->service, err); /* of before it selected */
+    return r == TT_OK && pass->write_count > 0 ? tt_pass_rely(pass, &plan->service, err) : r;
+}
+
+/* ---- observing ---- */
+
+static struct tt_str term_of(struct tt_str ns, yyjson_val *key, char out[TERM_MAX])
+{
+    int size = snprintf(out, TERM_MAX, "%.*s/%s=%s", TT_STR_ARG(ns), yyjson_get_str(key),
+                        yyjson_get_str(yyjson_obj_iter_get_val(key)));
+    return tt_str(out, (size_t)size < TERM_MAX ? (size_t)size : TERM_MAX - 1);
+}
+
+static void observe_service(struct endpoint_controller *self, const struct tt_item *item,
+                            struct tt_observer *observer, bool is_there)
+{
+    struct tt_view service;
+    char term[TERM_MAX];
+    if (!tt_observe_view(observer, item, &service)) {
+        return;
+    }
+    yyjson_obj_iter iter = yyjson_obj_iter_with(tt_json_get(service.root, "spec.selector"));
+    yyjson_val *pair = yyjson_obj_iter_next(&iter);
+    if (pair == NULL) {
+        return;
+    }
+    struct tt_str found = term_of(service.ref.ns, pair, term);
+    if (is_there) {
+        tt_index_add(self->services, found, item->key);
+    } else {
+        tt_index_remove(self->services, found, item->key);
+    }
+}
+
+static void wake(void *ctx, struct tt_str key)
+{
+    struct tt_object_ref ref;
+    if (tt_key_parse(key, &ref)) {
+        tt_observe_object(ctx, ref.ns, ref.name);
+    }
+}
+
+static void observe_pod(struct endpoint_controller *self, const struct tt_item *item,
+                        struct tt_observer *observer)
+{
+    struct tt_view pod;
+    char term[TERM_MAX];
+    yyjson_val *pair;
+    if (tt_index_empty(self->services) || !tt_observe_view(observer, item, &pod)) {
+        return;
+    }
+    yyjson_obj_iter iter = yyjson_obj_iter_with(tt_json_get(pod.root, "metadata.labels"));
+    while ((pair = yyjson_obj_iter_next(&iter)) != NULL) {
+        tt_index_each(self->services, term_of(pod.ref.ns, pair, term), wake, observer);
+    }
+}
+
+static void observe_endpoints(struct tt_controller *base, const struct tt_change *change,
+                              const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct endpoint_controller *self = TT_CONTAINER_OF(base, struct endpoint_controller, base);
+    if (tt_str_eq_c(ref->group, SLICE_GROUP)) {
+        const struct tt_item *slice = change->item != NULL ? change->item : change->prev;
+        tt_observe_owner(observer, slice, "Service");
+        tt_observe_owner(observer, slice, "Endpoints");
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "endpoints")) {
+        tt_observe_object(observer, ref->ns, ref->name); /* they have the Service's name */
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "services")) {
+        observe_service(self, change->prev, observer, false);
+        observe_service(self, change->item, observer, true);
+        tt_observe_object(observer, ref->ns, ref->name);
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
+        observe_pod(self, change->prev, observer);
+        observe_pod(self, change->item, observer);
+    }
+}
+
+static void reset_endpoints(struct tt_controller *base)
+{
+    struct endpoint_controller *self = TT_CONTAINER_OF(base, struct endpoint_controller, base);
+    tt_index_free(self->services);
+    self->services = tt_index_new("services by selector", SERVICES_MAX);
+}
+
+static void free_endpoints(struct tt_controller *base)
+{
+    struct endpoint_controller *self = TT_CONTAINER_OF(base, struct endpoint_controller, base);
+    tt_index_free(self->services);
+    tt_free(self);
+}
+
+struct tt_controller *tt_endpoint_controller_new(void)
+{
+    struct endpoint_controller *self = TT_NEW(struct endpoint_controller);
+    self->base.name = "endpoint";
+    self->base.reset = reset_endpoints;
+    self->base.observe = observe_endpoints;
+    self->base.plan = plan_service;
+    self->base.is_machinery = true;
+    self->base.free = free_endpoints;
+    reset_endpoints(&self->base);
+    return &self->base;
+}

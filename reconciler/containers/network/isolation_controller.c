@@ -1,0 +1,363 @@
+/* What the NetworkPolicies of a namespace amount to: one NetworkIsolation for each namespace that
+ * has any, for the nodes, which may read neither pods nor labels of others.
+ *
+ *   pods of the namespace that have an address → listed, with the policies that select them
+ *   selectors and ports by name               → addresses and numbers, as they are now
+ * A node closes pods of such a namespace that are not listed. So whatever is missing, late or
+ * beyond a limit closes, and a pod that starts waits for its rules instead of having none. A pod
+ * that changes wakes its own namespace, and those whose policies look beyond theirs. */
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/network/derived.h"
+#include "reconciler/containers/network/network_policy.h"
+#include "reconciler/engine/index.h"
+
+enum {
+    POLICIES_MAX = 1 << 20,
+    TEXT_MAX = 2 << 20,      /* of a namespace's policies together */
+    RANGES_MAX = 1 << 20,    /* of addresses, while they are collected */
+    WRITTEN_MAX = 900 << 10, /* of the object: one may have a MiB */
+    FACTS_MAX = 1 << 20,
+    POD_SIZE = 80 /* of a listed pod, without its name, uid and policies */
+};
+#define POLICY_GROUP    "networking.k8s.io"
+#define ISOLATION_GROUP "network.tutti.dev"
+#define OUTSIDE         "outside" /* the term of policies that look beyond their namespace */
+
+struct isolation_controller {
+    struct tt_controller base; /* what the engine sees; freed with it */
+    struct tt_index *policies; /* owned: from "in/NAMESPACE" and OUTSIDE to policies */
+};
+struct entry {
+    struct entry *next;           /* by name */
+    const struct tt_item *item;   /* as stored */
+    struct network_policy policy; /* once read */
+};
+struct isolation_plan {
+    struct tt_pass *pass;        /* borrowed */
+    struct tt_str ns;            /* the key */
+    struct entry *first;         /* all policies */
+    struct entry **end;          /* where the next one goes */
+    size_t text_size;            /* of all policies */
+    struct tt_str last_ns;       /* of the pods at hand */
+    struct address_pool pool;    /* of all sets */
+    struct policy_writer writer; /* of the object */
+    yyjson_mut_val *pods;        /* its list */
+};
+
+/* ---- pods ---- */
+
+static int enter(struct isolation_plan *plan, struct tt_str ns, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = ns};
+    struct tt_view view;
+    if (tt_str_eq(ns, plan->last_ns)) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(plan->pass, &ref, &view, err);
+    yyjson_val *labels =
+        r == TT_OK && view.item != NULL ? tt_json_get(view.root, "metadata.labels") : NULL;
+    for (struct entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        network_policy_enter(&entry->policy, labels, tt_str_eq(ns, plan->ns));
+    }
+    plan->last_ns = ns;
+    return r;
+}
+
+static bool list_pod(struct isolation_plan *plan, const struct tt_view *pod,
+                     yyjson_mut_val *const *sides)
+{
+    size_t policies = yyjson_mut_arr_size(sides[0]) + yyjson_mut_arr_size(sides[1]);
+    size_t size = POD_SIZE + pod->ref.name.len + tt_view_uid(pod).len + 6 * policies;
+    if (!policy_writer_take(&plan->writer, size)) {
+        return true; /* so it is closed */
+    }
+    yyjson_mut_val *one = TT_JSON_BUILD(
+        plan->writer.doc, "{name: %, uid: %, address: %, ingress: %, egress: %}",
+        TT_IN(pod->ref.name), TT_IN(tt_view_uid(pod)), TT_IN(tt_view_str(pod, "status.podIP")),
+        TT_IN(sides[POLICY_INGRESS]), TT_IN(sides[POLICY_EGRESS]));
+    return one != NULL && yyjson_mut_arr_append(plan->pods, one);
+}
+
+/* Only its own address counts, and only while something can run in it. */
+static bool has_part(const struct tt_view *pod, uint32_t *ret_address)
+{
+    struct tt_str phase = tt_view_str(pod, "status.phase");
+    return !yyjson_is_true(tt_json_get(pod->root, "spec.hostNetwork")) &&
+           !tt_str_eq_c(phase, "Succeeded") && !tt_str_eq_c(phase, "Failed") &&
+           tt_ipv4_parse(tt_view_str(pod, "status.podIP"), ret_address);
+}
+
+/* Shows the pod to all policies; sides: receive the places of those that select it. */
+static bool show_pod(struct isolation_plan *plan, const struct policy_pod *pod,
+                     yyjson_mut_val *const *sides)
+{
+    int64_t place = 0;
+    bool ok = true;
+    for (struct entry *entry = plan->first; ok && entry != NULL; entry = entry->next, place++) {
+        bool is_selected = network_policy_see(&entry->policy, pod, &plan->pool);
+        for (size_t side = 0; is_selected && side < POLICY_SIDES; side++) {
+            ok = ok && (!entry->policy.isolates[side] ||
+                        yyjson_mut_arr_add_int(plan->writer.doc, sides[side], place));
+        }
+    }
+    return ok;
+}
+
+static int see_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct isolation_plan *plan = ctx;
+    struct policy_pod pod = {.view = view,
+                             .labels = tt_json_get(view->root, "metadata.labels"),
+                             .is_own = tt_str_eq(view->ref.ns, plan->ns)};
+    if (!has_part(view, &pod.address)) {
+        return TT_OK;
+    }
+    int r = enter(plan, view->ref.ns, err);
+    yyjson_mut_val *sides[POLICY_SIDES] = {yyjson_mut_arr(plan->writer.doc),
+                                           yyjson_mut_arr(plan->writer.doc)};
+    if (r != TT_OK) {
+        return r;
+    }
+    bool ok = sides[0] != NULL && sides[1] != NULL && show_pod(plan, &pod, sides) &&
+              (!pod.is_own || list_pod(plan, view, sides));
+    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's pods");
+}
+
+/* ---- policies ---- */
+
+static int see_policy(void *ctx, const struct tt_view *policy, struct tt_err *err)
+{
+    struct isolation_plan *plan = ctx;
+    struct entry *entry = tt_arena_alloc(plan->pass->arena, sizeof *entry);
+    if (entry == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's policies");
+    }
+    *entry = (struct entry){.item = policy->item};
+    *plan->end = entry;
+    plan->end = &entry->next;
+    plan->text_size += policy->item->value.bytes.len;
+    return TT_OK;
+}
+
+static int read_policies(struct isolation_plan *plan, bool *ret_looks_outside, struct tt_err *err)
+{
+    bool looks_outside = false;
+    int r = TT_OK;
+    for (struct entry *entry = plan->first; r == TT_OK && entry != NULL; entry = entry->next) {
+        struct tt_view view;
+        r = tt_pass_view(plan->pass, entry->item, &view, err);
+        r = r != TT_OK ? r : network_policy_read(&entry->policy, &view, &plan->pool, err);
+        looks_outside |= r == TT_OK && entry->policy.looks_outside;
+    }
+    *ret_looks_outside = looks_outside;
+    return r;
+}
+
+static int resolve(struct isolation_plan *plan, yyjson_mut_val *policies, struct tt_err *err)
+{
+    struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = plan->ns};
+    bool looks_outside = false;
+    int r = read_policies(plan, &looks_outside, err);
+    if (looks_outside) {
+        pods.ns = TT_STR("");
+    }
+    const struct tt_pass_search search = {
+        .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = see_pod, .ctx = plan};
+    r = r != TT_OK ? r : tt_pass_search(plan->pass, &search, err);
+    for (struct entry *entry = plan->first; r == TT_OK && entry != NULL; entry = entry->next) {
+        yyjson_mut_val *one = network_policy_write(&entry->policy, &plan->writer);
+        if (one == NULL || !yyjson_mut_arr_append(policies, one)) {
+            r = TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's policies");
+        }
+    }
+    return r;
+}
+
+static void tell_cut(struct isolation_plan *plan, struct tt_err *err)
+{
+    struct tt_view policy;
+    if (plan->pass->write_count > 0 &&
+        tt_pass_view(plan->pass, plan->first->item, &policy, err) == TT_OK) {
+        tt_pass_note(plan->pass, &policy, TT_NOTE_WARNING, "TooManyAddresses",
+                     "The NetworkPolicies of this namespace amount to more than nodes can be told: "
+                     "some connections that they allow are refused");
+    }
+}
+
+static int write_isolation(struct isolation_plan *plan, const struct tt_object_ref *ref,
+                           struct tt_err *err)
+{
+    static const char *const members[2] = {"pods", "policies"};
+    yyjson_mut_doc *doc = tt_json_new(plan->pass->arena);
+    plan->writer = (struct policy_writer){.doc = doc, .left = WRITTEN_MAX};
+    plan->pods = doc != NULL ? yyjson_mut_arr(doc) : NULL;
+    yyjson_mut_val *policies = doc != NULL ? yyjson_mut_arr(doc) : NULL;
+    if (plan->pods == NULL || policies == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's policies");
+    }
+    bool is_too_much = plan->text_size > TEXT_MAX; /* then no pod is listed: all are closed */
+    int r = is_too_much ? TT_OK : resolve(plan, policies, err);
+    if (r == TT_EBADREQUEST) { /* a selector that is too long: nobody knows whom it is about */
+        is_too_much = yyjson_mut_arr_clear(plan->pods) && yyjson_mut_arr_clear(policies);
+        tt_err_init(err);
+        r = TT_OK;
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *root = TT_JSON_BUILD(doc, "{metadata: {name: %}, pods: %, policies: %}",
+                                         TT_IN(ref->name), TT_IN(plan->pods), TT_IN(policies));
+    r = write_derived(plan->pass, ref, root, members, err);
+    if (r == TT_OK && (is_too_much || plan->pool.is_cut || plan->writer.is_cut)) {
+        tell_cut(plan, err);
+    }
+    return r;
+}
+
+static int plan_isolation(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                          struct tt_err *err)
+{
+    struct isolation_plan plan = {
+        .pass = pass, .ns = key, .pool = {.arena = pass->arena, .left = RANGES_MAX}};
+    const struct tt_object_ref policies = {TT_STR(POLICY_GROUP), TT_STR("networkpolicies"), key,
+                                           TT_STR("")};
+    const struct tt_object_ref ref = {TT_STR(ISOLATION_GROUP), TT_STR("networkisolations"), key,
+                                      TT_STR("policies")};
+    struct tt_view old;
+    (void)base; /* what is observed says only whom to plan */
+    plan.end = &plan.first;
+    int r = tt_pass_each(pass, &policies, see_policy, &plan, err);
+    if (r != TT_OK || plan.first != NULL) {
+        return r != TT_OK ? r : write_isolation(&plan, &ref, err);
+    }
+    r = tt_pass_get(pass, &ref, &old, err);
+    return r != TT_OK || old.item == NULL ? r : tt_pass_delete(pass, &old, -1, err);
+}
+
+/* ---- observing ---- */
+
+static struct tt_str term_of(struct tt_str ns, char out[TT_OBJECT_KEY_SIZE_MAX])
+{
+    int size = snprintf(out, TT_OBJECT_KEY_SIZE_MAX, "in/%.*s", TT_STR_ARG(ns));
+    TT_ASSERT(size > 0 && size < TT_OBJECT_KEY_SIZE_MAX);
+    return tt_str(out, (size_t)size);
+}
+
+/* The words that stand in every policy that may look beyond its namespace, and in few others. */
+static bool may_look_outside(const struct tt_item *item, struct tt_observer *observer)
+{
+    return tt_observe_mentions(observer, item, "\"namespaceSelector\":") ||
+           (tt_observe_mentions(observer, item, "\"egress\":") &&
+            tt_observe_mentions(observer, item, "\"port\":\""));
+}
+
+static void observe_policy(struct isolation_controller *self, const struct tt_change *change,
+                           struct tt_str ns, struct tt_observer *observer)
+{
+    char text[TT_OBJECT_KEY_SIZE_MAX];
+    struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
+    tt_index_remove(self->policies, TT_STR(OUTSIDE), key);
+    if (change->item == NULL) {
+        tt_index_remove(self->policies, term_of(ns, text), key);
+    } else {
+        tt_index_add(self->policies, term_of(ns, text), key);
+    }
+    if (change->item != NULL && may_look_outside(change->item, observer)) {
+        tt_index_add(self->policies, TT_STR(OUTSIDE), key);
+    }
+    tt_observe_add(observer, ns, 0);
+}
+
+static void wake(void *ctx, struct tt_str key)
+{
+    struct tt_object_ref ref;
+    if (tt_key_parse(key, &ref)) {
+        tt_observe_add(ctx, ref.ns, 0);
+    }
+}
+
+/* All of a pod that policies go by. False: it cannot be told. */
+static bool write_facts(const struct tt_item *item, struct tt_observer *observer,
+                        struct tt_buf *out)
+{
+    struct tt_view pod;
+    size_t i, n;
+    yyjson_val *key;
+    yyjson_val *value;
+    if (item == NULL) {
+        return true;
+    }
+    if (!tt_observe_view(observer, item, &pod)) {
+        return false;
+    }
+    tt_buf_printf(out, "%.*s %.*s %.*s", TT_STR_ARG(tt_view_uid(&pod)),
+                  TT_STR_ARG(tt_view_str(&pod, "status.podIP")),
+                  TT_STR_ARG(tt_view_str(&pod, "status.phase")));
+    yyjson_obj_foreach(tt_json_get(pod.root, "metadata.labels"), i, n, key, value)
+    {
+        tt_buf_printf(out, " %.*s=%.*s", TT_STR_ARG(tt_json_str_of(key)),
+                      TT_STR_ARG(tt_json_str_of(value)));
+    }
+    return tt_buf_ok(out);
+}
+
+static void observe_pod(struct isolation_controller *self, const struct tt_change *change,
+                        struct tt_str ns, struct tt_observer *observer)
+{
+    TT_AUTO_BUF struct tt_buf before;
+    TT_AUTO_BUF struct tt_buf after;
+    char text[TT_OBJECT_KEY_SIZE_MAX];
+    tt_buf_init(&before, FACTS_MAX);
+    tt_buf_init(&after, FACTS_MAX);
+    if (tt_index_empty(self->policies) || (write_facts(change->prev, observer, &before) &&
+                                           write_facts(change->item, observer, &after) &&
+                                           tt_str_eq(tt_buf_view(&before), tt_buf_view(&after)))) {
+        return;
+    }
+    tt_index_each(self->policies, term_of(ns, text), wake, observer);
+    tt_index_each(self->policies, TT_STR(OUTSIDE), wake, observer);
+}
+
+static void observe_isolation(struct tt_controller *base, const struct tt_change *change,
+                              const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
+    if (tt_str_eq_c(ref->group, POLICY_GROUP) && tt_str_eq_c(ref->resource, "networkpolicies")) {
+        observe_policy(self, change, ref->ns, observer);
+    } else if (tt_str_eq_c(ref->group, ISOLATION_GROUP)) {
+        tt_observe_add(observer, ref->ns, 0);
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
+        observe_pod(self, change, ref->ns, observer);
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces")) {
+        tt_index_each(self->policies, TT_STR(OUTSIDE), wake, observer);
+    }
+}
+
+static void reset_isolation(struct tt_controller *base)
+{
+    struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
+    tt_index_free(self->policies);
+    self->policies = tt_index_new("network policies", POLICIES_MAX);
+}
+
+static void free_isolation(struct tt_controller *base)
+{
+    struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
+    tt_index_free(self->policies);
+    tt_free(self);
+}
+
+struct tt_controller *tt_isolation_controller_new(void)
+{
+    struct isolation_controller *self = TT_NEW(struct isolation_controller);
+    self->base.name = "isolation";
+    self->base.component = "network-policy-controller";
+    self->base.reset = reset_isolation;
+    self->base.observe = observe_isolation;
+    self->base.plan = plan_isolation;
+    self->base.is_machinery = true;
+    self->base.free = free_isolation;
+    reset_isolation(&self->base);
+    return &self->base;
+}

@@ -1,0 +1,334 @@
+/* Only a port that has a name needs more than who is allowed: its number is that of each pod that
+ * is connected to, so the pods are kept by number. These are the policy's own pods for ingress, and
+ * its peers for egress. */
+#include "reconciler/containers/network/network_policy.h"
+
+#include "lib/json/build.h"
+#include "reconciler/containers/pods.h"
+
+enum { NUMBERS_MAX = 8, ENTRY_SIZE = 64 };
+
+struct port_number {
+    int64_t number;          /* what the name stands for ... */
+    struct address_set pods; /* ... at these */
+};
+struct policy_port {
+    struct tt_str protocol;                  /* "TCP" ... */
+    struct tt_str name;                      /* empty: numbers count */
+    int64_t first;                           /* of the numbers */
+    int64_t last;                            /* likewise */
+    struct port_number numbers[NUMBERS_MAX]; /* of the name; further ones are left out */
+    size_t number_count;                     /* of numbers in use */
+};
+struct peer {
+    const struct tt_label_selector *pods;       /* NULL: all */
+    const struct tt_label_selector *namespaces; /* NULL: the policy's own */
+    bool is_here;                               /* the namespace at hand is one of them */
+};
+struct policy_rule {
+    bool is_for_all;              /* whoever the other side is */
+    struct peer *peers;           /* those that are pods */
+    size_t peer_count;            /* of peers */
+    struct address_set addresses; /* of all peers seen so far */
+    struct policy_port *ports;    /* none: all ports */
+    size_t port_count;            /* of ports */
+};
+
+/* ---- reading ---- */
+
+static int read_selector(struct tt_arena *arena, yyjson_val *json,
+                         const struct tt_label_selector **ret_selector, struct tt_err *err)
+{
+    return json != NULL ? tt_label_selector_ifrom(arena, json, ret_selector, err) : TT_OK;
+}
+
+static int read_peers(struct policy_rule *rule, yyjson_val *list, struct address_pool *pool,
+                      struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_val *item;
+    int r = TT_OK;
+    rule->is_for_all = yyjson_arr_size(list) == 0;
+    rule->peers = tt_arena_alloc(pool->arena, (yyjson_arr_size(list) + 1) * sizeof *rule->peers);
+    if (rule->peers == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a policy's peers");
+    }
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        struct peer peer = {.is_here = false};
+        yyjson_val *pods = yyjson_obj_get(item, "podSelector");
+        yyjson_val *namespaces = yyjson_obj_get(item, "namespaceSelector");
+        address_set_add_block(&rule->addresses, pool, yyjson_obj_get(item, "ipBlock"));
+        r = r != TT_OK ? r : read_selector(pool->arena, pods, &peer.pods, err);
+        r = r != TT_OK ? r : read_selector(pool->arena, namespaces, &peer.namespaces, err);
+        if (r == TT_OK && (pods != NULL || namespaces != NULL)) {
+            rule->peers[rule->peer_count++] = peer;
+        }
+    }
+    return r;
+}
+
+static int read_ports(struct policy_rule *rule, yyjson_val *list, struct address_pool *pool,
+                      struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_val *item;
+    size_t size = (yyjson_arr_size(list) + 1) * sizeof *rule->ports;
+    rule->ports = tt_arena_alloc(pool->arena, size);
+    if (rule->ports == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a policy's ports");
+    }
+    memset(rule->ports, 0, size);
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        struct policy_port *port = &rule->ports[rule->port_count++];
+        yyjson_val *value = yyjson_obj_get(item, "port");
+        port->protocol = tt_json_get_str(item, "protocol");
+        if (value == NULL) {
+            port->last = UINT16_MAX;
+        } else if (tt_json_to_i64(value, &port->first)) {
+            port->last = tt_json_get_i64(item, "endPort", port->first);
+        } else {
+            port->name = tt_json_str_of(value);
+        }
+    }
+    return TT_OK;
+}
+
+static bool has_outside(const struct policy_rule *rule, enum policy_side side)
+{
+    bool found = false;
+    for (size_t i = 0; i < rule->peer_count; i++) {
+        found |= rule->peers[i].namespaces != NULL;
+    }
+    for (size_t i = 0; side == POLICY_EGRESS && rule->is_for_all && i < rule->port_count; i++) {
+        found |= rule->ports[i].name.len > 0;
+    }
+    return found;
+}
+
+static int read_side(struct network_policy *policy, enum policy_side side, yyjson_val *list,
+                     struct address_pool *pool, struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_val *item;
+    int r = TT_OK;
+    size_t size = (yyjson_arr_size(list) + 1) * sizeof *policy->rules[side];
+    struct policy_rule *rules = tt_arena_alloc(pool->arena, size);
+    if (rules == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a policy's rules");
+    }
+    memset(rules, 0, size);
+    policy->rules[side] = rules;
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        yyjson_val *peers = yyjson_obj_get(item, side == POLICY_INGRESS ? "from" : "to");
+        r = r != TT_OK ? r : read_peers(&rules[i], peers, pool, err);
+        r = r != TT_OK ? r : read_ports(&rules[i], yyjson_obj_get(item, "ports"), pool, err);
+        policy->looks_outside |= r == TT_OK && has_outside(&rules[i], side);
+    }
+    policy->rule_count[side] = n;
+    return r;
+}
+
+int network_policy_read(struct network_policy *policy, const struct tt_view *view,
+                        struct address_pool *pool, struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_val *item;
+    yyjson_val *spec = tt_json_get(view->root, "spec");
+    *policy = (struct network_policy){.name = view->ref.name};
+    yyjson_arr_foreach(yyjson_obj_get(spec, "policyTypes"), i, n, item)
+    {
+        policy->isolates[POLICY_INGRESS] |= tt_str_eq_c(tt_json_str_of(item), "Ingress");
+        policy->isolates[POLICY_EGRESS] |= tt_str_eq_c(tt_json_str_of(item), "Egress");
+    }
+    int r = tt_label_selector_ifrom(pool->arena, yyjson_obj_get(spec, "podSelector"), &policy->pods,
+                                    err);
+    r = r != TT_OK ? r
+                   : read_side(policy, POLICY_INGRESS, yyjson_obj_get(spec, "ingress"), pool, err);
+    return r != TT_OK ? r
+                      : read_side(policy, POLICY_EGRESS, yyjson_obj_get(spec, "egress"), pool, err);
+}
+
+/* ---- pods ---- */
+
+void network_policy_enter(struct network_policy *policy, yyjson_val *labels, bool is_own)
+{
+    for (size_t side = 0; side < POLICY_SIDES; side++) {
+        for (size_t i = 0; i < policy->rule_count[side]; i++) {
+            struct policy_rule *rule = &policy->rules[side][i];
+            for (size_t j = 0; j < rule->peer_count; j++) {
+                struct peer *peer = &rule->peers[j];
+                peer->is_here = peer->namespaces != NULL
+                                    ? tt_label_selector_imatch(peer->namespaces, labels)
+                                    : is_own;
+            }
+        }
+    }
+}
+
+static bool is_peer(const struct policy_rule *rule, const struct policy_pod *pod)
+{
+    for (size_t i = 0; i < rule->peer_count; i++) {
+        const struct peer *peer = &rule->peers[i];
+        if (peer->is_here &&
+            (peer->pods == NULL || tt_label_selector_imatch(peer->pods, pod->labels))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void see_named_port(struct policy_port *port, const struct policy_pod *pod,
+                           struct address_pool *pool)
+{
+    int64_t number = pod_port(pod->view, port->name, port->protocol);
+    size_t i = 0;
+    while (i < port->number_count && port->numbers[i].number != number) {
+        i++;
+    }
+    if (number == 0 || i == NUMBERS_MAX) {
+        pool->is_cut |= number != 0;
+        return;
+    }
+    port->number_count = i == port->number_count ? i + 1 : port->number_count;
+    port->numbers[i].number = number;
+    address_set_add(&port->numbers[i].pods, pool,
+                    (struct address_range){pod->address, pod->address});
+}
+
+static void see_ports(struct policy_rule *rule, const struct policy_pod *pod,
+                      struct address_pool *pool)
+{
+    for (size_t i = 0; i < rule->port_count; i++) {
+        if (rule->ports[i].name.len > 0) {
+            see_named_port(&rule->ports[i], pod, pool);
+        }
+    }
+}
+
+bool network_policy_see(struct network_policy *policy, const struct policy_pod *pod,
+                        struct address_pool *pool)
+{
+    bool is_selected = pod->is_own && tt_label_selector_imatch(policy->pods, pod->labels);
+    for (size_t side = 0; side < POLICY_SIDES; side++) {
+        for (size_t i = 0; i < policy->rule_count[side]; i++) {
+            struct policy_rule *rule = &policy->rules[side][i];
+            bool is_other_side = is_peer(rule, pod);
+            if (is_other_side) {
+                address_set_add(&rule->addresses, pool,
+                                (struct address_range){pod->address, pod->address});
+            }
+            if (side == POLICY_INGRESS ? is_selected : rule->is_for_all || is_other_side) {
+                see_ports(rule, pod, pool);
+            }
+        }
+    }
+    return is_selected;
+}
+
+/* ---- writing ---- */
+
+bool policy_writer_take(struct policy_writer *writer, size_t size)
+{
+    if (size > writer->left) {
+        writer->is_cut = true;
+        return false;
+    }
+    writer->left -= size;
+    return true;
+}
+
+/* "10.0.0.1", "10.1.0.0-10.1.255.255" */
+static yyjson_mut_val *write_addresses(struct address_set *set, struct policy_writer *writer)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(writer->doc);
+    address_set_join(set);
+    for (size_t i = 0; list != NULL && i < set->count; i++) {
+        char text[2 * TT_IPV4_TEXT_SIZE];
+        char last[TT_IPV4_TEXT_SIZE];
+        tt_ipv4_format(set->all[i].first, text);
+        if (set->all[i].last != set->all[i].first) {
+            size_t size = strlen(text);
+            tt_ipv4_format(set->all[i].last, last);
+            (void)snprintf(text + size, sizeof text - size, "-%s", last); /* two fit */
+        }
+        if (!policy_writer_take(writer, strlen(text) + 3)) {
+            break;
+        }
+        list = yyjson_mut_arr_add_strcpy(writer->doc, list, text) ? list : NULL;
+    }
+    return list;
+}
+
+/* pods: NULL: all; what is empty is no port. */
+static bool write_port(yyjson_mut_val *list, const struct policy_port *port,
+                       struct port_number *named, struct policy_writer *writer)
+{
+    if (!policy_writer_take(writer, ENTRY_SIZE)) {
+        return true;
+    }
+    yyjson_mut_val *pods = named != NULL ? write_addresses(&named->pods, writer) : NULL;
+    if (named != NULL && pods != NULL && yyjson_mut_arr_size(pods) == 0) {
+        return true;
+    }
+    yyjson_mut_val *one =
+        TT_JSON_BUILD(writer->doc, "{protocol: %, first: %, last: %}", TT_IN(port->protocol),
+                      TT_IN(named != NULL ? named->number : port->first),
+                      TT_IN(named != NULL ? named->number : port->last));
+    return one != NULL && yyjson_mut_arr_append(list, one) &&
+           (named == NULL || (pods != NULL && tt_json_put(writer->doc, one, TT_STR("pods"), pods)));
+}
+
+static yyjson_mut_val *write_ports(struct policy_rule *rule, struct policy_writer *writer)
+{
+    if (rule->port_count == 0) {
+        return TT_JSON_BUILD(writer->doc, "[{protocol: %}]", TT_IN("All"));
+    }
+    yyjson_mut_val *list = yyjson_mut_arr(writer->doc);
+    bool ok = list != NULL;
+    for (size_t i = 0; ok && i < rule->port_count; i++) {
+        struct policy_port *port = &rule->ports[i];
+        ok = port->name.len > 0 || write_port(list, port, NULL, writer);
+        for (size_t j = 0; ok && j < port->number_count; j++) {
+            ok = write_port(list, port, &port->numbers[j], writer);
+        }
+    }
+    return ok ? list : NULL;
+}
+
+static bool write_rule(yyjson_mut_val *list, struct policy_rule *rule, struct policy_writer *writer)
+{
+    if (!policy_writer_take(writer, ENTRY_SIZE)) {
+        return true;
+    }
+    struct address_range everybody = {0, UINT32_MAX};
+    struct address_set all = {.all = &everybody, .count = 1};
+    yyjson_mut_val *peers = write_addresses(rule->is_for_all ? &all : &rule->addresses, writer);
+    yyjson_mut_val *ports = write_ports(rule, writer);
+    if (peers != NULL && ports != NULL &&
+        (yyjson_mut_arr_size(peers) == 0 || yyjson_mut_arr_size(ports) == 0)) {
+        return true; /* nobody is there now */
+    }
+    yyjson_mut_val *one =
+        TT_JSON_BUILD(writer->doc, "{peers: %, ports: %}", TT_IN(peers), TT_IN(ports));
+    return one != NULL && yyjson_mut_arr_append(list, one);
+}
+
+yyjson_mut_val *network_policy_write(struct network_policy *policy, struct policy_writer *writer)
+{
+    yyjson_mut_val *lists[POLICY_SIDES];
+    bool ok = true;
+    for (size_t side = 0; side < POLICY_SIDES; side++) {
+        lists[side] = yyjson_mut_arr(writer->doc);
+        for (size_t i = 0; ok && policy->isolates[side] && i < policy->rule_count[side]; i++) {
+            ok = lists[side] != NULL && write_rule(lists[side], &policy->rules[side][i], writer);
+        }
+    }
+    if (!ok) {
+        return NULL;
+    }
+    return TT_JSON_BUILD(writer->doc, "{name: %, ingress: %, egress: %}", TT_IN(policy->name),
+                         TT_IN(lists[POLICY_INGRESS]), TT_IN(lists[POLICY_EGRESS]));
+}

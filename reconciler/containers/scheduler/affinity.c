@@ -1,0 +1,118 @@
+/* One of the terms must hold, and of it everything. */
+#include "reconciler/containers/scheduler/affinity.h"
+
+#include "lib/json/json.h"
+
+static bool has(yyjson_val *values, struct tt_str text)
+{
+    size_t i, n;
+    yyjson_val *value;
+    yyjson_arr_foreach(values, i, n, value)
+    {
+        if (tt_str_eq(tt_json_str_of(value), text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* present: the label's or field's value; TT_STR_NONE: there is none. */
+static bool holds(yyjson_val *requirement, struct tt_str present)
+{
+    struct tt_str relation = tt_json_get_str(requirement, "operator");
+    yyjson_val *values = yyjson_obj_get(requirement, "values");
+    bool is_there = present.ptr != NULL;
+    int64_t left, right;
+    if (tt_str_eq_c(relation, "In")) {
+        return is_there && has(values, present);
+    }
+    if (tt_str_eq_c(relation, "NotIn")) {
+        return !is_there || !has(values, present);
+    }
+    if (tt_str_eq_c(relation, "Exists") || tt_str_eq_c(relation, "DoesNotExist")) {
+        return is_there == tt_str_eq_c(relation, "Exists");
+    }
+    bool is_greater = tt_str_eq_c(relation, "Gt");
+    return (is_greater || tt_str_eq_c(relation, "Lt")) && tt_str_to_i64(present, &left) &&
+           tt_str_to_i64(tt_json_str_of(yyjson_arr_get_first(values)), &right) &&
+           (is_greater ? left > right : left < right);
+}
+
+static struct tt_str label_of(yyjson_val *node, struct tt_str key)
+{
+    yyjson_val *labels = tt_json_get(node, "metadata.labels");
+    return tt_json_str_of(yyjson_obj_getn(labels, key.ptr != NULL ? key.ptr : "", key.len));
+}
+
+static bool term_holds(yyjson_val *term, yyjson_val *node)
+{
+    yyjson_val *expressions = yyjson_obj_get(term, "matchExpressions"), *requirement;
+    yyjson_val *fields = yyjson_obj_get(term, "matchFields");
+    bool all = yyjson_arr_size(expressions) + yyjson_arr_size(fields) > 0; /* {} is no node */
+    size_t i, n;
+    yyjson_arr_foreach(expressions, i, n, requirement)
+    {
+        all = all && holds(requirement, label_of(node, tt_json_get_str(requirement, "key")));
+    }
+    yyjson_arr_foreach(fields, i, n, requirement)
+    {
+        all = all && tt_str_eq_c(tt_json_get_str(requirement, "key"), "metadata.name") &&
+              holds(requirement, tt_json_get_str(node, "metadata.name"));
+    }
+    return all;
+}
+
+struct affinity affinity_of(const struct tt_view *pod)
+{
+    yyjson_val *nodes = tt_json_get(pod->root, "spec.affinity.nodeAffinity");
+    return (struct affinity){
+        .selector = tt_json_get(pod->root, "spec.nodeSelector"),
+        .required = yyjson_obj_get(nodes, "requiredDuringSchedulingIgnoredDuringExecution"),
+        .preferred = yyjson_obj_get(nodes, "preferredDuringSchedulingIgnoredDuringExecution")};
+}
+
+bool affinity_allows(const struct affinity *affinity, yyjson_val *node)
+{
+    yyjson_val *term;
+    size_t i, n;
+    if (affinity->selector != NULL &&
+        !has_labels(tt_json_get(node, "metadata.labels"), affinity->selector)) {
+        return false;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(affinity->required, "nodeSelectorTerms"), i, n, term)
+    {
+        if (term_holds(term, node)) {
+            return true;
+        }
+    }
+    return affinity->required == NULL;
+}
+
+double affinity_wish(const struct affinity *affinity, yyjson_val *node)
+{
+    yyjson_val *wish;
+    int64_t all = 0, held = 0;
+    size_t i, n;
+    yyjson_arr_foreach(affinity->preferred, i, n, wish)
+    {
+        int64_t weight = tt_json_get_i64(wish, "weight", 1);
+        all += weight;
+        held += term_holds(yyjson_obj_get(wish, "preference"), node) ? weight : 0;
+    }
+    return held > 0 ? (double)held / (double)all : 0;
+}
+
+bool affinity_tolerates(const struct tt_view *pod, yyjson_val *taints)
+{
+    size_t i, n;
+    yyjson_val *taint;
+    uint64_t tolerated_ms; /* of running pods only */
+    yyjson_arr_foreach(taints, i, n, taint)
+    {
+        if (!tt_str_eq_c(tt_json_get_str(taint, "effect"), "PreferNoSchedule") &&
+            !pod_tolerates(pod, taint, &tolerated_ms)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,129 @@
+/* The node of a claim is its annotation TT_VOLUME_NODE_MARK. It is written in the transaction that
+ * binds the first pod, so that a second pod with the same claim follows; volume_plan.c makes the
+ * volume there, and writes the same for volumes that were there before. */
+#include "reconciler/containers/scheduler/claims.h"
+
+#include "model/kinds/storage/volume.h"
+#include "reconciler/containers/pods.h"
+
+static struct tt_str node_of(const struct tt_view *claim)
+{
+    yyjson_val *marks = tt_json_get(claim->root, "metadata.annotations");
+    return tt_json_str_of(yyjson_obj_get(marks, TT_VOLUME_NODE_MARK));
+}
+
+static bool is_bound(const struct tt_view *claim)
+{
+    return tt_str_eq_c(tt_view_str(claim, "status.phase"), "Bound");
+}
+
+/* Its class makes volumes where pods go. */
+static int follows_pods(struct tt_pass *pass, const struct tt_view *claim, bool *ret_follows,
+                        struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.group = TT_STR("storage.k8s.io"),
+                                      .resource = TT_STR("storageclasses"),
+                                      .name = tt_view_str(claim, "spec.storageClassName")};
+    struct tt_view class = {.item = NULL};
+    int r = ref.name.len > 0 ? tt_pass_get(pass, &ref, &class, err) : TT_OK;
+    *ret_follows = class.item != NULL &&
+                   tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER) &&
+                   tt_view_str(claim, "spec.volumeName").len == 0 &&
+                   tt_json_get(claim->root, "spec.selector") == NULL &&
+                   !tt_str_eq_c(tt_view_str(claim, "spec.volumeMode"), "Block");
+    return r;
+}
+
+static int say(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
+               const char *what, struct tt_err *err)
+{
+    claims->trouble = tt_arena_printf(pass->arena, "persistentvolumeclaim \"%.*s\" %s",
+                                      TT_STR_ARG(claim->ref.name), what);
+    return claims->trouble != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for a reason");
+}
+
+static int look_at(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
+                   struct tt_err *err)
+{
+    bool follows = false;
+    if (claim->item == NULL || tt_view_is_deleting(claim)) {
+        return say(pass, claims, claim, claim->item == NULL ? "not found" : "is being deleted",
+                   err);
+    }
+    for (size_t i = 0; i < pass->write_count; i++) {
+        if (tt_str_eq(pass->writes[i].key, claim->item->key)) {
+            return TT_FAIL(err, TT_EBUSY, "another pod decides where its volume is");
+        }
+    }
+    struct tt_str node = node_of(claim);
+    if (node.len > 0 && claims->node.len > 0 && !tt_str_eq(node, claims->node)) {
+        return say(pass, claims, claim, "is on another node than the pod's other volumes", err);
+    }
+    claims->node = node.len > 0 ? node : claims->node;
+    claims->items[claims->count++] = *claim;
+    if (tt_str_eq_c(tt_view_str(claim, "status.phase"), "Lost")) {
+        return say(pass, claims, claim, "has lost its volume", err);
+    }
+    if (node.len > 0 || is_bound(claim)) {
+        return TT_OK;
+    }
+    int r = follows_pods(pass, claim, &follows, err);
+    return r != TT_OK || follows ? r : say(pass, claims, claim, "has no volume yet", err);
+}
+
+static bool is_known(const struct claims *claims, struct tt_str name)
+{
+    bool known = false;
+    for (size_t i = 0; i < claims->count && !known; i++) {
+        known = tt_str_eq(claims->items[i].ref.name, name);
+    }
+    return known;
+}
+
+int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
+                  struct tt_err *err)
+{
+    yyjson_val *volumes = tt_json_get(pod->root, "spec.volumes"), *volume;
+    size_t i, n;
+    int r = TT_OK;
+    *ret_claims = (struct claims){.node = TT_STR("")};
+    yyjson_arr_foreach(volumes, i, n, volume)
+    {
+        const struct tt_object_ref ref = {
+            .resource = TT_STR("persistentvolumeclaims"),
+            .ns = pod->ref.ns,
+            .name = tt_json_get_str(volume, "persistentVolumeClaim.claimName")};
+        struct tt_view claim;
+        if (r != TT_OK || ret_claims->trouble != NULL || ref.name.len == 0 ||
+            is_known(ret_claims, ref.name)) {
+            continue;
+        }
+        if (ret_claims->items == NULL) {
+            ret_claims->items = tt_arena_alloc(pass->arena, n * sizeof *ret_claims->items);
+        }
+        r = ret_claims->items != NULL ? tt_pass_get(pass, &ref, &claim, err)
+                                      : TT_FAIL(err, TT_ETOOLARGE, "no room for claims");
+        r = r == TT_OK ? look_at(pass, ret_claims, &claim, err) : r;
+    }
+    return r;
+}
+
+int claims_settle(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
+                  struct tt_err *err)
+{
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < claims->count; i++) {
+        const struct tt_view *claim = &claims->items[i];
+        struct tt_object object;
+        if (node_of(claim).len > 0 || is_bound(claim)) {
+            r = tt_pass_rely(pass, claim, err); /* it is not deleted meanwhile */
+            continue;
+        }
+        r = tt_pass_edit(pass, claim, &object, err);
+        if (r == TT_OK && !put_mark(object.doc, "annotations", TT_VOLUME_NODE_MARK, node)) {
+            r = TT_FAIL(err, TT_ETOOLARGE, "no room for the node of a claim");
+        }
+        r = r == TT_OK ? tt_pass_update(pass, claim, &object, TT_PART_MAIN, err) : r;
+    }
+    return r;
+}

@@ -1,0 +1,250 @@
+/* Terms are read twice: when their pod is observed, for the headcounts that have to be kept, and
+ * when nodes are judged, to find them again by the same text. */
+#include "reconciler/containers/scheduler/pod_terms.h"
+
+#define REQUIRED "requiredDuringSchedulingIgnoredDuringExecution"
+#define WISHED   "preferredDuringSchedulingIgnoredDuringExecution"
+
+enum { TEXT_SIZE_MAX = 8 << 20, TEXTS_SIZE_MAX = 64 << 20, WISHES_LEAVE = 1024 /* headcounts */ };
+
+/* ---- the text of a headcount ---- */
+
+/* The pod's own values of the labels that a term names, as further requirements. */
+static void write_own_labels(struct tt_buf *text, const struct tt_view *pod, yyjson_val *term,
+                             const char *comma)
+{
+    static const struct {
+        const char *list;     /* of names of labels */
+        const char *relation; /* to the pod's value */
+    } own[] = {{"matchLabelKeys", "In"}, {"mismatchLabelKeys", "NotIn"}};
+    yyjson_val *labels = tt_json_get(pod->root, "metadata.labels"), *name;
+    for (size_t k = 0; k < sizeof own / sizeof own[0]; k++) {
+        size_t i, n;
+        yyjson_arr_foreach(yyjson_obj_get(term, own[k].list), i, n, name)
+        {
+            yyjson_val *value = yyjson_obj_getn(labels, yyjson_get_str(name), yyjson_get_len(name));
+            if (value != NULL) {
+                tt_buf_printf(text, "%s{\"operator\":\"%s\",\"key\":", comma, own[k].relation);
+                tt_json_write(text, name);
+                tt_buf_c(text, ",\"values\":[");
+                tt_json_write(text, value);
+                tt_buf_c(text, "]}");
+                comma = ",";
+            }
+        }
+    }
+}
+
+static void write_selector(struct tt_buf *text, const struct tt_view *pod, yyjson_val *term)
+{
+    yyjson_val *selector = yyjson_obj_get(term, "labelSelector"), *item;
+    size_t i, n;
+    if (selector == NULL) {
+        tt_buf_c(text, "null"); /* nobody */
+        return;
+    }
+    tt_buf_c(text, "{\"matchLabels\":");
+    tt_json_write(text, yyjson_obj_get(selector, "matchLabels"));
+    tt_buf_c(text, ",\"matchExpressions\":[");
+    yyjson_arr_foreach(yyjson_obj_get(selector, "matchExpressions"), i, n, item)
+    {
+        tt_buf_c(text, i > 0 ? "," : "");
+        tt_json_write(text, item);
+    }
+    write_own_labels(text, pod, term, i > 0 ? "," : "");
+    tt_buf_c(text, "]}");
+}
+
+static void write_scope(struct tt_buf *text, const struct tt_view *pod, yyjson_val *term)
+{
+    yyjson_val *names = yyjson_obj_get(term, "namespaces");
+    yyjson_val *by = yyjson_obj_get(term, "namespaceSelector");
+    tt_buf_c(text, "{\"in\":");
+    if (yyjson_arr_size(names) > 0) {
+        tt_json_write(text, names);
+    } else if (by == NULL) {
+        tt_buf_printf(text, "[\"%.*s\"]", TT_STR_ARG(pod->ref.ns));
+    } else {
+        tt_buf_c(text, "[]");
+    }
+    tt_buf_c(text, ",\"by\":");
+    tt_json_write(text, by);
+    tt_buf_c(text, ",\"of\":");
+    write_selector(text, pod, term);
+    tt_buf_char(text, '}');
+}
+
+/* Of the pods that a term is about, or all terms of a list. */
+static struct tt_str describe(struct tt_arena *arena, const struct tt_view *pod, struct tt_str key,
+                              yyjson_val *terms)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_val *term;
+    size_t i, n;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_buf_printf(&text, "{\"key\":\"%.*s\",\"all\":[", TT_STR_ARG(key));
+    if (yyjson_is_obj(terms)) {
+        write_scope(&text, pod, terms);
+    }
+    yyjson_arr_foreach(terms, i, n, term)
+    {
+        tt_buf_c(&text, i > 0 ? "," : "");
+        write_scope(&text, pod, term);
+    }
+    tt_buf_c(&text, "]}");
+    struct tt_str view = tt_buf_view(&text);
+    const char *copy = tt_buf_ok(&text) ? tt_arena_strndup(arena, view.ptr, view.len) : NULL;
+    return tt_str(copy, copy != NULL ? view.len : 0);
+}
+
+/* ---- terms ---- */
+
+static void add(struct pod_terms *terms, struct pod_term term)
+{
+    terms->items = tt_xrealloc(terms->items, (terms->count + 1) * sizeof *terms->items);
+    terms->items[terms->count++] = term;
+}
+
+static void read_constraints(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *list)
+{
+    yyjson_val *constraint;
+    size_t i, n;
+    yyjson_arr_foreach(list, i, n, constraint)
+    {
+        struct tt_str otherwise = tt_json_get_str(constraint, "whenUnsatisfiable");
+        struct tt_str affinity = tt_json_get_str(constraint, "nodeAffinityPolicy");
+        struct tt_str taints = tt_json_get_str(constraint, "nodeTaintsPolicy");
+        bool may_fail = tt_str_eq_c(otherwise, "ScheduleAnyway"); /* not DoNotSchedule */
+        add(terms, (struct pod_term){
+                       .kind = POD_TERM_SPREAD,
+                       .key = tt_json_get_str(constraint, "topologyKey"),
+                       .text = describe(terms->arena, pod, TT_STR(""), constraint),
+                       .weight = may_fail ? POD_TERMS_SPREAD_WEIGHT : 0,
+                       .skew_max = tt_json_get_i64(constraint, "maxSkew", 1),
+                       .parts_min = tt_json_get_i64(constraint, "minDomains", 1),
+                       .skips_unselected = !tt_str_eq_c(affinity, "Ignore"),
+                       .skips_tainted = tt_str_eq_c(taints, "Honor"),
+                   });
+    }
+}
+
+static void read_wishes(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *list,
+                        enum pod_term_kind kind)
+{
+    yyjson_val *wish;
+    size_t i, n;
+    yyjson_arr_foreach(list, i, n, wish)
+    {
+        yyjson_val *term = yyjson_obj_get(wish, "podAffinityTerm");
+        add(terms, (struct pod_term){.kind = kind,
+                                     .key = tt_json_get_str(term, "topologyKey"),
+                                     .text = describe(terms->arena, pod, TT_STR(""), term),
+                                     .weight = tt_json_get_i64(wish, "weight", 1)});
+    }
+}
+
+/* A pod is near only to one that all of its required terms mean. */
+static void read_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *near)
+{
+    yyjson_val *list = yyjson_obj_get(near, REQUIRED), *term;
+    struct tt_str all = TT_STR_NONE;
+    size_t i, n;
+    yyjson_arr_foreach(list, i, n, term)
+    {
+        all = i == 0 ? describe(terms->arena, pod, TT_STR(""), list) : all;
+        add(terms, (struct pod_term){.kind = POD_TERM_NEAR,
+                                     .key = tt_json_get_str(term, "topologyKey"),
+                                     .text = all});
+    }
+    read_wishes(terms, pod, yyjson_obj_get(near, WISHED), POD_TERM_NEAR);
+}
+
+static void read_anti_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *away)
+{
+    yyjson_val *term;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(away, REQUIRED), i, n, term)
+    {
+        struct tt_str key = tt_json_get_str(term, "topologyKey");
+        add(terms, (struct pod_term){.kind = POD_TERM_AWAY,
+                                     .key = key,
+                                     .text = describe(terms->arena, pod, TT_STR(""), term),
+                                     .refusal = describe(terms->arena, pod, key, term)});
+    }
+    read_wishes(terms, pod, yyjson_obj_get(away, WISHED), POD_TERM_AWAY);
+}
+
+void pod_terms_read(const struct tt_view *pod, struct pod_terms *ret_terms)
+{
+    yyjson_val *near = tt_json_get(pod->root, "spec.affinity.podAffinity");
+    yyjson_val *away = tt_json_get(pod->root, "spec.affinity.podAntiAffinity");
+    yyjson_val *constraints = tt_json_get(pod->root, "spec.topologySpreadConstraints");
+    *ret_terms = (struct pod_terms){.count = 0};
+    if (near != NULL || away != NULL || constraints != NULL) {
+        ret_terms->arena = tt_arena_new(4 << 10, TEXTS_SIZE_MAX);
+        read_constraints(ret_terms, pod, constraints);
+        read_affinity(ret_terms, pod, near);
+        read_anti_affinity(ret_terms, pod, away);
+    }
+}
+
+void pod_terms_fini(struct pod_terms *terms)
+{
+    tt_free(terms->items);
+    tt_arena_free(terms->arena);
+    *terms = (struct pod_terms){.count = 0};
+}
+
+/* Headcounts that there are not yet for what must hold; SIZE_MAX: one of them cannot be described.
+ * Wishes may lack theirs, but not any number of them: each term costs a look at all nodes. */
+static size_t count_missing(const struct census *census, const struct pod_terms *terms)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < terms->count; i++) {
+        const struct pod_term *term = &terms->items[i];
+        const struct tt_str texts[] = {term->text, term->refusal};
+        bool may_lack = term->weight != 0 && i < POD_TERMS_MAX;
+        bool has_refusal = term->weight == 0 && term->kind == POD_TERM_AWAY;
+        size_t needed = may_lack ? 0 : 1;
+        needed += has_refusal ? 1 : 0;
+        for (size_t k = 0; k < needed; k++) {
+            if (texts[k].len == 0) {
+                return SIZE_MAX;
+            }
+            count += census_find(census, texts[k]) == NULL;
+        }
+    }
+    return count;
+}
+
+/* Wishes leave some of the room to what must hold: only that can keep a pod from its place. */
+static void hold(struct resident *resident, const struct census *census,
+                 const struct pod_terms *terms, bool is_wish)
+{
+    for (size_t i = 0; i < terms->count && resident->holds.count <= POD_TERMS_MAX; i++) {
+        const struct pod_term *term = &terms->items[i];
+        const struct tt_str texts[] = {term->text, term->refusal};
+        for (size_t k = 0; k < sizeof texts / sizeof texts[0]; k++) {
+            bool has_room = !is_wish || resident_room(resident) > WISHES_LEAVE ||
+                            census_find(census, texts[k]) != NULL;
+            if ((term->weight != 0) == is_wish && texts[k].len > 0 && has_room) {
+                bool is_held = resident_hold(resident, texts[k]);
+                TT_ASSERT(is_held || is_wish); /* there is room for what must hold */
+            }
+        }
+    }
+}
+
+bool pod_terms_hold(struct resident *resident, const struct census *census,
+                    const struct tt_view *pod)
+{
+    struct pod_terms terms;
+    pod_terms_read(pod, &terms);
+    bool is_counted = count_missing(census, &terms) <= resident_room(resident);
+    if (is_counted) {
+        hold(resident, census, &terms, false);
+        hold(resident, census, &terms, true);
+    }
+    pod_terms_fini(&terms);
+    return is_counted;
+}

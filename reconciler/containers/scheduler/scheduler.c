@@ -1,0 +1,526 @@
+/* The scheduler: gives every pod without a node one that fits.
+ *
+ *   nodes that are ready, schedulable, tolerated, selected, with room and free host ports, where
+ *   the pod may be beside others (topology.h)
+ *   → the one with the most room left and the fewest pods, of any owner
+ * What nodes have left and who waits comes from the changes of the store (placement.h): a pass
+ * reads only the pods it places, however many there are, and a pod that fits nowhere is looked at
+ * again when room is freed or a node changes. A few runs plan in turn, a key each, so that one does
+ * not wait for the commit of another; what one promised is charged at once, so two pods never get
+ * the same room. The commit relies on each bound pod's own revision; nodes are only hints (the
+ * agent refuses what does not fit).
+ * A pod that fits nowhere gets the condition PodScheduled=False with the count of each reason. When
+ * pods of lower priority are in its way they are deleted (preempt.h); what they leave is kept for
+ * it, and status.nominatedNodeName says where. */
+#include "reconciler/containers/containers.h"
+
+#include "base/log.h"
+#include "model/object/selector.h"
+#include "reconciler/containers/pods.h"
+#include "reconciler/containers/scheduler/claims.h"
+#include "reconciler/containers/scheduler/pod_terms.h"
+#include "reconciler/containers/scheduler/preempt.h"
+#include "reconciler/containers/scheduler/ranking.h"
+
+enum {
+    BIND_MAX = 100,
+    JUDGEMENTS_MAX = 100000, /* of a pod and a node, in one pass: some milliseconds */
+    POD_JUDGEMENTS = 100,    /* what it costs to read a pod */
+    GO_ON_MS = 1,
+};
+
+static const char *const refusal_texts[REFUSALS] = {
+    "fit",
+    "not ready",
+    "unschedulable",
+    "had taints that the pod does not tolerate",
+    "did not match the pod's node selector",
+    "did not have the pod's volume",
+    "had too little free cpu",
+    "had too little free memory",
+    "had too many pods",
+    "had too little free ",
+    "had no free host ports",
+    "node(s) didn't match pod affinity rules",
+    "node(s) didn't match pod anti-affinity rules",
+    "node(s) didn't satisfy existing pods anti-affinity rules",
+    "node(s) didn't match pod topology spread constraints",
+    "node(s) didn't match pod topology spread constraints (missing required label)",
+};
+
+static const char uncounted_text[] =
+    "too many different pod affinity terms and topology spread constraints are in use";
+
+struct scheduler {
+    struct tt_controller base;   /* what the engine sees; freed with it */
+    struct placement *placement; /* owned */
+    struct rankings *rankings;   /* owned; of one pass */
+};
+struct schedule_plan {
+    struct placement *placement; /* borrowed */
+    struct rankings *rankings;   /* borrowed */
+    struct tt_pass *pass;        /* borrowed */
+    size_t run;                  /* that plans: one of PLACEMENT_RUNS */
+    struct tt_view pod;          /* at hand; without item when it cannot be read */
+    struct claims claims;        /* of the pod at hand */
+    struct room *room;           /* what the pod at hand asks for; borrowed */
+    struct placement_pod *self;  /* the pod at hand */
+    const char *trouble;         /* why the nodes are not asked about it; NULL: they are */
+    const struct ranking *seen;  /* what they said */
+    struct budget *budgets;      /* in the pass's arena */
+    size_t budget_count;         /* of budgets */
+    bool has_budgets;            /* they were read in this pass */
+    size_t judged;               /* nodes looked at in this pass */
+};
+
+/* A PodDisruptionBudget. */
+struct budget {
+    struct tt_str ns;                         /* of its pods */
+    const struct tt_label_selector *selector; /* likewise */
+    int64_t allowed;                          /* so many may go, less those sent in this pass */
+    int64_t taken;                            /* of them by the choice at hand */
+};
+
+/* Runs and their keys: "0", "1", … */
+static char key_of(size_t run)
+{
+    _Static_assert(PLACEMENT_RUNS <= 10, "one digit");
+    return (char)('0' + run);
+}
+
+static size_t run_of(struct tt_str key)
+{
+    TT_ASSERT(key.len == 1 && key.ptr[0] >= '0' && key.ptr[0] < '0' + PLACEMENT_RUNS);
+    return (size_t)(key.ptr[0] - '0');
+}
+
+/* Equal but for how many nodes lack what: that changes with every pod that finds a place, and is
+ * not worth a write to all those that find none. */
+static bool same_reasons(struct tt_str a, struct tt_str b)
+{
+    ptrdiff_t colon = tt_str_find(b, ':');
+    size_t i = colon > 0 ? (size_t)colon : 0; /* before it: of how many nodes */
+    size_t k = i;
+    if (!tt_str_starts(a, tt_str_head(b, i))) {
+        return false;
+    }
+    for (;;) {
+        while (i < a.len && a.ptr[i] >= '0' && a.ptr[i] <= '9') {
+            i++;
+        }
+        while (k < b.len && b.ptr[k] >= '0' && b.ptr[k] <= '9') {
+            k++;
+        }
+        if (i == a.len || k == b.len) {
+            return i == a.len && k == b.len;
+        }
+        if (a.ptr[i++] != b.ptr[k++]) {
+            return false;
+        }
+    }
+}
+
+static void write_lack(struct tt_buf *text, tt_i128 wanted, tt_i128 free, const char *unit)
+{
+    wanted = wanted < INT64_MAX ? wanted : INT64_MAX; /* users write any number */
+    tt_buf_printf(text, " (asked for %lld%s, at most %lld%s free)", (long long)wanted, unit,
+                  (long long)free, unit);
+}
+
+/* How much is missing, in units that do not change with the amount: see same_reasons. */
+static void write_shortage(const struct schedule_plan *plan, enum refusal refusal,
+                           struct tt_buf *text)
+{
+    enum { MEBIBYTE = 1 << 20 };
+    if (refusal == NO_CPU) {
+        write_lack(text, plan->room->cpu_milli, plan->seen->cpu_milli_free, "m");
+    } else if (refusal == NO_MEMORY) {
+        write_lack(text, (plan->room->memory + MEBIBYTE - 1) / MEBIBYTE,
+                   plan->seen->memory_free / MEBIBYTE, "Mi");
+    }
+}
+
+static void write_reasons(const struct schedule_plan *plan, struct tt_buf *text)
+{
+    tt_buf_printf(text, "0/%zu nodes are available:", plan->placement->node_count);
+    if (plan->trouble != NULL) {
+        tt_buf_printf(text, " %s,", plan->trouble);
+        return;
+    }
+    for (size_t i = FITS + 1; i < REFUSALS; i++) {
+        if (plan->seen->refusals[i] > 0) {
+            tt_buf_printf(text, " %zu %s%.*s", plan->seen->refusals[i], refusal_texts[i],
+                          TT_STR_ARG(i == NO_EXTRA ? plan->seen->extra : TT_STR("")));
+            write_shortage(plan, (enum refusal)i, text);
+            tt_buf_char(text, ',');
+        }
+    }
+}
+
+static int refuse(struct schedule_plan *plan, const struct tt_view *pod, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 4096);
+    write_reasons(plan, &text);
+    struct tt_str message = tt_buf_view(&text);
+    message.len--; /* the last comma, or the colon when there are no nodes */
+    yyjson_val *told = tt_view_condition(pod, "PodScheduled");
+    const char *nominee = plan->self->nominee != NULL ? plan->self->nominee->name : "";
+    if (same_reasons(tt_json_str_of(yyjson_obj_get(told, "message")), message) &&
+        tt_str_eq_c(tt_view_str(pod, "status.nominatedNodeName"), nominee)) {
+        return TT_OK;
+    }
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, pod, &object, err);
+    const struct tt_condition condition = {
+        .type = "PodScheduled", .status = "False", .reason = "Unschedulable", .message = message};
+    if (r == TT_OK && (!tt_object_set_condition(&object, &condition, plan->pass->now_ms, false) ||
+                       !tt_json_set_str(object.doc, object.root, "status.nominatedNodeName",
+                                        tt_str_c(nominee)))) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "no room for the condition");
+    }
+    if (r == TT_OK && nominee[0] == '\0') {
+        (void)tt_json_remove_path(object.root, "status.nominatedNodeName"); /* "" is none */
+    }
+    if (r == TT_OK) {
+        r = tt_pass_update(plan->pass, pod, &object, TT_PART_STATUS, err);
+    }
+    if (r == TT_OK) {
+        tt_pass_note(plan->pass, pod, TT_NOTE_WARNING, "FailedScheduling", "%.*s",
+                     TT_STR_ARG(message));
+    }
+    return r;
+}
+
+static int bind(const struct schedule_plan *plan, const struct tt_view *pod,
+                const struct placement_node *node, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, pod, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct tt_condition condition = {
+        .type = "PodScheduled", .status = "True", .reason = "Bound", .message = TT_STR("")};
+    if (!tt_json_set_str(object.doc, object.root, "spec.nodeName", tt_str_c(node->name)) ||
+        !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room to bind %.*s", TT_STR_ARG(pod->ref.name));
+    }
+    r = tt_pass_replace(plan->pass, pod, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_pass_note(plan->pass, pod, TT_NOTE_NORMAL, "Scheduled",
+                 "Successfully assigned %.*s/%.*s to %.*s", TT_STR_ARG(pod->ref.ns),
+                 TT_STR_ARG(pod->ref.name), TT_STR_ARG(tt_str_c(node->name)));
+    return TT_OK;
+}
+
+/* ---- preemption ---- */
+
+static int see_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    enum { BUDGETS_STEP = 32 };
+    struct schedule_plan *plan = ctx;
+    struct tt_arena *arena = plan->pass->arena;
+    if (plan->budget_count % BUDGETS_STEP == 0) {
+        size_t count = plan->budget_count + BUDGETS_STEP;
+        struct budget *budgets = tt_arena_alloc(arena, count * sizeof *budgets);
+        if (budgets == NULL) {
+            return TT_FAIL(err, TT_ETOOLARGE, "there are too many PodDisruptionBudgets");
+        }
+        if (plan->budget_count > 0) {
+            memcpy(budgets, plan->budgets, plan->budget_count * sizeof *budgets);
+        }
+        plan->budgets = budgets;
+    }
+    struct budget *budget = &plan->budgets[plan->budget_count];
+    struct tt_view kept; /* a selector borrows from its document */
+    int r = tt_pass_view(plan->pass, view->item, &kept, err);
+    if (r == TT_OK) {
+        *budget = (struct budget){.ns = kept.ref.ns,
+                                  .allowed = tt_view_i64(&kept, "status.disruptionsAllowed", 0)};
+        plan->budget_count +=
+            tt_label_selector_ifrom(arena, tt_json_get(kept.root, "spec.selector"),
+                                    &budget->selector, NULL) == TT_OK;
+    }
+    return r;
+}
+
+static void begin_choice(void *ctx)
+{
+    struct schedule_plan *plan = ctx;
+    for (size_t i = 0; i < plan->budget_count; i++) {
+        plan->budgets[i].taken = 0;
+    }
+}
+
+/* Each pod of the choice takes from its budgets: several may be more than these allow. */
+static bool is_guarded(void *ctx, const struct placement_pod *pod)
+{
+    struct schedule_plan *plan = ctx;
+    const struct tt_item *item =
+        plan->budget_count > 0 ? tt_version_get(plan->pass->version, pod->key) : NULL;
+    struct tt_view view;
+    bool is_too_much = false;
+    if (item == NULL || tt_pass_peek(plan->pass, item, &view, NULL) != TT_OK) {
+        return false;
+    }
+    plan->judged += POD_JUDGEMENTS;
+    for (size_t i = 0; i < plan->budget_count; i++) {
+        struct budget *budget = &plan->budgets[i];
+        if (tt_str_eq(budget->ns, view.ref.ns) &&
+            tt_label_selector_imatch(budget->selector, tt_json_get(view.root, "metadata.labels"))) {
+            is_too_much |= ++budget->taken > budget->allowed;
+        }
+    }
+    return is_too_much;
+}
+
+/* They go: the next pod of this pass finds less in the budgets. */
+static void settle_budgets(struct schedule_plan *plan, const struct preemption *choice)
+{
+    begin_choice(plan);
+    for (size_t i = 0; i < choice->victim_count; i++) {
+        (void)is_guarded(plan, choice->victims[i]); /* only counted */
+    }
+    for (size_t i = 0; i < plan->budget_count; i++) {
+        plan->budgets[i].allowed -= plan->budgets[i].taken;
+    }
+}
+
+/* Deleted like any pod, with a condition that says why. */
+static int send_away(const struct schedule_plan *plan, const struct placement_pod *victim,
+                     const struct placement_node *node, struct tt_err *err)
+{
+    const struct tt_item *item = tt_version_get(plan->pass->version, victim->key);
+    const struct tt_condition condition = {
+        .type = "DisruptionTarget",
+        .status = "True",
+        .reason = "PreemptionByScheduler",
+        .message = TT_STR("default-scheduler: preempting to accommodate a higher priority pod")};
+    const struct tt_deletion_options options = {.now_ms = plan->pass->now_ms, .grace_seconds = -1};
+    enum tt_deletion deletion = TT_DELETION_UNCHANGED;
+    struct tt_object object;
+    struct tt_view view;
+    TT_ASSERT(item != NULL);
+    int r = tt_pass_view(plan->pass, item, &view, err);
+    r = r ? r : tt_pass_edit(plan->pass, &view, &object, err);
+    if (r == TT_OK && !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "no room for the condition");
+    }
+    r = r ? r : tt_object_prepare_delete(&object, &options, &deletion, err);
+    if (r == TT_OK && deletion == TT_DELETION_REMOVE) {
+        r = tt_pass_remove(plan->pass, &view, err);
+    } else if (r == TT_OK && deletion == TT_DELETION_MARK) {
+        r = tt_pass_replace(plan->pass, &view, &object, err);
+    }
+    if (r == TT_OK) {
+        tt_pass_note(plan->pass, &view, TT_NOTE_NORMAL, "Preempted",
+                     "Preempted by pod %.*s on node %s", TT_STR_ARG(tt_view_uid(&plan->pod)),
+                     node->name);
+    }
+    return r;
+}
+
+/* All of them and what the pod at hand is told, or nothing: some alone would go for nothing. */
+static int make_way(struct schedule_plan *plan, const struct preemption *choice, struct tt_err *err)
+{
+    size_t writes = plan->pass->write_count, notes = plan->pass->note_count;
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < choice->victim_count; i++) {
+        r = send_away(plan, choice->victims[i], choice->node, err);
+    }
+    size_t sent = plan->pass->write_count;
+    placement_nominate(plan->self, choice->node);
+    r = r ? r : refuse(plan, &plan->pod, err);
+    if (r != TT_OK) {
+        placement_nominate(plan->self, NULL);
+        tt_pass_take_back(plan->pass, writes);
+        plan->pass->note_count = notes;
+        return r;
+    }
+    for (size_t i = 0; i < choice->victim_count; i++) {
+        placement_send(choice->victims[i]);
+    }
+    settle_budgets(plan, choice);
+    if (plan->pass->write_count == sent) { /* it was told the same before: no change of it will */
+        plan->pass->recheck_ms = GO_ON_MS; /* bring it back from those that are promised */
+    }
+    return TT_OK;
+}
+
+/* Others make way for the pod at hand, if that helps; it is looked at again when they are gone. */
+static int preempt(struct schedule_plan *plan, const struct demand *demand, struct tt_err *err)
+{
+    const struct tt_object_ref budgets = {.group = TT_STR("policy"),
+                                          .resource = TT_STR("poddisruptionbudgets")};
+    const struct preempt_guard guard = {begin_choice, is_guarded, plan};
+    struct preemption choice = {.node = NULL};
+    int r = TT_OK;
+    if (preempt_is_awaited(plan->self)) {
+        return refuse(plan, &plan->pod, err);
+    }
+    placement_nominate(plan->self, NULL);
+    if (tt_str_eq_c(tt_view_str(&plan->pod, "spec.preemptionPolicy"), "Never")) {
+        return refuse(plan, &plan->pod, err);
+    }
+    if (!plan->has_budgets) {
+        r = tt_pass_each(plan->pass, &budgets, see_budget, plan, err);
+        plan->has_budgets = r == TT_OK;
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    preempt_choose(plan->placement, demand, &guard, &choice, &plan->judged);
+    return choice.node != NULL ? make_way(plan, &choice, err) : refuse(plan, &plan->pod, err);
+}
+
+static int place(struct schedule_plan *plan, struct placement_pod *waiting, struct tt_err *err)
+{
+    const struct tt_item *item = tt_version_get(plan->pass->version, waiting->key);
+    TT_ASSERT(item != NULL); /* plans read the version that was observed */
+    plan->pod = (struct tt_view){.item = NULL};
+    int r = tt_pass_view(plan->pass, item, &plan->pod, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    bool is_counted = placement_count(plan->placement, waiting, &plan->pod);
+    if (waiting->resident.holds.count > POD_TERMS_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "it says more of other pods than %d terms",
+                       (int)POD_TERMS_MAX);
+    }
+    size_t writes = plan->pass->write_count;
+    plan->self = waiting;
+    plan->room = &waiting->room;
+    room_fini(plan->room);
+    room_of_pod(&plan->pod, plan->room);
+    r = claims_of_pod(plan->pass, &plan->pod, &plan->claims, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    plan->trouble = is_counted ? plan->claims.trouble : uncounted_text;
+    struct demand demand = {&plan->pod, plan->room, plan->claims.node, waiting, NULL};
+    struct placement_node *node = NULL;
+    if (plan->trouble == NULL) {
+        node =
+            rankings_choose(plan->rankings, plan->placement, &demand, &plan->seen, &plan->judged);
+        demand.topology = plan->seen->topology;
+    }
+    if (node != NULL) {
+        r = claims_settle(plan->pass, &plan->claims, tt_str_c(node->name), err);
+        r = r ? r : bind(plan, &plan->pod, node, err);
+    } else if (plan->trouble == NULL) {
+        r = preempt(plan, &demand, err);
+    } else {
+        r = refuse(plan, &plan->pod, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (plan->pass->write_count > writes) {
+        placement_promise(plan->placement, plan->run, waiting, node);
+    } else {
+        placement_wait(plan->placement, waiting);
+    }
+    return TT_OK;
+}
+
+/* Nobody waits for a pod that cannot be planned: there may be no room left in it for what is
+ * written to it. */
+static void set_aside(struct schedule_plan *plan, const struct placement_pod *waiting,
+                      const struct tt_err *cause)
+{
+    TT_LOG(TT_LOG_WARN, "scheduler", "a pod cannot be placed until it is changed",
+           TT_F_STR("name", waiting->key), TT_F_ERR(cause));
+    if (plan->pod.item != NULL) {
+        tt_pass_note(plan->pass, &plan->pod, TT_NOTE_WARNING, "FailedScheduling",
+                     "The pod cannot be placed until it is changed: %s", tt_err_cause(cause));
+    }
+}
+
+static int plan_schedule(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
+{
+    struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
+    struct schedule_plan plan = {
+        .placement = self->placement, .rankings = self->rankings, .pass = pass, .run = run_of(key)};
+    struct placement_pod *pod;
+    struct tt_err cause;
+    size_t looked_at = 0;
+    placement_begin(self->placement, plan.run);
+    rankings_begin(self->rankings);
+    while ((pod = placement_next(self->placement)) != NULL) {
+        tt_err_init(&cause);
+        int r = place(&plan, pod, &cause);
+        if (r != TT_OK && looked_at > 0) { /* those before it may have left it no room */
+            placement_retry(self->placement, pod);
+            pass->recheck_ms = GO_ON_MS;
+            return TT_OK;
+        }
+        if (r != TT_OK) {
+            set_aside(&plan, pod, &cause);
+        }
+        looked_at++;
+        if (pass->write_count >= BIND_MAX) {
+            return TT_FAIL(err, TT_EBUSY, "more pods are placed in the next pass");
+        }
+        if (looked_at * POD_JUDGEMENTS + plan.judged >= JUDGEMENTS_MAX) {
+            pass->recheck_ms = GO_ON_MS;
+            return TT_OK;
+        }
+    }
+    return TT_OK;
+}
+
+static void observe_schedule(struct tt_controller *base, const struct tt_change *change,
+                             const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
+    bool has_work = false;
+    bool is_class = tt_str_eq_c(ref->resource, "storageclasses");
+    if (is_class || tt_str_eq_c(ref->resource, "persistentvolumeclaims")) {
+        has_work = placement_see_claim(self->placement);
+    } else if (ref->group.len > 0) {
+        return;
+    } else if (tt_str_eq(ref->resource, TT_STR("pods"))) {
+        has_work = placement_see_pod(self->placement, observer, change);
+    } else if (tt_str_eq(ref->resource, TT_STR("nodes"))) {
+        has_work = placement_see_node(self->placement, observer, change, ref->name);
+    } else if (tt_str_eq(ref->resource, TT_STR("namespaces"))) {
+        has_work = placement_see_namespace(self->placement, observer, change, ref->name);
+    }
+    if (has_work) {
+        char key = key_of(placement_idle_run(self->placement));
+        tt_observe_add(observer, tt_str(&key, 1), 0);
+    }
+}
+
+static void reset_schedule(struct tt_controller *base)
+{
+    struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
+    placement_free(self->placement);
+    self->placement = placement_new();
+}
+
+static void free_schedule(struct tt_controller *base)
+{
+    struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
+    placement_free(self->placement);
+    rankings_free(self->rankings);
+    tt_free(self);
+}
+
+struct tt_controller *tt_scheduler_controller_new(void)
+{
+    struct scheduler *self = TT_NEW(struct scheduler);
+    self->base.name = "scheduler";
+    self->base.component = "default-scheduler";
+    self->base.reset = reset_schedule;
+    self->base.observe = observe_schedule;
+    self->base.plan = plan_schedule;
+    self->base.free = free_schedule;
+    self->placement = placement_new();
+    self->rankings = rankings_new();
+    return &self->base;
+}

@@ -1,0 +1,659 @@
+/* PersistentVolumes and their claims: who has which, and what becomes of a volume afterwards.
+ *
+ *   a claim without a volume → the smallest free one that fits it
+ *                            → none, and its class is ours: a new one, a directory of the node that
+ *                              the scheduler chose for its first pod (claims.c)
+ *   a claim that is deleted  → goes when no pod uses it any more
+ *   a volume without claim   → Released; with the policy Delete it is marked as deleted, its node
+ *                              removes the directory and says so, then it goes
+ * All of them are read in each pass, a few texts of each being kept. A claim counts as gone only
+ * when a whole look at all claims did not find its uid: whatever cannot be read ends the pass
+ * before anything is decided. */
+#include "base/map.h"
+#include "lib/json/build.h"
+#include "model/kinds/storage/volume.h"
+#include "model/object/selector.h"
+#include "model/schema/quantity.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/pods.h"
+
+#define KEY "all"
+enum { OBJECTS_MAX = 200000, REFUSED_AGAIN_MS = 30000 };
+
+struct need {            /* what a claim asks for, or a volume has */
+    struct tt_str class; /* "": none */
+    struct tt_str node;  /* "": any */
+    tt_i128 size;        /* of storage, in nano bytes */
+    unsigned modes;      /* bits of mode_names */
+    bool is_block;       /* volumeMode Block */
+};
+struct claim {
+    struct claim *next;         /* in the order of their keys */
+    const struct tt_item *item; /* borrowed from the version */
+    struct tt_str key;          /* namespace/name */
+    struct tt_str ns, name;     /* parts of it */
+    struct tt_str uid;          /* never empty */
+    struct tt_str volume;       /* its name; "": none yet */
+    struct need need;           /* what it asks for */
+    bool is_bound;              /* says so */
+    bool is_held;               /* has our finalizer */
+    bool is_ending;             /* is being deleted */
+    bool has_selector;          /* wants volumes with some labels */
+};
+struct volume {
+    struct volume *next;        /* in the order of their names */
+    const struct tt_item *item; /* borrowed from the version */
+    struct tt_str name;         /* never empty */
+    struct tt_str phase;        /* as it says */
+    struct tt_str claim;        /* key of the claim it has or is kept for; "": none */
+    struct tt_str claim_uid;    /* "": it only is kept for it */
+    struct need has;            /* what it has */
+    bool is_made;               /* its directory is ours to remove */
+    bool goes;                  /* policy Delete */
+    bool is_held;               /* has our finalizer */
+    bool is_ending;             /* is being deleted */
+    bool is_removed;            /* its node says that the directory is */
+    bool is_written;            /* in this pass: the rest follows in the next */
+};
+struct volume_plan {
+    struct tt_pass *pass;           /* borrowed */
+    struct claim *claims;           /* in the arena */
+    struct volume *volumes;         /* in the arena */
+    struct claim **last_claim;      /* where the next one goes */
+    struct volume **last_volume;    /* likewise */
+    struct tt_map *claims_by_key;   /* owned */
+    struct tt_map *volumes_by_name; /* owned */
+    bool is_full;                   /* the arena: what was read is not all */
+};
+
+/* ---- reading ---- */
+
+static struct tt_str copy(struct volume_plan *plan, struct tt_str text)
+{
+    const char *kept = tt_arena_strndup(plan->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    plan->is_full |= kept == NULL;
+    return kept != NULL ? tt_str(kept, text.len) : TT_STR("");
+}
+
+static struct tt_str join(struct volume_plan *plan, struct tt_str ns, struct tt_str name)
+{
+    const char *key =
+        tt_arena_printf(plan->pass->arena, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
+    plan->is_full |= key == NULL;
+    return key != NULL ? tt_str_c(key) : TT_STR("");
+}
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for all volumes and claims");
+}
+
+static unsigned modes_of(yyjson_val *list)
+{
+    static const char *const mode_names[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
+                                             "ReadWriteOncePod"};
+    unsigned modes = 0;
+    yyjson_val *mode;
+    size_t i, n;
+    yyjson_arr_foreach(list, i, n, mode)
+    {
+        for (unsigned k = 0; k < sizeof mode_names / sizeof mode_names[0]; k++) {
+            modes |= tt_str_eq_c(tt_json_str_of(mode), mode_names[k]) ? 1u << k : 0;
+        }
+    }
+    return modes;
+}
+
+static struct need read_need(struct volume_plan *plan, yyjson_val *spec, const char *size)
+{
+    struct tt_quantity quantity = {.nano = 0};
+    (void)tt_quantity_parse(tt_json_get_str(spec, size), &quantity); /* the API has checked it */
+    return (struct need){.class = copy(plan, tt_json_get_str(spec, "storageClassName")),
+                         .size = quantity.nano,
+                         .modes = modes_of(yyjson_obj_get(spec, "accessModes")),
+                         .is_block = tt_str_eq_c(tt_json_get_str(spec, "volumeMode"), "Block")};
+}
+
+static int see_claim(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct volume_plan *plan = ctx;
+    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
+    yyjson_val *marks = tt_json_get(view->root, "metadata.annotations");
+    struct claim *claim = tt_arena_alloc(plan->pass->arena, sizeof *claim);
+    if (claim == NULL || tt_view_uid(view).len == 0) {
+        return claim == NULL
+                   ? no_room(err)
+                   : TT_FAIL(err, TT_EINVALID, "%.*s cannot be read", TT_STR_ARG(view->item->key));
+    }
+    *claim = (struct claim){.item = view->item,
+                            .key = join(plan, view->ref.ns, view->ref.name),
+                            .uid = copy(plan, tt_view_uid(view)),
+                            .volume = copy(plan, tt_json_get_str(spec, "volumeName")),
+                            .need = read_need(plan, spec, "resources.requests.storage"),
+                            .is_bound = tt_str_eq_c(tt_view_str(view, "status.phase"), "Bound"),
+                            .is_held = tt_view_has_finalizer(view, TT_CLAIM_FINALIZER),
+                            .is_ending = tt_view_is_deleting(view),
+                            .has_selector = yyjson_obj_get(spec, "selector") != NULL};
+    claim->need.node = copy(plan, tt_json_str_of(yyjson_obj_get(marks, TT_VOLUME_NODE_MARK)));
+    claim->ns = tt_str_head(claim->key, view->ref.ns.len);
+    claim->name = tt_str_skip(claim->key, view->ref.ns.len + 1);
+    *plan->last_claim = claim;
+    plan->last_claim = &claim->next;
+    return plan->is_full ? no_room(err) : tt_map_set(plan->claims_by_key, claim->key, claim, err);
+}
+
+static int see_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct volume_plan *plan = ctx;
+    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
+    struct tt_str claim = tt_json_get_str(spec, "claimRef.name");
+    struct volume *volume = tt_arena_alloc(plan->pass->arena, sizeof *volume);
+    if (volume == NULL) {
+        return no_room(err);
+    }
+    *volume = (struct volume){
+        .item = view->item,
+        .name = copy(plan, view->ref.name),
+        .phase = copy(plan, tt_view_str(view, "status.phase")),
+        .claim = claim.len > 0 ? join(plan, tt_json_get_str(spec, "claimRef.namespace"), claim)
+                               : TT_STR(""),
+        .claim_uid = copy(plan, tt_json_get_str(spec, "claimRef.uid")),
+        .has = read_need(plan, spec, "capacity.storage"),
+        .is_made = tt_volume_is_made(spec, view->ref.name),
+        .goes = tt_str_eq_c(tt_json_get_str(spec, "persistentVolumeReclaimPolicy"), "Delete"),
+        .is_held = tt_view_has_finalizer(view, TT_VOLUME_FINALIZER),
+        .is_ending = tt_view_is_deleting(view),
+        .is_removed = tt_str_eq_c(tt_view_str(view, "status.reason"), TT_VOLUME_REMOVED)};
+    volume->has.node = copy(plan, tt_volume_node(spec));
+    *plan->last_volume = volume;
+    plan->last_volume = &volume->next;
+    return plan->is_full ? no_room(err)
+                         : tt_map_set(plan->volumes_by_name, volume->name, volume, err);
+}
+
+/* ---- a volume for a claim ---- */
+
+/* Writes an edited copy unless it equals what is stored. */
+static int put(struct tt_pass *pass, const struct tt_view *view, const struct tt_object *object,
+               struct tt_err *err)
+{
+    struct tt_object old;
+    int r = tt_pass_edit(pass, view, &old, err);
+    return r != TT_OK || tt_object_equal(object, &old) ? r
+                                                       : tt_pass_replace(pass, view, object, err);
+}
+
+static yyjson_mut_val *reference_to(yyjson_mut_doc *doc, const struct claim *claim)
+{
+    return TT_JSON_BUILD(doc, "{kind: %, namespace: %, name: %, uid: %, apiVersion: %}",
+                         TT_IN("PersistentVolumeClaim"), TT_IN(claim->ns), TT_IN(claim->name),
+                         TT_IN(claim->uid), TT_IN("v1"));
+}
+
+/* spec: of the volume; its size and modes are what the claim has from now on. */
+static int give(struct volume_plan *plan, const struct claim *claim, struct tt_str volume,
+                yyjson_val *spec, struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    struct tt_str node = tt_volume_node(spec);
+    int r = tt_pass_view(plan->pass, claim->item, &view, err);
+    r = r == TT_OK ? tt_pass_edit(plan->pass, &view, &object, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *status = TT_JSON_BUILD(
+        object.doc, "{phase: %, accessModes: %, capacity: %}", TT_IN("Bound"),
+        TT_IN(yyjson_obj_get(spec, "accessModes")), TT_IN(yyjson_obj_get(spec, "capacity")));
+    bool ok = status != NULL && tt_json_set(object.doc, object.root, "status", status) &&
+              tt_json_set_str(object.doc, object.root, "spec.volumeName", volume) &&
+              (node.len == 0 || put_mark(object.doc, "annotations", TT_VOLUME_NODE_MARK, node));
+    return ok ? put(plan->pass, &view, &object, err) : no_room(err);
+}
+
+static int bind(struct volume_plan *plan, const struct claim *claim, struct volume *volume,
+                struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    int r = tt_pass_view(plan->pass, volume->item, &view, err);
+    r = r == TT_OK ? tt_pass_edit(plan->pass, &view, &object, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    volume->is_written = true;
+    if (!tt_json_set(object.doc, object.root, "spec.claimRef", reference_to(object.doc, claim)) ||
+        !tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Bound"))) {
+        return no_room(err);
+    }
+    r = put(plan->pass, &view, &object, err);
+    return r == TT_OK ? give(plan, claim, volume->name, yyjson_obj_get(view.root, "spec"), err) : r;
+}
+
+static int has_wanted_labels(struct volume_plan *plan, const struct claim *claim,
+                             const struct volume *volume, bool *ret_has, struct tt_err *err)
+{
+    const struct tt_label_selector *selector;
+    struct tt_view view;
+    struct tt_view other;
+    *ret_has = true;
+    if (!claim->has_selector) {
+        return TT_OK;
+    }
+    int r = tt_pass_view(plan->pass, claim->item, &view, err);
+    r = r == TT_OK ? tt_pass_view(plan->pass, volume->item, &other, err) : r;
+    r = r == TT_OK ? tt_label_selector_ifrom(
+                         plan->pass->arena, tt_json_get(view.root, "spec.selector"), &selector, err)
+                   : r;
+    *ret_has = r == TT_OK &&
+               tt_label_selector_imatch(selector, tt_json_get(other.root, "metadata.labels"));
+    return r;
+}
+
+static bool fits(const struct need *need, const struct need *has)
+{
+    return tt_str_eq(need->class, has->class) && need->size <= has->size &&
+           need->is_block == has->is_block && (need->modes & ~has->modes) == 0 &&
+           (need->node.len == 0 || has->node.len == 0 || tt_str_eq(need->node, has->node));
+}
+
+/* Nobody has it, or it is kept for this claim. */
+static bool is_free_for(const struct volume *volume, const struct claim *claim)
+{
+    return !volume->is_ending && !volume->is_written &&
+           (volume->claim.len == 0 ||
+            (tt_str_eq(volume->claim, claim->key) &&
+             (volume->claim_uid.len == 0 || tt_str_eq(volume->claim_uid, claim->uid))));
+}
+
+/* The one that is kept for the claim, or the smallest; NULL: none. */
+static int find(struct volume_plan *plan, const struct claim *claim, struct volume **ret_volume,
+                struct tt_err *err)
+{
+    struct volume *best = NULL;
+    int r = TT_OK;
+    for (struct volume *volume = plan->volumes; r == TT_OK && volume != NULL;
+         volume = volume->next) {
+        bool is_better = best == NULL || volume->claim.len > 0 ||
+                         (best->claim.len == 0 && volume->has.size < best->has.size);
+        bool has_labels = false;
+        if (is_better && is_free_for(volume, claim) && fits(&claim->need, &volume->has)) {
+            r = has_wanted_labels(plan, claim, volume, &has_labels, err);
+            best = has_labels ? volume : best;
+        }
+    }
+    *ret_volume = best;
+    return r;
+}
+
+/* ---- a new volume ---- */
+
+static yyjson_mut_val *affinity_to(yyjson_mut_doc *doc, struct tt_str node)
+{
+    yyjson_mut_val *expression =
+        TT_JSON_BUILD(doc, "{key: %, operator: %, values: [%]}", TT_IN("kubernetes.io/hostname"),
+                      TT_IN("In"), TT_IN(node));
+    return TT_JSON_BUILD(doc, "{required: {nodeSelectorTerms: [{matchExpressions: [%]}]}}",
+                         TT_IN(expression));
+}
+
+static int make(struct volume_plan *plan, const struct claim *claim, const struct tt_view *class,
+                struct tt_err *err)
+{
+    struct tt_pass *pass = plan->pass;
+    const struct tt_kind *kind =
+        tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("PersistentVolume"));
+    struct tt_view view;
+    yyjson_mut_doc *doc = tt_json_new(pass->arena);
+    const char *path =
+        tt_arena_printf(pass->arena, TT_VOLUME_DIRECTORY "pvc-%.*s", TT_STR_ARG(claim->uid));
+    int r = tt_pass_view(pass, claim->item, &view, err);
+    if (r != TT_OK || path == NULL || doc == NULL) {
+        return r != TT_OK ? r : no_room(err);
+    }
+    const char *name = path + sizeof TT_VOLUME_DIRECTORY - 1;
+    yyjson_mut_val *spec = TT_JSON_BUILD(
+        doc,
+        "{capacity: {storage: %}, accessModes: %, claimRef: %, persistentVolumeReclaimPolicy: %, "
+        "storageClassName: %, local: {path: %}, nodeAffinity: %}",
+        TT_IN(tt_view_str(&view, "spec.resources.requests.storage")),
+        TT_IN(tt_json_get(view.root, "spec.accessModes")), TT_IN(reference_to(doc, claim)),
+        TT_IN(tt_view_str(class, "reclaimPolicy")), TT_IN(claim->need.class), TT_IN(path),
+        TT_IN(affinity_to(doc, claim->need.node)));
+    yyjson_mut_val *root =
+        TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: %}", TT_IN(name), TT_IN(spec));
+    yyjson_alc alc;
+    tt_json_alc(pass->arena, &alc);
+    yyjson_val *frozen = yyjson_doc_get_root(yyjson_mut_val_imut_copy(root, &alc));
+    if (root == NULL || frozen == NULL) {
+        return no_room(err);
+    }
+    yyjson_mut_doc_set_root(doc, root);
+    r = tt_pass_create(pass, kind, TT_STR(""), doc, err);
+    r = r == TT_OK ? give(plan, claim, tt_str_c(name), yyjson_obj_get(frozen, "spec"), err) : r;
+    if (r == TT_OK) {
+        tt_pass_note(pass, &view, TT_NOTE_NORMAL, "ProvisioningSucceeded",
+                     "Successfully provisioned volume %s on node %.*s", name,
+                     TT_STR_ARG(claim->need.node));
+    }
+    return r;
+}
+
+/* Only when a pod is placed is it known where. */
+static int make_if_ours(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.group = TT_STR("storage.k8s.io"),
+                                      .resource = TT_STR("storageclasses"),
+                                      .name = claim->need.class};
+    struct tt_view class;
+    if (claim->need.class.len == 0 || claim->need.node.len == 0 || claim->need.is_block ||
+        claim->has_selector) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(plan->pass, &ref, &class, err);
+    bool is_ours = r == TT_OK && class.item != NULL &&
+                   tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER);
+    return is_ours ? make(plan, claim, &class, err) : r;
+}
+
+/* ---- claims ---- */
+
+struct wanted {             /* pods with a claim */
+    struct tt_str ns, name; /* of the claim */
+    uint64_t before;        /* revision: pods that were created then or later have another claim */
+};
+
+static int see_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct tt_str phase = tt_view_str(pod, "status.phase");
+    const struct wanted *wanted = ctx;
+    yyjson_val *volume;
+    size_t i, n;
+    (void)err; /* its code ends the search */
+    if (pod->item->create_revision >= wanted->before ||
+        tt_view_str(pod, "spec.nodeName").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
+        tt_str_eq_c(phase, "Failed")) {
+        return TT_OK; /* the scheduler places none whose claim is being deleted */
+    }
+    yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, n, volume)
+    {
+        if (tt_str_eq(tt_json_get_str(volume, "persistentVolumeClaim.claimName"), wanted->name)) {
+            return TT_EBUSY;
+        }
+    }
+    return TT_OK;
+}
+
+/* *ret_used: a pod that is on a node, and not over, names the claim. */
+static int find_user(struct volume_plan *plan, struct wanted wanted, bool *ret_used,
+                     struct tt_err *err)
+{
+    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = wanted.ns};
+    const struct tt_pass_search search = {
+        .prefix = &pods, .needle = wanted.name, .each = see_user, .ctx = &wanted};
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = tt_pass_search(plan->pass, &search, &cause);
+    *ret_used = r == TT_EBUSY;
+    if (r == TT_OK || r == TT_EBUSY) {
+        return TT_OK;
+    }
+    *err = cause;
+    return r;
+}
+
+static int drop_finalizer(struct tt_pass *pass, const struct tt_item *item, const char *finalizer,
+                          struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    bool was_there;
+    int r = tt_pass_view(pass, item, &view, err);
+    r = r == TT_OK ? tt_pass_edit(pass, &view, &object, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_object_remove_finalizer(&object, tt_str_c(finalizer), &was_there);
+    return tt_pass_update(pass, &view, &object, TT_PART_MAIN, err);
+}
+
+static int end_claim(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
+{
+    const struct wanted wanted = {.ns = claim->ns, .name = claim->name, .before = UINT64_MAX};
+    bool is_used = false;
+    if (!claim->is_held) {
+        return TT_OK; /* others do */
+    }
+    int r = find_user(plan, wanted, &is_used, err);
+    return r != TT_OK || is_used ? r
+                                 : drop_finalizer(plan->pass, claim->item, TT_CLAIM_FINALIZER, err);
+}
+
+static int lose(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    int r = tt_pass_view(plan->pass, claim->item, &view, err);
+    r = r == TT_OK ? tt_pass_edit(plan->pass, &view, &object, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Lost"))) {
+        return no_room(err);
+    }
+    tt_pass_note(plan->pass, &view, TT_NOTE_WARNING, "ClaimLost",
+                 "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
+    return put(plan->pass, &view, &object, err);
+}
+
+static int settle_claim(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
+{
+    struct volume *volume = NULL;
+    if (claim->is_ending) {
+        return end_claim(plan, claim, err);
+    }
+    if (claim->need.modes == 0) {
+        return TT_OK; /* it asks for nothing */
+    }
+    if (claim->volume.len > 0) {
+        volume = tt_map_get(plan->volumes_by_name, claim->volume);
+        if (claim->is_bound) {
+            return volume == NULL ? lose(plan, claim, err) : TT_OK;
+        }
+        bool is_fine =
+            volume != NULL && is_free_for(volume, claim) && fits(&claim->need, &volume->has);
+        return is_fine ? bind(plan, claim, volume, err) : TT_OK;
+    }
+    int r = find(plan, claim, &volume, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return volume != NULL ? bind(plan, claim, volume, err) : make_if_ours(plan, claim, err);
+}
+
+/* What is wrong with one claim (a selector that is too long, a volume that is refused) is told
+ * there, and does not keep the others. */
+static int settle_or_tell(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
+{
+    size_t writes = plan->pass->write_count;
+    struct tt_view view;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = settle_claim(plan, claim, &cause);
+    bool is_its_own = r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
+    if (r != TT_OK && (!is_its_own || plan->pass->write_count > writes)) {
+        *err = cause;
+        return r;
+    }
+    if (r == TT_OK) {
+        return TT_OK;
+    }
+    r = tt_pass_view(plan->pass, claim->item, &view, err);
+    if (r == TT_OK) {
+        tt_pass_note(plan->pass, &view, TT_NOTE_WARNING, "ProvisioningFailed", "%s",
+                     tt_err_cause(&cause));
+        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+    }
+    return r;
+}
+
+/* ---- volumes ---- */
+
+static int write_phase(struct volume_plan *plan, const struct volume *volume, struct tt_str phase,
+                       struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    int r = tt_pass_view(plan->pass, volume->item, &view, err);
+    r = r == TT_OK ? tt_pass_edit(plan->pass, &view, &object, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    bool ok = tt_json_set_str(object.doc, object.root, "status.phase", phase);
+    if (ok && tt_str_eq_c(phase, "Failed")) {
+        ok = tt_json_set_str(object.doc, object.root, "status.message",
+                             TT_STR("Its data was not made by tutti and is not deleted: do so, and "
+                                    "delete the PersistentVolume"));
+    }
+    return ok ? put(plan->pass, &view, &object, err) : no_room(err);
+}
+
+static int delete_volume(struct volume_plan *plan, const struct volume *volume, struct tt_err *err)
+{
+    struct tt_view view;
+    int r = tt_pass_view(plan->pass, volume->item, &view, err);
+    return r == TT_OK ? tt_pass_delete(plan->pass, &view, -1, err) : r;
+}
+
+static struct tt_str phase_of(const struct volume *volume, bool is_bound, bool is_released)
+{
+    if (is_bound) {
+        return TT_STR("Bound");
+    }
+    if (!is_released) {
+        return TT_STR("Available");
+    }
+    return volume->goes && !volume->is_made && !volume->is_ending ? TT_STR("Failed")
+                                                                  : TT_STR("Released");
+}
+
+/* Nobody has it any more. has_data: a directory that its node has to remove first. */
+static int end_volume(struct volume_plan *plan, const struct volume *volume, bool has_data,
+                      struct tt_err *err)
+{
+    if (has_data && !volume->is_ending) {
+        return delete_volume(plan, volume, err);
+    }
+    return volume->is_ending && volume->is_held && (!has_data || volume->is_removed)
+               ? drop_finalizer(plan->pass, volume->item, TT_VOLUME_FINALIZER, err)
+               : TT_OK;
+}
+
+/* Its claim is gone, and the next step lets its node remove the data. Somebody may have taken the
+ * claim's finalizer off while a pod still writes there: then it waits for the end of that pod. Pods
+ * that are younger than the next claim of that name write to the volume of that one. */
+static int find_writer(struct volume_plan *plan, const struct volume *volume, bool *ret_found,
+                       struct tt_err *err)
+{
+    bool is_marked = volume->is_ending; /* its node waits for the phase alone */
+    const struct claim *next = tt_map_get(plan->claims_by_key, volume->claim);
+    struct wanted wanted = {.name = volume->claim,
+                            .before = next != NULL ? next->item->create_revision : UINT64_MAX};
+    *ret_found = false;
+    if (!tt_str_eq_c(volume->phase, is_marked ? "Bound" : "Released") ||
+        (is_marked && next != NULL)) {
+        return TT_OK; /* not yet, or no more; two volumes are not Bound to one name */
+    }
+    return tt_str_cut(&wanted.name, '/', &wanted.ns) ? find_user(plan, wanted, ret_found, err)
+                                                     : TT_OK;
+}
+
+static int settle_volume(struct volume_plan *plan, const struct volume *volume, struct tt_err *err)
+{
+    const struct claim *claim = tt_map_get(plan->claims_by_key, volume->claim);
+    bool has_claim =
+        claim != NULL && (volume->claim_uid.len == 0 || tt_str_eq(volume->claim_uid, claim->uid));
+    bool is_bound = has_claim && tt_str_eq(claim->volume, volume->name);
+    bool is_released = volume->claim_uid.len > 0 && !has_claim;
+    bool has_data = is_released && volume->goes && volume->is_made;
+    bool is_used = false;
+    struct tt_str phase = phase_of(volume, is_bound, is_released);
+    if (volume->is_written || (is_bound && tt_str_eq(phase, volume->phase))) {
+        return TT_OK;
+    }
+    int r = has_data ? find_writer(plan, volume, &is_used, err) : TT_OK;
+    if (r != TT_OK || is_used) {
+        return r;
+    }
+    return tt_str_eq(phase, volume->phase) ? end_volume(plan, volume, has_data, err)
+                                           : write_phase(plan, volume, phase, err);
+}
+
+/* ---- the controller ---- */
+
+static int settle(struct volume_plan *plan, struct tt_err *err)
+{
+    const struct tt_object_ref claims = {.resource = TT_STR("persistentvolumeclaims")};
+    const struct tt_object_ref volumes = {.resource = TT_STR("persistentvolumes")};
+    int r = tt_pass_each(plan->pass, &claims, see_claim, plan, err);
+    r = r == TT_OK ? tt_pass_each(plan->pass, &volumes, see_volume, plan, err) : r;
+    for (const struct claim *claim = plan->claims; r == TT_OK && claim != NULL;
+         claim = claim->next) {
+        r = settle_or_tell(plan, claim, err);
+    }
+    for (struct volume *volume = plan->volumes; r == TT_OK && volume != NULL;
+         volume = volume->next) {
+        r = settle_volume(plan, volume, err);
+    }
+    return r;
+}
+
+static int plan_volumes(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                        struct tt_err *err)
+{
+    struct volume_plan plan = {.pass = pass,
+                               .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
+                               .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL)};
+    (void)self; /* nothing is remembered between passes */
+    (void)key;  /* there is one */
+    plan.last_claim = &plan.claims;
+    plan.last_volume = &plan.volumes;
+    int r = settle(&plan, err);
+    tt_map_free(plan.claims_by_key);
+    tt_map_free(plan.volumes_by_name);
+    return r;
+}
+
+/* A pod that is over may have been the last one with a claim. */
+static bool frees_claims(const struct tt_change *change, struct tt_observer *observer)
+{
+    const struct tt_item *pod = change->item != NULL ? change->item : change->prev;
+    struct tt_str phase = tt_observe_text(observer, pod, TT_STR("status"), TT_STR("phase"));
+    bool is_over =
+        change->item == NULL || tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    return is_over && tt_observe_mentions(observer, pod, "persistentVolumeClaim");
+}
+
+static void observe_volumes(struct tt_controller *self, const struct tt_change *change,
+                            const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self; /* nothing is remembered between passes */
+    bool is_ours = ref->group.len == 0 ? tt_str_eq_c(ref->resource, "persistentvolumes") ||
+                                             tt_str_eq_c(ref->resource, "persistentvolumeclaims")
+                                       : tt_str_eq_c(ref->group, "storage.k8s.io") &&
+                                             tt_str_eq_c(ref->resource, "storageclasses");
+    bool is_pod = ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods");
+    if (is_ours || (is_pod && frees_claims(change, observer))) {
+        tt_observe_add(observer, TT_STR(KEY), 0);
+    }
+}
+
+struct tt_controller *tt_volume_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "volume";
+    controller->component = "persistentvolume-controller";
+    controller->observe = observe_volumes;
+    controller->plan = plan_volumes;
+    return controller;
+}

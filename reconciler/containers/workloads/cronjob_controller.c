@@ -1,0 +1,413 @@
+/* CronJob: a Job at each set time.
+ *
+ *   its Jobs → which still run, which have ended, which are too many to keep
+ *   the newest time that is due and was not served → concurrencyPolicy → a Job named after it
+ * Only the newest missed time is made up for. A Job's name follows from its time, so whatever
+ * happens there is one for each. The clock is that of spec.timeZone; without one, UTC. */
+#include "base/cron.h"
+#include "base/zone.h"
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/pods.h"
+#include "reconciler/containers/workloads/ownership.h"
+
+#define SCHEDULED "batch.kubernetes.io/cronjob-scheduled-timestamp"
+
+enum { JOBS_MAX = 4096, DELETE_MAX = 50, DAY_MS = 86400000, AGAIN_MS = 60000, AHEAD_S_MAX = 3600 };
+
+struct cron_controller {
+    struct tt_controller base; /* what the engine sees; freed with it */
+    struct adopters *crons;    /* owned: which Jobs are whose */
+};
+enum job_state { JOB_RUNS, JOB_IS_GOOD, JOB_HAS_FAILED };
+struct job {
+    const struct tt_item *item; /* borrowed from the version */
+    struct tt_str name, uid;    /* in the arena */
+    enum job_state state;       /* as its conditions say */
+};
+struct cronjob_plan {
+    struct tt_pass *pass; /* borrowed */
+    struct tt_view cron;  /* the CronJob */
+    yyjson_val *spec;     /* its spec */
+    struct job *jobs;     /* its own; in the arena */
+    size_t job_count;     /* of jobs */
+    uint64_t good_ms;     /* when the newest success was */
+    int64_t served;       /* the newest time that a Job was made for; seconds */
+    bool is_replacing;    /* those that run are deleted */
+};
+
+/* ---- its Jobs ---- */
+
+static struct tt_str keep(const struct cronjob_plan *plan, struct tt_str text)
+{
+    const char *copy = tt_arena_strndup(plan->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
+}
+
+static int see_job(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct cronjob_plan *plan = ctx;
+    struct tt_str kind, name, uid;
+    uint64_t at = 0;
+    (void)err; /* nothing can fail */
+    if (!tt_view_controller(view, &kind, &name, &uid) ||
+        !tt_str_eq(uid, tt_view_uid(&plan->cron)) || tt_view_is_deleting(view)) {
+        return TT_OK;
+    }
+    if (plan->job_count == JOBS_MAX) {
+        return TT_OK; /* its turn comes when others are gone */
+    }
+    struct job *job = &plan->jobs[plan->job_count++];
+    *job = (struct job){.item = view->item,
+                        .name = keep(plan, view->ref.name),
+                        .uid = keep(plan, tt_view_uid(view)),
+                        .state = tt_view_condition_true(view, "Complete", &at)  ? JOB_IS_GOOD
+                                 : tt_view_condition_true(view, "Failed", NULL) ? JOB_HAS_FAILED
+                                                                                : JOB_RUNS};
+    if (job->state == JOB_IS_GOOD && at > plan->good_ms) {
+        plan->good_ms = at;
+    }
+    return TT_OK;
+}
+
+static int newest_first(const void *left, const void *right)
+{
+    const struct job *a = left;
+    const struct job *b = right;
+    return (a->item->create_revision < b->item->create_revision) -
+           (a->item->create_revision > b->item->create_revision);
+}
+
+static int delete_job(struct cronjob_plan *plan, const struct job *job, struct tt_err *err)
+{
+    struct tt_view view;
+    int r = tt_pass_peek(plan->pass, job->item, &view, err);
+    if (r == TT_OK) {
+        r = tt_pass_delete(plan->pass, &view, -1, err);
+    }
+    if (r == TT_OK) {
+        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "SuccessfulDelete",
+                     "Deleted job %.*s", TT_STR_ARG(job->name));
+    }
+    return r;
+}
+
+/* Those of one state, beyond the newest `left`. */
+static int delete_jobs(struct cronjob_plan *plan, enum job_state state, int64_t left,
+                       struct tt_err *err)
+{
+    int r = TT_OK;
+    int64_t deleted = 0;
+    for (size_t i = 0; r == TT_OK && i < plan->job_count && deleted < DELETE_MAX; i++) {
+        if (plan->jobs[i].state == state && left-- <= 0) {
+            r = delete_job(plan, &plan->jobs[i], err);
+            deleted++;
+        }
+    }
+    return r;
+}
+
+/* ---- times ---- */
+
+struct due {
+    int64_t time;    /* of the newest that is due, UTC; INT64_MIN: none */
+    int64_t next_ms; /* until the next one */
+};
+
+static int find_due(const struct cronjob_plan *plan, struct due *ret, struct tt_err *err)
+{
+    struct tt_str name = tt_json_get_str(plan->spec, "timeZone");
+    struct tt_cron cron;
+    struct tt_zone *zone = NULL;
+    int64_t now = (int64_t)(plan->pass->now_ms / 1000);
+    if (!tt_cron_parse(tt_json_get_str(plan->spec, "schedule"), &cron)) {
+        return TT_FAIL(err, TT_EINVALID, "the schedule cannot be read");
+    }
+    int r = name.len > 0 ? tt_zone_read(name, &zone, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    int64_t offset = tt_zone_offset(zone, now);
+    int64_t last = tt_cron_last(&cron, now + offset);
+    int64_t next = tt_cron_next(&cron, now + offset);
+    /* The clock may have been changed between that time and now. */
+    last = last == INT64_MIN ? last : last - tt_zone_offset(zone, last - offset);
+    next = next == INT64_MIN ? now + DAY_MS / 1000 : next - tt_zone_offset(zone, next - offset);
+    tt_zone_free(zone);
+    int64_t wait = next > now ? (next - now) * 1000 - (int64_t)(plan->pass->now_ms % 1000) : 1000;
+    *ret = (struct due){last, wait < DAY_MS ? wait : DAY_MS};
+    return TT_OK;
+}
+
+static int64_t time_of(const struct tt_view *view, const char *path)
+{
+    uint64_t ms;
+    return tt_time_parse(tt_view_str(view, path), &ms) ? (int64_t)(ms / 1000) : INT64_MIN;
+}
+
+/* Times until then are served, or were before it was there. */
+static int64_t served_until(const struct cronjob_plan *plan)
+{
+    int64_t served = time_of(&plan->cron, "status.lastScheduleTime");
+    return served != INT64_MIN ? served : time_of(&plan->cron, "metadata.creationTimestamp");
+}
+
+/* Is there a Job to be made for this time? */
+static bool is_open(const struct cronjob_plan *plan, int64_t due)
+{
+    int64_t late_max = tt_json_get_i64(plan->spec, "startingDeadlineSeconds", INT64_MAX);
+    int64_t late = (int64_t)(plan->pass->now_ms / 1000) - due;
+    if (due == INT64_MIN || due <= served_until(plan)) {
+        return false;
+    }
+    if (late > late_max) {
+        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "MissSchedule",
+                     "Missed scheduled time to start a job: %lld s ago", (long long)late);
+        return false;
+    }
+    return true;
+}
+
+/* ---- a new Job ---- */
+
+static char *name_of(const struct cronjob_plan *plan, int64_t due)
+{
+    return tt_arena_printf(plan->pass->arena, "%.*s-%lld", TT_STR_ARG(plan->cron.ref.name),
+                           (long long)(due / 60));
+}
+
+static int create_job(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
+{
+    yyjson_val *template = yyjson_obj_get(plan->spec, "jobTemplate");
+    const struct tt_kind *kind =
+        tt_kinds_kind(plan->pass->kinds, TT_STR("batch/v1"), TT_STR("Job"));
+    yyjson_mut_doc *doc = tt_json_new(plan->pass->arena);
+    yyjson_mut_val *owner =
+        owner_reference(doc, &plan->cron, tt_pass_kind(plan->pass, &plan->cron.ref));
+    char *name = name_of(plan, due);
+    char at[TT_TIME_TEXT_SIZE];
+    struct tt_str when = tt_str(at, tt_time_format((uint64_t)due * 1000, at));
+    yyjson_mut_val *job = TT_JSON_BUILD(
+        doc,
+        "{metadata: {name: %, labels: %?, annotations: %?, ownerReferences: [%]},"
+        " spec: %}",
+        TT_IN(name != NULL ? name : ""), TT_IN(tt_json_get(template, "metadata.labels")),
+        TT_IN(tt_json_get(template, "metadata.annotations")), TT_IN(owner),
+        TT_IN(yyjson_obj_get(template, "spec")));
+    if (name == NULL || job == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new job");
+    }
+    yyjson_mut_doc_set_root(doc, job);
+    if (!put_mark(doc, "annotations", SCHEDULED, when)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new job");
+    }
+    int r = tt_pass_create(plan->pass, kind, plan->cron.ref.ns, doc, err);
+    if (r == TT_OK) {
+        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "SuccessfulCreate", "Created job %s",
+                     name);
+        plan->jobs[plan->job_count++] = (struct job){
+            .name = tt_str_c(name), .uid = keep(plan, tt_json_mut_get_str(job, "metadata.uid"))};
+        plan->served = due;
+    }
+    return r;
+}
+
+/* Somebody made the Job of this time by hand: it stands for the one that would be made. */
+static int find_made(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
+{
+    char *name = name_of(plan, due);
+    const struct tt_object_ref ref = {TT_STR("batch"), TT_STR("jobs"), plan->cron.ref.ns,
+                                      tt_str_c(name != NULL ? name : "")};
+    struct tt_view job;
+    if (name == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new job");
+    }
+    int r = tt_pass_get(plan->pass, &ref, &job, err);
+    if (r == TT_OK && job.item != NULL) {
+        plan->served = due;
+    }
+    return r;
+}
+
+/* A quota has no room, or the template makes no valid Job: old Jobs go all the same, which may make
+ * room. */
+static int keep_refusal(struct cronjob_plan *plan, struct tt_err *err)
+{
+    tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "FailedCreate", "Error creating job: %s",
+                 tt_err_cause(err));
+    if (plan->pass->recheck_ms > AGAIN_MS) {
+        plan->pass->recheck_ms = AGAIN_MS;
+    }
+    tt_err_init(err);
+    return TT_OK;
+}
+
+static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
+{
+    struct tt_str policy = tt_json_get_str(plan->spec, "concurrencyPolicy");
+    size_t running = 0;
+    int r = find_made(plan, due, err);
+    if (r != TT_OK || plan->served == due) {
+        return r;
+    }
+    for (size_t i = 0; i < plan->job_count; i++) {
+        running += plan->jobs[i].state == JOB_RUNS;
+    }
+    if (running > 0 && tt_str_eq_c(policy, "Forbid")) {
+        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "JobAlreadyActive",
+                     "Not starting job because prior execution is running and concurrency policy "
+                     "is Forbid");
+        return TT_OK; /* once it has ended, this time is made up for, or the next one comes */
+    }
+    if (running > 0 && tt_str_eq_c(policy, "Replace")) {
+        r = delete_jobs(plan, JOB_RUNS, 0, err);
+        plan->is_replacing = true;
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    if (plan->job_count == JOBS_MAX) {
+        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "TooManyJobs",
+                     "Not starting job because there are %d already", JOBS_MAX);
+        return TT_OK;
+    }
+    r = create_job(plan, due, err);
+    bool is_refused = r == TT_EINVALID || (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending);
+    return is_refused ? keep_refusal(plan, err) : r;
+}
+
+/* ---- status ---- */
+
+static bool put_time(struct tt_object *object, const char *path, uint64_t ms)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    return ms == 0 ||
+           tt_json_set_str(object->doc, object->root, path, tt_str(text, tt_time_format(ms, text)));
+}
+
+static int write_status(struct cronjob_plan *plan, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, &plan->cron, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *active = yyjson_mut_arr(object.doc);
+    bool ok = active != NULL;
+    for (size_t i = 0; ok && i < plan->job_count; i++) {
+        const struct job *job = &plan->jobs[i];
+        if (job->state == JOB_RUNS && (!plan->is_replacing || job->item == NULL)) {
+            yyjson_mut_val *entry =
+                TT_JSON_BUILD(object.doc, "{apiVersion: %, kind: %, namespace: %, name: %, uid: %}",
+                              TT_IN("batch/v1"), TT_IN("Job"), TT_IN(plan->cron.ref.ns),
+                              TT_IN(job->name), TT_IN(job->uid));
+            ok = entry != NULL && yyjson_mut_arr_append(active, entry);
+        }
+    }
+    if (yyjson_mut_arr_size(active) == 0) {
+        (void)tt_json_remove_path(object.root, "status.active"); /* absent is fine */
+    } else {
+        ok = ok && tt_json_set(object.doc, object.root, "status.active", active);
+    }
+    uint64_t served_ms = plan->served > 0 ? (uint64_t)plan->served * 1000 : 0;
+    ok = ok && put_time(&object, "status.lastScheduleTime", served_ms) &&
+         put_time(&object, "status.lastSuccessfulTime", plan->good_ms);
+    return ok ? tt_pass_update_status(plan->pass, &plan->cron, &object, err)
+              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a cron job");
+}
+
+/* ---- the pass ---- */
+
+static int run(struct cronjob_plan *plan, struct tt_err *err)
+{
+    struct due due;
+    int r = delete_jobs(plan, JOB_IS_GOOD,
+                        tt_json_get_i64(plan->spec, "successfulJobsHistoryLimit", 3), err);
+    if (r == TT_OK) {
+        r = delete_jobs(plan, JOB_HAS_FAILED,
+                        tt_json_get_i64(plan->spec, "failedJobsHistoryLimit", 1), err);
+    }
+    if (r != TT_OK || yyjson_is_true(yyjson_obj_get(plan->spec, "suspend"))) {
+        return r;
+    }
+    r = find_due(plan, &due, err);
+    if (r != TT_OK) { /* the machine may lack the zone's file: it may come */
+        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "UnknownTimeZone", "%s",
+                     tt_err_cause(err));
+        tt_err_init(err);
+        plan->pass->recheck_ms = AGAIN_MS;
+        return TT_OK;
+    }
+    plan->pass->recheck_ms = (uint64_t)due.next_ms;
+    if (served_until(plan) > (int64_t)(plan->pass->now_ms / 1000) + AHEAD_S_MAX) {
+        plan->served = due.time; /* a clock ran ahead: no Job would be made until that time */
+        return TT_OK;
+    }
+    return is_open(plan, due.time) ? serve(plan, due.time, err) : TT_OK;
+}
+
+static int plan_cron(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err)
+{
+    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
+    struct cronjob_plan plan = {.pass = pass};
+    struct tt_object_ref ref = {.group = TT_STR("batch"), .resource = TT_STR("cronjobs")};
+    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
+    TT_ASSERT(split);
+    int r = tt_pass_get(pass, &ref, &plan.cron, err);
+    if (r != TT_OK || plan.cron.item == NULL || tt_view_is_deleting(&plan.cron)) {
+        return r;
+    }
+    plan.spec = yyjson_obj_get(plan.cron.root, "spec");
+    plan.jobs = tt_arena_alloc(pass->arena, (JOBS_MAX + 1) * sizeof *plan.jobs);
+    if (plan.jobs == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the jobs of a cron job");
+    }
+    r = adopters_visit(self->crons, pass, &plan.cron, see_job, &plan, err);
+    if (r == TT_OK) {
+        qsort(plan.jobs, plan.job_count, sizeof *plan.jobs, newest_first);
+        r = run(&plan, err);
+    }
+    return r == TT_OK ? write_status(&plan, err) : r;
+}
+
+static void observe_cron(struct tt_controller *base, const struct tt_change *change,
+                         const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
+    if (!tt_str_eq_c(ref->group, "batch")) {
+        return;
+    }
+    if (tt_str_eq_c(ref->resource, "cronjobs")) {
+        adopters_see(self->crons, change, ref, observer);
+    } else if (tt_str_eq_c(ref->resource, "jobs")) {
+        adopters_see_owned(self->crons, change, ref, observer);
+    }
+}
+
+static void reset_cron(struct tt_controller *base)
+{
+    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
+    adopters_free(self->crons);
+    self->crons = adopters_new("CronJob");
+}
+
+static void free_cron(struct tt_controller *base)
+{
+    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
+    adopters_free(self->crons);
+    tt_free(self);
+}
+
+struct tt_controller *tt_cronjob_controller_new(void)
+{
+    struct cron_controller *self = TT_NEW(struct cron_controller);
+    self->base.name = "cronjob";
+    self->base.component = "cronjob-controller";
+    self->base.reset = reset_cron;
+    self->base.observe = observe_cron;
+    self->base.plan = plan_cron;
+    self->base.free = free_cron;
+    reset_cron(&self->base);
+    return &self->base;
+}

@@ -1,0 +1,602 @@
+/* DaemonSet: one pod on each node that its template allows.
+ *
+ *   a node without a pod → create, bound to it        a pod that ended → delete, a moment later
+ *   a node with more than one, or that is not meant → delete
+ *   pods of older templates → delete, as many at a time as may be missing; with maxSurge a new one
+ *     comes beside each first, on so many nodes at a time, and the old one goes when it is
+ * available Its pods put up with what keeps others off a node in trouble. */
+#include "lib/json/build.h"
+#include "model/object/selector.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/pods.h"
+#include "reconciler/containers/scheduler/affinity.h"
+#include "reconciler/containers/workloads/ownership.h"
+#include "reconciler/containers/workloads/revisions.h"
+#include "reconciler/engine/index.h"
+
+enum {
+    CHANGES_MAX = 50, /* pods created, and as many deleted, in one pass */
+    COUNT_MAX = 1 << 17,
+    ENDED_REST_MS = 5000, /* of a pod that ended, before another takes its place */
+    REFUSED_AGAIN_MS = 5000,
+    SETS_MAX = 1 << 20
+};
+#define ALL_SETS "all"
+
+struct daemon_controller {
+    struct tt_controller base; /* what the engine sees; freed with it */
+    struct adopters *sets;     /* owned: which pods are whose */
+    struct tt_index *keys;     /* owned: from ALL_SETS to the keys of all sets */
+};
+
+struct member {
+    const struct tt_item *item; /* borrowed from the version */
+    struct tt_str node;         /* it is bound to; in the arena */
+    struct tt_str hash;         /* of its revision; in the arena */
+    bool is_ending;             /* is being deleted */
+    bool has_ended;             /* for good or bad */
+    bool is_ready;              /* its condition says so */
+    bool is_available;          /* for long enough */
+};
+struct daemonset_plan {
+    struct tt_pass *pass;                     /* borrowed */
+    struct tt_view set;                       /* the DaemonSet */
+    struct tt_view template;                  /* its template, looked at like a pod */
+    const struct tt_label_selector *selector; /* of its pods */
+    struct revisions revisions;               /* of its template */
+    struct member *pods;                      /* by node once sorted; in the arena */
+    struct tt_str *nodes;                     /* that should have a pod; in the arena */
+    size_t pod_count, node_count;             /* of these */
+    size_t created, deleted;                  /* in this pass */
+    int64_t surge_max; /* nodes with an old and a new pod; 0: a new one waits for the old to go */
+    int64_t current, misplaced, ready, updated, available; /* for the status */
+    bool moved;                                            /* pods were adopted or let go */
+    bool is_refused;                                       /* a new pod was: no more are tried */
+};
+
+/* ---- pods ---- */
+
+static struct tt_str keep(const struct daemonset_plan *plan, struct tt_str text)
+{
+    const char *copy = tt_arena_strndup(plan->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
+}
+
+/* Room for one more; lists double. */
+static void *grown(const struct daemonset_plan *plan, void *list, size_t count, size_t size)
+{
+    bool is_full = count == 0 || (count >= 16 && (count & (count - 1)) == 0);
+    if (!is_full) {
+        return list;
+    }
+    size_t cap = count == 0 ? 16 : 2 * count;
+    void *more = cap > COUNT_MAX ? NULL : tt_arena_alloc(plan->pass->arena, cap * size);
+    if (more != NULL && count > 0) {
+        memcpy(more, list, count * size);
+    }
+    return more;
+}
+
+static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct daemonset_plan *plan = ctx;
+    struct tt_str kind, name, uid;
+    struct tt_str phase = tt_view_str(pod, "status.phase");
+    yyjson_val *labels = tt_json_get(pod->root, "metadata.labels");
+    bool owned = tt_view_controller(pod, &kind, &name, &uid);
+    bool matches = tt_label_selector_imatch(plan->selector, labels);
+    uint64_t wait_ms;
+    if (owned && !tt_str_eq(uid, tt_view_uid(&plan->set))) {
+        return TT_OK;
+    }
+    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(plan->pass)) {
+        plan->moved = true;
+        return owned ? release_owned(plan->pass, &plan->set, pod, err)
+                     : adopt_orphan(plan->pass, &plan->set, pod, err);
+    }
+    if (!owned || !matches) {
+        return TT_OK;
+    }
+    plan->pods = grown(plan, plan->pods, plan->pod_count, sizeof *plan->pods);
+    if (plan->pods == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", plan->pod_count);
+    }
+    plan->pods[plan->pod_count++] = (struct member){
+        .item = pod->item,
+        .node = keep(plan, tt_view_str(pod, "spec.nodeName")),
+        .hash = keep(plan, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
+        .is_ending = tt_view_is_deleting(pod),
+        .has_ended = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed"),
+        .is_ready = tt_view_condition_true(pod, "Ready", NULL),
+        .is_available = pod_is_available(pod, tt_view_i64(&plan->set, "spec.minReadySeconds", 0),
+                                         plan->pass->now_ms, &wait_ms)};
+    if (wait_ms > 0 && (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms)) {
+        plan->pass->recheck_ms = wait_ms;
+    }
+    return TT_OK;
+}
+
+/* Those of a node together, the oldest first. */
+static int by_node(const void *left, const void *right)
+{
+    const struct member *a = left;
+    const struct member *b = right;
+    int order = tt_str_cmp(a->node, b->node);
+    return order != 0 ? order
+                      : (a->item->create_revision > b->item->create_revision) -
+                            (a->item->create_revision < b->item->create_revision);
+}
+
+/* ---- nodes ---- */
+
+static const char *const troubles[] = {
+    "node.kubernetes.io/not-ready",          "node.kubernetes.io/unreachable",
+    "node.kubernetes.io/disk-pressure",      "node.kubernetes.io/memory-pressure",
+    "node.kubernetes.io/pid-pressure",       "node.kubernetes.io/unschedulable",
+    "node.kubernetes.io/network-unavailable"};
+enum { TROUBLES = sizeof troubles / sizeof troubles[0] };
+
+static bool is_trouble(struct tt_str key)
+{
+    for (size_t i = 0; i < TROUBLES; i++) {
+        if (tt_str_eq_c(key, troubles[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_meant(const struct daemonset_plan *plan, const struct tt_view *node)
+{
+    struct tt_str only = tt_view_str(&plan->template, "spec.nodeName");
+    struct affinity affinity = affinity_of(&plan->template);
+    yyjson_val *taint;
+    size_t i, n;
+    uint64_t unused;
+    if ((only.len > 0 && !tt_str_eq(only, node->ref.name)) || tt_view_is_deleting(node) ||
+        !affinity_allows(&affinity, node->root)) {
+        return false;
+    }
+    yyjson_arr_foreach(tt_json_get(node->root, "spec.taints"), i, n, taint)
+    {
+        if (!tt_str_eq_c(tt_json_get_str(taint, "effect"), "PreferNoSchedule") &&
+            !is_trouble(tt_json_get_str(taint, "key")) &&
+            !pod_tolerates(&plan->template, taint, &unused)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int see_node(void *ctx, const struct tt_view *node, struct tt_err *err)
+{
+    struct daemonset_plan *plan = ctx;
+    if (!is_meant(plan, node)) {
+        return TT_OK;
+    }
+    plan->nodes = grown(plan, plan->nodes, plan->node_count, sizeof *plan->nodes);
+    if (plan->nodes == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "more than %zu nodes", plan->node_count);
+    }
+    plan->nodes[plan->node_count++] = keep(plan, node->ref.name);
+    return TT_OK;
+}
+
+/* ---- changes ---- */
+
+static bool add_tolerations(yyjson_mut_doc *pod)
+{
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(pod);
+    yyjson_mut_val *list = tt_json_mut_get(root, "spec.tolerations");
+    bool ok = true;
+    if (list == NULL) {
+        list = yyjson_mut_arr(pod);
+        ok = tt_json_set(pod, root, "spec.tolerations", list);
+    }
+    for (size_t i = 0; ok && i < TROUBLES; i++) {
+        yyjson_mut_val *one =
+            TT_JSON_BUILD(pod, "{key: %, operator: %, effect: %}", TT_IN(troubles[i]),
+                          TT_IN("Exists"), TT_IN(i < 2 ? "NoExecute" : "NoSchedule"));
+        ok = one != NULL && yyjson_mut_arr_append(list, one);
+    }
+    return ok;
+}
+
+/* A quota that has no room for all leaves those that it has room for; an Event says why. */
+static int keep_refusal(struct daemonset_plan *plan, struct tt_err *err)
+{
+    plan->is_refused = true;
+    plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+    tt_err_init(err);
+    return TT_OK;
+}
+
+static int create(struct daemonset_plan *plan, struct tt_str node, struct tt_err *err)
+{
+    if (plan->is_refused) {
+        return TT_OK;
+    }
+    if (plan->created++ == CHANGES_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
+    }
+    yyjson_mut_doc *pod = pod_of_template(plan->pass, &plan->set, plan->template.root);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(pod);
+    char *prefix = tt_arena_printf(plan->pass->arena, "%.*s-", TT_STR_ARG(plan->set.ref.name));
+    if (root == NULL || prefix == NULL ||
+        !tt_json_set_str(pod, root, "metadata.generateName", tt_str_c(prefix)) ||
+        !tt_json_set_str(pod, root, "spec.nodeName", node) ||
+        !put_mark(pod, "labels", REVISION_LABEL, plan->revisions.newest.hash) ||
+        !add_tolerations(pod)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+    }
+    int r = pod_create(plan->pass, &plan->set, pod, err);
+    return r == TT_EFORBIDDEN && !plan->pass->ns_is_ending ? keep_refusal(plan, err) : r;
+}
+
+static int end(struct daemonset_plan *plan, struct member *pod, struct tt_err *err)
+{
+    if (pod->is_ending) {
+        return TT_OK;
+    }
+    if (plan->deleted++ == CHANGES_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "more deletions follow in the next pass");
+    }
+    pod->is_ending = true;
+    return pod_delete(plan->pass, &plan->set, pod->item, err);
+}
+
+static bool is_new(const struct daemonset_plan *plan, const struct member *pod)
+{
+    return tt_str_eq(pod->hash, plan->revisions.newest.hash);
+}
+
+/* It has a moment, so that a pod that ends at once does not keep everybody busy. */
+static int end_ended(struct daemonset_plan *plan, struct member *pod, struct tt_err *err)
+{
+    struct tt_view view;
+    uint64_t made_ms = 0;
+    int r = tt_pass_peek(plan->pass, pod->item, &view, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"),
+                        &made_ms); /* it is there */
+    if (made_ms + ENDED_REST_MS > plan->pass->now_ms) {
+        plan->pass->recheck_ms = made_ms + ENDED_REST_MS - plan->pass->now_ms;
+        return TT_OK;
+    }
+    return end(plan, pod, err);
+}
+
+/* Where new pods come first, the second one of a node may be of the other template. */
+static bool may_stay_too(const struct daemonset_plan *plan, const struct member *first,
+                         const struct member *pod)
+{
+    return plan->surge_max > 0 && is_new(plan, first) != is_new(plan, pod);
+}
+
+/* pods: all of one node that should have one. */
+static int settle_node(struct daemonset_plan *plan, struct tt_str node, struct member *pods,
+                       size_t count, struct tt_err *err)
+{
+    struct member *one = NULL, *other = NULL; /* that stay */
+    int r = count == 0 ? create(plan, node, err) : TT_OK;
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
+        if (pods[i].has_ended) {
+            r = end_ended(plan, &pods[i], err);
+        } else if (!pods[i].is_ending && one == NULL) {
+            one = &pods[i];
+        } else if (!pods[i].is_ending && other == NULL && may_stay_too(plan, one, &pods[i])) {
+            other = &pods[i];
+        } else {
+            r = end(plan, &pods[i], err);
+        }
+    }
+    plan->current += count > 0;
+    if (one != NULL) {
+        plan->ready += one->is_ready;
+        plan->available += one->is_available;
+        plan->updated += is_new(plan, one);
+    }
+    return r;
+}
+
+/* Both lists are in order of nodes. */
+static int settle_nodes(struct daemonset_plan *plan, struct tt_err *err)
+{
+    size_t at = 0;
+    size_t next = 0;
+    int r = TT_OK;
+    while (r == TT_OK && (at < plan->pod_count || next < plan->node_count)) {
+        int order = at == plan->pod_count      ? 1
+                    : next == plan->node_count ? -1
+                                               : tt_str_cmp(plan->pods[at].node, plan->nodes[next]);
+        size_t last = at;
+        while (order <= 0 && last < plan->pod_count &&
+               tt_str_eq(plan->pods[last].node, plan->pods[at].node)) {
+            last++;
+        }
+        if (order >= 0) {
+            struct tt_str node = plan->nodes[next++];
+            r = settle_node(plan, node, plan->pods + at, last - at, err);
+        } else { /* a node that is not meant */
+            plan->misplaced++;
+            for (size_t i = at; r == TT_OK && i < last; i++) {
+                r = end(plan, &plan->pods[i], err);
+            }
+        }
+        at = last;
+    }
+    return r;
+}
+
+static bool is_rolling(const struct daemonset_plan *plan)
+{
+    return tt_str_eq_c(tt_view_str(&plan->set, "spec.updateStrategy.type"), "RollingUpdate");
+}
+
+static int64_t read_surge(const struct daemonset_plan *plan)
+{
+    yyjson_val *limit = tt_json_get(plan->set.root, "spec.updateStrategy.rollingUpdate.maxSurge");
+    return is_rolling(plan) ? share_of(limit, (int64_t)plan->node_count, true, 0) : 0;
+}
+
+/* Pods of older templates go: first those that are of no use anyway. */
+static int renew(struct daemonset_plan *plan, struct tt_err *err)
+{
+    int64_t wanted = (int64_t)plan->node_count;
+    yyjson_val *limit =
+        tt_json_get(plan->set.root, "spec.updateStrategy.rollingUpdate.maxUnavailable");
+    int64_t missing_max = share_of(limit, wanted, true, 1);
+    int64_t missing = wanted - plan->available;
+    int r = TT_OK;
+    if (!is_rolling(plan)) {
+        return TT_OK;
+    }
+    missing_max = missing_max > 0 ? missing_max : 1; /* none would never get done */
+    for (size_t i = 0; r == TT_OK && i < 2 * plan->pod_count; i++) {
+        struct member *pod = &plan->pods[i % plan->pod_count];
+        bool is_useless = i < plan->pod_count;
+        if (pod->is_ending || pod->has_ended || is_new(plan, pod) ||
+            pod->is_available == is_useless || (!is_useless && missing >= missing_max)) {
+            continue;
+        }
+        missing += pod->is_available;
+        r = end(plan, pod, err);
+    }
+    return r;
+}
+
+/* The pods of a node that stay, by template. */
+struct pair {
+    struct member *older; /* NULL: there is none */
+    struct member *newer; /* NULL: there is none; one that ended counts until it is gone */
+    size_t next;          /* of plan->pods: the first of the next node */
+};
+
+/* A node may refuse a second pod, whose port or room the first one has: were the refused one as
+ * good as none, the next would be made at once, without end. */
+static struct pair pair_at(const struct daemonset_plan *plan, size_t at)
+{
+    struct pair pair = {.next = at};
+    while (pair.next < plan->pod_count &&
+           tt_str_eq(plan->pods[pair.next].node, plan->pods[at].node)) {
+        struct member *pod = &plan->pods[pair.next++];
+        if (pod->has_ended) {
+            pair.newer = pair.newer == NULL && is_new(plan, pod) ? pod : pair.newer;
+        } else if (!pod->is_ending) {
+            *(is_new(plan, pod) ? &pair.newer : &pair.older) = pod;
+        }
+    }
+    return pair;
+}
+
+/* New pods come beside old ones; where the old one is of no use, whatever the limit. */
+static int renew_beside(struct daemonset_plan *plan, struct tt_err *err)
+{
+    int64_t left = plan->surge_max;
+    struct pair pair;
+    int r = TT_OK;
+    for (size_t at = 0; r == TT_OK && at < plan->pod_count; at = pair.next) {
+        pair = pair_at(plan, at);
+        if (pair.older != NULL && pair.newer != NULL && !pair.newer->has_ended &&
+            pair.newer->is_available) {
+            r = end(plan, pair.older, err);
+        } else {
+            left -= pair.older != NULL && pair.newer != NULL;
+        }
+    }
+    for (size_t at = 0; r == TT_OK && at < plan->pod_count; at = pair.next) {
+        pair = pair_at(plan, at);
+        if (pair.older != NULL && pair.newer == NULL && (left > 0 || !pair.older->is_available)) {
+            left -= pair.older->is_available;
+            r = create(plan, pair.older->node, err);
+        }
+    }
+    return r;
+}
+
+/* ---- status ---- */
+
+static int write_status(struct daemonset_plan *plan, struct tt_err *err)
+{
+    const struct {
+        const char *name; /* of a member of the status */
+        int64_t count;    /* its value */
+    } counts[] = {{"desiredNumberScheduled", (int64_t)plan->node_count},
+                  {"currentNumberScheduled", plan->current},
+                  {"numberMisscheduled", plan->misplaced},
+                  {"numberReady", plan->ready},
+                  {"updatedNumberScheduled", plan->updated},
+                  {"numberAvailable", plan->available},
+                  {"numberUnavailable", (int64_t)plan->node_count - plan->available},
+                  {"observedGeneration", tt_view_i64(&plan->set, "metadata.generation", 0)}};
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, &plan->set, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *status = yyjson_mut_obj_get(object.root, "status");
+    bool ok = status != NULL; /* it has defaults */
+    for (size_t i = 0; ok && i < sizeof counts / sizeof counts[0]; i++) {
+        ok = tt_json_put_i64(object.doc, status, tt_str_c(counts[i].name), counts[i].count);
+    }
+    return ok ? tt_pass_update_status(plan->pass, &plan->set, &object, err)
+              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+}
+
+/* ---- the pass ---- */
+
+static bool has_pods(void *ctx, const struct revision *revision)
+{
+    const struct daemonset_plan *plan = ctx;
+    for (size_t i = 0; i < plan->pod_count; i++) {
+        if (tt_str_eq(plan->pods[i].hash, revision->hash)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int run(struct daemon_controller *self, struct daemonset_plan *plan, struct tt_err *err)
+{
+    const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
+    int r = adopters_visit(self->sets, plan->pass, &plan->set, see_pod, plan, err);
+    if (r == TT_OK && plan->moved) { /* one write a key a pass */
+        r = tt_pass_rely(plan->pass, &plan->set, err);
+        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
+    }
+    if (r == TT_OK) {
+        r = revisions_settle(plan->pass, &plan->set, has_pods, plan, &plan->revisions, err);
+    }
+    if (r == TT_OK) {
+        r = tt_pass_each(plan->pass, &nodes, see_node, plan, err);
+    }
+    plan->surge_max = read_surge(plan);
+    if (r == TT_OK && plan->pod_count > 0) {
+        qsort(plan->pods, plan->pod_count, sizeof *plan->pods, by_node);
+    }
+    if (r == TT_OK) {
+        r = settle_nodes(plan, err);
+    }
+    if (r == TT_OK) {
+        r = plan->surge_max > 0 ? renew_beside(plan, err) : renew(plan, err);
+    }
+    if (r != TT_OK && r != TT_EBUSY) {
+        return r;
+    }
+    int status = write_status(plan, err);
+    return status != TT_OK ? status : r;
+}
+
+static int plan_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                    struct tt_err *err)
+{
+    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
+    struct tt_object_ref ref = {.group = TT_STR("apps"), .resource = TT_STR("daemonsets")};
+    struct daemonset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
+    if (plan == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
+    }
+    *plan = (struct daemonset_plan){.pass = pass};
+    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
+    TT_ASSERT(split);
+    int r = tt_pass_get(pass, &ref, &plan->set, err);
+    if (r != TT_OK || plan->set.item == NULL || tt_view_is_deleting(&plan->set)) {
+        return r; /* gone or going: the garbage collector takes its pods */
+    }
+    plan->template = (struct tt_view){.root = tt_json_get(plan->set.root, "spec.template")};
+    r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan->set.root, "spec.selector"),
+                                &plan->selector, err);
+    return r == TT_OK ? run(self, plan, err) : r;
+}
+
+/* What decides whether a node is meant; a node tells much else, again and again. */
+static uint64_t node_traits(struct tt_observer *observer, const struct tt_item *item)
+{
+    struct tt_view view;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    if (!tt_observe_view(observer, item, &view)) {
+        return 0;
+    }
+    tt_json_write(&text, tt_json_get(view.root, "metadata.labels"));
+    tt_json_write(&text, tt_json_get(view.root, "spec.taints"));
+    return tt_str_hash(tt_buf_view(&text)) | 1;
+}
+
+static void wake(void *ctx, struct tt_str key)
+{
+    tt_observe_add(ctx, key, 0);
+}
+
+static void observe_apps(struct daemon_controller *self, const struct tt_change *change,
+                         const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    if (tt_str_eq_c(ref->resource, "controllerrevisions")) {
+        tt_observe_owner(observer, change->prev, "DaemonSet");
+        tt_observe_owner(observer, change->item, "DaemonSet");
+        return;
+    }
+    if (!tt_str_eq_c(ref->resource, "daemonsets")) {
+        return;
+    }
+    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+    if (change->item != NULL) {
+        tt_index_add(self->keys, TT_STR(ALL_SETS), tt_buf_view(&key));
+    } else {
+        tt_index_remove(self->keys, TT_STR(ALL_SETS), tt_buf_view(&key));
+    }
+    adopters_see(self->sets, change, ref, observer);
+}
+
+static void observe_set(struct tt_controller *base, const struct tt_change *change,
+                        const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
+    if (tt_str_eq_c(ref->group, "apps")) {
+        observe_apps(self, change, ref, observer);
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
+        adopters_see_owned(self->sets, change, ref, observer);
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "nodes") &&
+               !tt_index_empty(self->keys) &&
+               node_traits(observer, change->prev) != node_traits(observer, change->item)) {
+        tt_index_each(self->keys, TT_STR(ALL_SETS), wake, observer);
+    }
+}
+
+static void forget(struct daemon_controller *self)
+{
+    adopters_free(self->sets);
+    tt_index_free(self->keys);
+}
+
+static void reset_set(struct tt_controller *base)
+{
+    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
+    forget(self);
+    self->sets = adopters_new("DaemonSet");
+    self->keys = tt_index_new("daemon sets", SETS_MAX);
+}
+
+static void free_set(struct tt_controller *base)
+{
+    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
+    forget(self);
+    tt_free(self);
+}
+
+struct tt_controller *tt_daemonset_controller_new(void)
+{
+    struct daemon_controller *self = TT_NEW(struct daemon_controller);
+    self->base.name = "daemonset";
+    self->base.component = "daemonset-controller";
+    self->base.reset = reset_set;
+    self->base.observe = observe_set;
+    self->base.plan = plan_set;
+    self->base.free = free_set;
+    reset_set(&self->base);
+    return &self->base;
+}

@@ -1,0 +1,653 @@
+/* Job: pods until enough of them have succeeded.
+ *
+ *   running ──enough succeeded──▶ SuccessCriteriaMet ──its pods are gone──▶ Complete
+ *      │ ──too many failures, too late──▶ FailureTarget ──likewise──▶ Failed
+ *      └──spec.suspend──▶ Suspended ──and back──▶ running, and its time begins anew
+ * A pod that has ended is counted once: the mark it gets and the counts of the Job commit together.
+ * One that is gone before it was counted runs again. Marks are annotations, not finalizers: a pod
+ * never has to wait for a Job. */
+#include "lib/json/build.h"
+#include "model/object/selector.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/pods.h"
+#include "reconciler/containers/workloads/job_policy.h"
+#include "reconciler/containers/workloads/ownership.h"
+
+#define COUNTED "tutti.dev/counted"
+#define INDEX   "batch.kubernetes.io/job-completion-index"
+#define TRIES   "batch.kubernetes.io/job-index-failure-count"
+
+enum {
+    CHANGES_MAX = 50,           /* pods created or deleted in one pass */
+    COUNT_MAX = 50,             /* pods marked in one pass */
+    COUNT_SIZE_MAX = 256 << 10, /* bytes of them, about: the status has to fit, too */
+    PODS_MAX = 1 << 17,
+    FAILURES_MAX = 8, /* more do not make the wait longer */
+    REFUSED_AGAIN_MS = 5000
+};
+
+struct job_controller {
+    struct tt_controller base; /* what the engine sees; freed with it */
+    struct adopters *jobs;     /* owned: which pods are whose */
+};
+
+struct job_plan {
+    struct tt_pass *pass;                     /* borrowed */
+    struct tt_view job;                       /* at hand */
+    yyjson_val *spec;                         /* its spec */
+    const struct tt_label_selector *selector; /* of its pods; in the arena */
+    bool is_indexed;                          /* each of its completions has a number */
+    int64_t completions;                      /* wanted; -1: one is enough, when all have ended */
+    const struct tt_item **active;            /* pods that run or wait; in the arena */
+    size_t active_count, active_cap;          /* of active: in use, and room */
+    size_t ending, ready;                     /* pods that are being deleted, and ready ones */
+    size_t counted;                           /* pods marked in this pass */
+    size_t surplus;                           /* pods deleted since their index is no more */
+    int64_t succeeded, failed, restarts;      /* pods that ended, and restarts of those that run */
+    struct indexes done, lost, busy;          /* indexes: succeeded, failed, with a pod */
+    uint32_t *tries;                          /* failures of each index so far; in the arena */
+    uint64_t failures[FAILURES_MAX];          /* when the newest failed pods ended */
+    uint64_t success_ms;                      /* when the newest successful one did */
+    bool moved;        /* pods were adopted or let go: the rest waits for the commit */
+    bool has_more;     /* pods that are not counted yet: likewise */
+    const char *end;   /* "Complete", "Failed"; NULL: it goes on */
+    const char *why;   /* the reason, in one word */
+    const char *words; /* and for people */
+};
+
+/* ---- pods ---- */
+
+static struct tt_str mark_of(const struct tt_view *pod, const char *name)
+{
+    return tt_json_str_of(yyjson_obj_get(tt_json_get(pod->root, "metadata.annotations"), name));
+}
+
+static int mark(struct job_plan *plan, const struct tt_view *pod, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, pod, &object, err);
+    if (r == TT_OK && !put_mark(object.doc, "annotations", COUNTED, TT_STR("true"))) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "no room to mark a pod");
+    }
+    plan->counted++;
+    return r == TT_OK ? tt_pass_update(plan->pass, pod, &object, TT_PART_MAIN, err) : r;
+}
+
+static void end(struct job_plan *plan, const char *how, const char *why, const char *words)
+{
+    if (plan->end == NULL) { /* the first reason stays */
+        plan->end = how;
+        plan->why = why;
+        plan->words = words;
+    }
+}
+
+/* Failures of the pod's index, with this one; 0: it has none. */
+static uint32_t note_try(struct job_plan *plan, const struct tt_view *pod)
+{
+    uint64_t index;
+    uint64_t before = 0;
+    if (!tt_str_to_u64(mark_of(pod, INDEX), &index) || index >= plan->done.size) {
+        return 0;
+    }
+    (void)tt_str_to_u64(mark_of(pod, TRIES), &before); /* none: it is the first */
+    uint32_t tries = (uint32_t)(before < INT32_MAX ? before : INT32_MAX) + 1;
+    plan->tries[index] = tries > plan->tries[index] ? tries : plan->tries[index];
+    return tries;
+}
+
+static int count_ended(struct job_plan *plan, const struct tt_view *pod, bool is_good,
+                       struct tt_err *err)
+{
+    uint64_t index = UINT64_MAX;
+    int64_t tries_max = tt_json_get_i64(plan->spec, "backoffLimitPerIndex", INT64_MAX);
+    enum job_verdict verdict = is_good ? JOB_COUNT : job_judge(plan->spec, pod);
+    (void)tt_str_to_u64(mark_of(pod, INDEX), &index); /* none: it has no number */
+    plan->failed += !is_good && verdict != JOB_IGNORE;
+    if (is_good) {
+        indexes_add(&plan->done, index);
+        plan->succeeded = plan->is_indexed ? (int64_t)plan->done.count : plan->succeeded + 1;
+    } else if (verdict == JOB_FAIL_INDEX ||
+               (verdict == JOB_COUNT && note_try(plan, pod) > tries_max)) {
+        indexes_add(&plan->lost, index);
+    } else if (verdict == JOB_FAIL) {
+        end(plan, "Failed", "PodFailurePolicy", "A pod failed in a way that fails the whole job");
+    }
+    return mark(plan, pod, err);
+}
+
+/* Keeps the newest ones. */
+static void remember_failure(struct job_plan *plan, uint64_t at)
+{
+    size_t oldest = 0;
+    for (size_t i = 1; i < FAILURES_MAX; i++) {
+        oldest = plan->failures[i] < plan->failures[oldest] ? i : oldest;
+    }
+    plan->failures[oldest] = at > plan->failures[oldest] ? at : plan->failures[oldest];
+}
+
+static int see_ended(struct job_plan *plan, const struct tt_view *pod, struct tt_err *err)
+{
+    bool is_good = tt_str_eq_c(tt_view_str(pod, "status.phase"), "Succeeded");
+    uint64_t at = job_pod_ended_ms(pod);
+    if (is_good) {
+        plan->success_ms = at > plan->success_ms ? at : plan->success_ms;
+    } else {
+        remember_failure(plan, at);
+        (void)note_try(plan, pod); /* for the pod that takes its place */
+    }
+    if (mark_of(pod, COUNTED).len > 0) {
+        return TT_OK;
+    }
+    if (plan->counted == COUNT_MAX || plan->pass->write_size > COUNT_SIZE_MAX) {
+        plan->has_more = true;
+        return TT_OK;
+    }
+    return count_ended(plan, pod, is_good, err);
+}
+
+/* Where failed containers are not started anew, only sidecars are: that is no failure of the Job.
+ */
+static void count_restarts(struct job_plan *plan, const struct tt_view *pod)
+{
+    static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses"};
+    yyjson_val *container;
+    size_t i;
+    size_t n;
+    bool may_restart = tt_str_eq_c(tt_view_str(pod, "spec.restartPolicy"), "OnFailure");
+    for (size_t k = 0; may_restart && k < 2; k++) {
+        yyjson_arr_foreach(tt_json_get(pod->root, lists[k]), i, n, container)
+        {
+            plan->restarts += tt_json_get_i64(container, "restartCount", 0);
+        }
+    }
+}
+
+static int see_running(struct job_plan *plan, const struct tt_view *pod, struct tt_err *err)
+{
+    uint64_t index;
+    if (tt_str_to_u64(mark_of(pod, INDEX), &index)) {
+        indexes_add(&plan->busy, index);
+    }
+    count_restarts(plan, pod);
+    plan->ready += tt_view_condition_true(pod, "Ready", NULL);
+    if (plan->active_count == plan->active_cap) {
+        size_t cap = plan->active_cap == 0 ? 32 : 2 * plan->active_cap;
+        const struct tt_item **more =
+            cap > PODS_MAX ? NULL : tt_arena_alloc(plan->pass->arena, cap * sizeof *more);
+        if (more == NULL) {
+            return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", plan->active_count);
+        }
+        if (plan->active_count > 0) {
+            memcpy(more, plan->active, plan->active_count * sizeof *more);
+        }
+        plan->active = more;
+        plan->active_cap = cap;
+    }
+    plan->active[plan->active_count++] = pod->item;
+    return TT_OK;
+}
+
+/* The job was made smaller. */
+static bool is_surplus(const struct job_plan *plan, const struct tt_view *pod)
+{
+    uint64_t index;
+    return plan->is_indexed && plan->surplus < CHANGES_MAX && !tt_pass_is_full(plan->pass) &&
+           tt_str_to_u64(mark_of(pod, INDEX), &index) && index >= plan->done.size;
+}
+
+static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct job_plan *plan = ctx;
+    struct tt_str kind, name, uid;
+    struct tt_str phase = tt_view_str(pod, "status.phase");
+    bool owned = tt_view_controller(pod, &kind, &name, &uid);
+    bool has_ended = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    bool matches =
+        tt_label_selector_imatch(plan->selector, tt_json_get(pod->root, "metadata.labels"));
+    if (owned && !tt_str_eq(uid, tt_view_uid(&plan->job))) {
+        return TT_OK;
+    }
+    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(plan->pass)) {
+        plan->moved = true;
+        return owned ? release_owned(plan->pass, &plan->job, pod, err)
+                     : adopt_orphan(plan->pass, &plan->job, pod, err);
+    }
+    if (!matches || !owned) {
+        return TT_OK;
+    }
+    if (has_ended) {
+        return see_ended(plan, pod, err);
+    }
+    if (tt_view_is_deleting(pod)) {
+        uint64_t index;
+        bool has_place = tt_str_eq_c(tt_json_get_str(plan->spec, "podReplacementPolicy"), "Failed");
+        if (has_place && tt_str_to_u64(mark_of(pod, INDEX), &index)) {
+            indexes_add(&plan->busy, index);
+        }
+        plan->ending++;
+        return TT_OK;
+    }
+    if (is_surplus(plan, pod)) {
+        plan->surplus++;
+        plan->ending++;
+        return pod_delete(plan->pass, &plan->job, pod->item, err);
+    }
+    return see_running(plan, pod, err);
+}
+
+/* ---- how it stands ---- */
+
+static void look_at_failures(struct job_plan *plan)
+{
+    int64_t most = tt_json_get_i64(plan->spec, "backoffLimit", 6);
+    int64_t most_indexes = tt_json_get_i64(plan->spec, "maxFailedIndexes", INT64_MAX);
+    int64_t limit_ms = tt_json_get_i64(plan->spec, "activeDeadlineSeconds", 0) * 1000;
+    uint64_t start_ms = 0;
+    if (plan->failed > most ||
+        (plan->restarts > 0 && (most == 0 || plan->failed + plan->restarts >= most))) {
+        end(plan, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit");
+    }
+    if ((int64_t)plan->lost.count > most_indexes) {
+        end(plan, "Failed", "MaxFailedIndexesExceeded",
+            "Job has exceeded the specified maximal number of failed indexes");
+    }
+    if (limit_ms <= 0 || !tt_time_parse(tt_view_str(&plan->job, "status.startTime"), &start_ms)) {
+        return;
+    }
+    uint64_t due_ms = start_ms + (uint64_t)limit_ms;
+    if (due_ms <= plan->pass->now_ms) {
+        end(plan, "Failed", "DeadlineExceeded", "Job was active longer than specified deadline");
+    } else {
+        plan->pass->recheck_ms = due_ms - plan->pass->now_ms;
+    }
+}
+
+static void look_at_successes(struct job_plan *plan)
+{
+    bool is_over = plan->active_count == 0 && plan->ending == 0;
+    if (plan->is_indexed && job_has_succeeded(plan->spec, &plan->done, plan->pass->arena)) {
+        end(plan, "Complete", "SuccessPolicy", "Matched rules of the success policy");
+    } else if (plan->completions < 0 ? plan->succeeded > 0 && is_over
+                                     : plan->succeeded >= plan->completions) {
+        end(plan, "Complete", "CompletionsReached", "Reached expected number of succeeded pods");
+    } else if (plan->is_indexed && plan->lost.count > 0 &&
+               (int64_t)(plan->done.count + plan->lost.count) >= plan->completions) {
+        end(plan, "Failed", "FailedIndexes", "Job has failed indexes");
+    }
+}
+
+/* What was decided before stays. */
+static void recall(struct job_plan *plan)
+{
+    static const char *const targets[][2] = {{"FailureTarget", "Failed"},
+                                             {"SuccessCriteriaMet", "Complete"}};
+    for (size_t i = 0; i < 2; i++) {
+        yyjson_val *condition = tt_view_condition(&plan->job, targets[i][0]);
+        if (tt_view_condition_true(&plan->job, targets[i][0], NULL)) {
+            /* Stored text ends with a NUL. */
+            end(plan, targets[i][1], yyjson_get_str(yyjson_obj_get(condition, "reason")),
+                yyjson_get_str(yyjson_obj_get(condition, "message")));
+        }
+    }
+}
+
+/* ---- pods to make ---- */
+
+/* Pods that should run now. */
+static int64_t wanted_pods(const struct job_plan *plan)
+{
+    int64_t at_a_time = tt_json_get_i64(plan->spec, "parallelism", 1);
+    int64_t left = plan->completions - plan->succeeded - (int64_t)plan->lost.count;
+    if (plan->completions < 0) {
+        return plan->succeeded > 0 ? (int64_t)plan->active_count : at_a_time; /* they may end */
+    }
+    return left < at_a_time ? left : at_a_time;
+}
+
+/* After failures it waits before it tries again. */
+static bool has_to_wait(struct job_plan *plan)
+{
+    size_t failures = 0;
+    uint64_t newest = 0;
+    for (size_t i = 0; i < FAILURES_MAX; i++) {
+        failures += plan->failures[i] > plan->success_ms;
+        newest = plan->failures[i] > newest ? plan->failures[i] : newest;
+    }
+    uint64_t due_ms = newest + job_backoff_ms(failures);
+    if (failures == 0 || due_ms <= plan->pass->now_ms) {
+        return false;
+    }
+    uint64_t wait_ms = due_ms - plan->pass->now_ms;
+    if (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms) {
+        plan->pass->recheck_ms = wait_ms;
+    }
+    return true;
+}
+
+/* Its number, in all the places where a pod's programs look for it. */
+static bool number_pod(struct job_plan *plan, yyjson_mut_doc *doc, size_t index)
+{
+    static const char *const lists[] = {"spec.initContainers", "spec.containers"};
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    char *number = tt_arena_printf(plan->pass->arena, "%zu", index);
+    char *tries = tt_arena_printf(plan->pass->arena, "%u", plan->tries[index]);
+    char *host =
+        tt_arena_printf(plan->pass->arena, "%.*s-%zu", TT_STR_ARG(plan->job.ref.name), index);
+    bool ok = number != NULL && host != NULL && tries != NULL &&
+              put_mark(doc, "annotations", TRIES, tt_str_c(tries)) &&
+              put_mark(doc, "annotations", INDEX, tt_str_c(number)) &&
+              put_mark(doc, "labels", INDEX, tt_str_c(number)) &&
+              tt_json_set_str(doc, root, "spec.hostname", tt_str_c(host));
+    for (size_t k = 0; ok && k < 2; k++) {
+        yyjson_mut_val *container;
+        size_t i;
+        size_t n;
+        yyjson_mut_arr_foreach(tt_json_mut_get(root, lists[k]), i, n, container)
+        {
+            yyjson_mut_val *env = yyjson_mut_obj_get(container, "env");
+            if (env == NULL) {
+                env = yyjson_mut_arr(doc);
+                ok = ok && tt_json_put(doc, container, TT_STR("env"), env);
+            }
+            yyjson_mut_val *variable = TT_JSON_BUILD(
+                doc, "{name: %, valueFrom: {fieldRef: {fieldPath: %}}}",
+                TT_IN("JOB_COMPLETION_INDEX"), TT_IN("metadata.annotations['" INDEX "']"));
+            ok = ok && variable != NULL && yyjson_mut_arr_append(env, variable);
+        }
+    }
+    return ok;
+}
+
+static int create_pod(struct job_plan *plan, struct tt_err *err)
+{
+    yyjson_mut_doc *pod =
+        pod_of_template(plan->pass, &plan->job, tt_json_get(plan->spec, "template"));
+    char *prefix = tt_arena_printf(plan->pass->arena, "%.*s-", TT_STR_ARG(plan->job.ref.name));
+    size_t index = 0;
+    while (plan->is_indexed &&
+           (indexes_has(&plan->done, index) || indexes_has(&plan->lost, index) ||
+            indexes_has(&plan->busy, index))) {
+        index++;
+    }
+    if (plan->is_indexed) {
+        indexes_add(&plan->busy, index);
+        prefix =
+            tt_arena_printf(plan->pass->arena, "%.*s-%zu-", TT_STR_ARG(plan->job.ref.name), index);
+    }
+    if (pod == NULL || prefix == NULL ||
+        !tt_json_set_str(pod, yyjson_mut_doc_get_root(pod), "metadata.generateName",
+                         tt_str_c(prefix)) ||
+        (plan->is_indexed && !number_pod(plan, pod, index))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+    }
+    return pod_create(plan->pass, &plan->job, pod, err);
+}
+
+static int create_pods(struct job_plan *plan, int64_t count, struct tt_err *err)
+{
+    int r = TT_OK;
+    if (count <= 0 || has_to_wait(plan)) {
+        return TT_OK;
+    }
+    for (int64_t i = 0; r == TT_OK && i < count; i++) {
+        r = i < CHANGES_MAX ? create_pod(plan, err)
+                            : TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
+        plan->active_count += r == TT_OK;
+    }
+    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
+        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+        tt_err_init(err);
+        return TT_OK;
+    }
+    return r;
+}
+
+/* Until so many are left. */
+static int delete_pods(struct job_plan *plan, size_t left, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && plan->active_count > left; i++) {
+        if (i == CHANGES_MAX) {
+            return TT_FAIL(err, TT_EBUSY, "more deletions follow in the next pass");
+        }
+        r = pod_delete(plan->pass, &plan->job, plan->active[--plan->active_count], err);
+        plan->ending++;
+    }
+    return r;
+}
+
+static int scale(struct job_plan *plan, struct tt_err *err)
+{
+    int64_t wanted = wanted_pods(plan);
+    int64_t there = (int64_t)plan->active_count;
+    if (there > wanted) {
+        return delete_pods(plan, (size_t)wanted, err);
+    }
+    if (tt_str_eq_c(tt_json_get_str(plan->spec, "podReplacementPolicy"), "Failed")) {
+        there += (int64_t)plan->ending; /* they keep their place until they have ended */
+    }
+    return create_pods(plan, wanted - there, err);
+}
+
+/* ---- status ---- */
+
+static bool set_condition(struct job_plan *plan, struct tt_object *object, const char *type,
+                          const char *status, const char *reason, const char *message)
+{
+    const struct tt_condition condition = {
+        .type = type, .status = status, .reason = reason, .message = tt_str_c(message)};
+    return tt_pass_tell(plan->pass, &plan->job, object, &condition);
+}
+
+static bool put_now(struct job_plan *plan, struct tt_object *object, const char *path)
+{
+    char now[TT_TIME_TEXT_SIZE];
+    return tt_json_set_str(object->doc, object->root, path,
+                           tt_str(now, tt_time_format(plan->pass->now_ms, now)));
+}
+
+static bool set_end(struct job_plan *plan, struct tt_object *object)
+{
+    bool is_good = plan->end != NULL && strcmp(plan->end, "Complete") == 0;
+    if (plan->end == NULL) {
+        return true;
+    }
+    const char *target = is_good ? "SuccessCriteriaMet" : "FailureTarget";
+    bool is_over = plan->active_count == 0 && plan->ending == 0;
+    return set_condition(plan, object, target, "True", plan->why, plan->words) &&
+           (!is_over || set_condition(plan, object, plan->end, "True", plan->why, plan->words)) &&
+           (!is_over || !is_good || put_now(plan, object, "status.completionTime"));
+}
+
+/* Its time begins when it runs, and anew after a rest. */
+static bool set_start(struct job_plan *plan, struct tt_object *object)
+{
+    bool rested = tt_view_condition_true(&plan->job, "Suspended", NULL);
+    if (yyjson_is_true(yyjson_obj_get(plan->spec, "suspend"))) {
+        (void)tt_json_remove_path(object->root, "status.startTime"); /* absent is fine */
+        return rested ||
+               set_condition(plan, object, "Suspended", "True", "JobSuspended", "Job suspended");
+    }
+    if (rested && !set_condition(plan, object, "Suspended", "False", "JobResumed", "Job resumed")) {
+        return false;
+    }
+    return (!rested && tt_view_str(&plan->job, "status.startTime").len > 0) ||
+           put_now(plan, object, "status.startTime");
+}
+
+static bool put_count(struct tt_object *object, const char *name, int64_t count, bool with_zero)
+{
+    yyjson_mut_val *status = yyjson_mut_obj_get(object->root, "status");
+    if (count == 0 && !with_zero) {
+        (void)tt_json_remove(status, tt_str_c(name)); /* absent is fine */
+        return true;
+    }
+    return tt_json_put_i64(object->doc, status, tt_str_c(name), count);
+}
+
+static bool put_indexes(struct tt_object *object, const char *name, const struct indexes *set)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_mut_val *status = yyjson_mut_obj_get(object->root, "status");
+    tt_buf_init(&text, 1 << 20);
+    if (set->count == 0) {
+        (void)tt_json_remove(status, tt_str_c(name)); /* absent is fine */
+        return true;
+    }
+    indexes_write(set, &text);
+    return tt_json_put_str(object->doc, status, tt_str_c(name), tt_buf_view(&text));
+}
+
+static int write_status(struct job_plan *plan, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, &plan->job, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    bool ok =
+        (yyjson_mut_obj_get(object.root, "status") != NULL ||
+         tt_json_put(object.doc, object.root, TT_STR("status"), yyjson_mut_obj(object.doc))) &&
+        put_count(&object, "active", (int64_t)plan->active_count, false) &&
+        put_count(&object, "succeeded", plan->succeeded, false) &&
+        put_count(&object, "failed", plan->failed, false) &&
+        put_count(&object, "ready", (int64_t)plan->ready, true) &&
+        put_count(&object, "terminating", (int64_t)plan->ending, true) &&
+        put_indexes(&object, "completedIndexes", &plan->done) &&
+        put_indexes(&object, "failedIndexes", &plan->lost) && set_start(plan, &object) &&
+        set_end(plan, &object);
+    return ok ? tt_pass_update_status(plan->pass, &plan->job, &object, err)
+              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a job");
+}
+
+/* ---- the pass ---- */
+
+/* spec.ttlSecondsAfterFinished; the garbage collector takes its pods. */
+static int end_of_life(struct job_plan *plan, struct tt_err *err)
+{
+    uint64_t ended_ms = 0;
+    int64_t seconds = tt_json_get_i64(plan->spec, "ttlSecondsAfterFinished", -1);
+    (void)(tt_view_condition_true(&plan->job, "Complete", &ended_ms) ||
+           tt_view_condition_true(&plan->job, "Failed", &ended_ms)); /* one of them is true */
+    if (seconds < 0) {
+        return TT_OK;
+    }
+    uint64_t due_ms = ended_ms + (uint64_t)seconds * 1000u;
+    if (due_ms <= plan->pass->now_ms) {
+        return tt_pass_delete(plan->pass, &plan->job, -1, err);
+    }
+    plan->pass->recheck_ms = due_ms - plan->pass->now_ms;
+    return TT_OK;
+}
+
+static int read_job(struct job_plan *plan, struct tt_err *err)
+{
+    struct tt_arena *arena = plan->pass->arena;
+    plan->spec = yyjson_obj_get(plan->job.root, "spec");
+    plan->completions = tt_json_get_i64(plan->spec, "completions", -1);
+    plan->is_indexed = tt_str_eq_c(tt_json_get_str(plan->spec, "completionMode"), "Indexed");
+    plan->succeeded = tt_view_i64(&plan->job, "status.succeeded", 0);
+    plan->failed = tt_view_i64(&plan->job, "status.failed", 0);
+    size_t size = plan->is_indexed && plan->completions > 0 ? (size_t)plan->completions : 0;
+    plan->tries = tt_arena_alloc(arena, (size + 1) * sizeof *plan->tries);
+    if (plan->tries == NULL || !indexes_init(&plan->done, arena, size) ||
+        !indexes_init(&plan->lost, arena, size) || !indexes_init(&plan->busy, arena, size)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for %zu indexes", size);
+    }
+    memset(plan->tries, 0, (size + 1) * sizeof *plan->tries);
+    indexes_read(&plan->done, tt_view_str(&plan->job, "status.completedIndexes"));
+    plan->succeeded = plan->is_indexed ? (int64_t)plan->done.count : plan->succeeded;
+    indexes_read(&plan->lost, tt_view_str(&plan->job, "status.failedIndexes"));
+    return tt_label_selector_ifrom(arena, yyjson_obj_get(plan->spec, "selector"), &plan->selector,
+                                   err);
+}
+
+static bool is_others(const struct job_plan *plan)
+{
+    struct tt_str manager = tt_view_str(&plan->job, "spec.managedBy");
+    return manager.len > 0 && !tt_str_eq_c(manager, "kubernetes.io/job-controller");
+}
+
+static int run(struct job_plan *plan, struct tt_err *err)
+{
+    if (plan->moved || plan->has_more || plan->surplus > 0) { /* one write a key a pass */
+        return TT_FAIL(err, TT_EBUSY, "the rest follows the commit");
+    }
+    recall(plan);
+    look_at_failures(plan);
+    look_at_successes(plan);
+    bool rests = yyjson_is_true(yyjson_obj_get(plan->spec, "suspend"));
+    return plan->end != NULL || rests ? delete_pods(plan, 0, err) : scale(plan, err);
+}
+
+static int plan_job(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                    struct tt_err *err)
+{
+    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
+    struct job_plan plan = {.pass = pass};
+    struct tt_object_ref ref = {.group = TT_STR("batch"), .resource = TT_STR("jobs")};
+    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
+    TT_ASSERT(split);
+    int r = tt_pass_get(pass, &ref, &plan.job, err);
+    if (r != TT_OK || plan.job.item == NULL || tt_view_is_deleting(&plan.job) || is_others(&plan)) {
+        return r;
+    }
+    r = read_job(&plan, err);
+    if (r == TT_OK && (tt_view_condition_true(&plan.job, "Complete", NULL) ||
+                       tt_view_condition_true(&plan.job, "Failed", NULL))) {
+        return end_of_life(&plan, err);
+    }
+    if (r == TT_OK) {
+        r = adopters_visit(self->jobs, pass, &plan.job, see_pod, &plan, err);
+    }
+    if (r == TT_OK) {
+        r = run(&plan, err);
+    }
+    if (r != TT_OK && r != TT_EBUSY) {
+        return r;
+    }
+    int status = write_status(&plan, err);
+    if (status == TT_EBUSY && plan.counted > 0) { /* marks without their counts must not commit */
+        return TT_FAIL(err, TT_ETOOLARGE, "the status finds no room beside the pods it counts");
+    }
+    return status != TT_OK ? status : r;
+}
+
+static void observe_job(struct tt_controller *base, const struct tt_change *change,
+                        const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
+    if (tt_str_eq_c(ref->resource, "jobs") && tt_str_eq_c(ref->group, "batch")) {
+        adopters_see(self->jobs, change, ref, observer);
+    } else if (tt_str_eq_c(ref->resource, "pods") && ref->group.len == 0) {
+        adopters_see_owned(self->jobs, change, ref, observer);
+    }
+}
+
+static void reset_job(struct tt_controller *base)
+{
+    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
+    adopters_free(self->jobs);
+    self->jobs = adopters_new("Job");
+}
+
+static void free_job(struct tt_controller *base)
+{
+    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
+    adopters_free(self->jobs);
+    tt_free(self);
+}
+
+struct tt_controller *tt_job_controller_new(void)
+{
+    struct job_controller *self = TT_NEW(struct job_controller);
+    self->base.name = "job";
+    self->base.component = "job-controller";
+    self->base.reset = reset_job;
+    self->base.observe = observe_job;
+    self->base.plan = plan_job;
+    self->base.free = free_job;
+    reset_job(&self->base);
+    return &self->base;
+}

@@ -1,0 +1,312 @@
+/* ReplicaSet, and ReplicationController, its older form: as many active pods as spec.replicas says,
+ * made from its template.
+ *
+ *   pods it controls, and orphans that match its selector (adopted); what it controls and no longer
+ *   matches is let go, for whoever relabelled it to look at
+ *   too few → create (at most CREATE_MAX a pass)    too many → delete the least useful ones
+ *   always → status
+ * A pod that is being deleted counts as gone, so that its replacement starts at once. All writes of
+ * a pass commit together with the ReplicaSet's own revision. When pods are not admitted, the
+ * condition ReplicaFailure says why, and they are tried again every few seconds. */
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+
+#include "model/object/selector.h"
+#include "reconciler/containers/pods.h"
+#include "reconciler/containers/workloads/ownership.h"
+
+enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, REFUSED_AGAIN_MS = 5000 };
+
+/* What the two differ in. */
+struct set_kind {
+    struct tt_str group, resource; /* of the objects */
+    const char *kind;              /* as owner references name it */
+    bool has_plain_selector;       /* labels, without matchLabels around them */
+};
+static const struct set_kind replica_sets = {
+    .group = {"apps", 4}, .resource = {"replicasets", 11}, .kind = "ReplicaSet"};
+static const struct set_kind replication_controllers = {.group = {"", 0},
+                                                        .resource = {"replicationcontrollers", 22},
+                                                        .kind = "ReplicationController",
+                                                        .has_plain_selector = true};
+
+struct set_controller {
+    struct tt_controller base; /* what the engine sees; freed with it */
+    const struct set_kind *of; /* static */
+    struct adopters *sets;     /* owned: which pods are whose */
+};
+
+/* A pod of the set: what remains of it while others are looked at. */
+struct member {
+    const struct tt_item *item; /* borrowed from the version */
+    int usefulness;             /* lower is deleted first */
+};
+/* What one pass knows. */
+struct replicaset_plan {
+    struct tt_pass *pass;                     /* borrowed */
+    struct tt_view set;                       /* the ReplicaSet */
+    const struct tt_label_selector *selector; /* of spec.selector, in the arena */
+    struct member *pods;                      /* active and controlled by it; in the arena */
+    size_t pod_count;                         /* of pods in use: status.replicas */
+    size_t pod_cap;                           /* pods there is room for; at most PODS_MAX */
+    int64_t ready;                            /* those of pods with condition Ready */
+    int64_t available;                        /* those of pods ready for min_ready_seconds */
+    int64_t min_ready_seconds;                /* spec.minReadySeconds; 0: at once */
+    struct tt_str refusal;                    /* why a pod was not admitted; "": none was refused */
+    bool moved; /* pods were adopted or let go in this pass: scaling waits for the commit */
+};
+
+/* Lower is deleted first: unassigned, not running, not ready; then the youngest. */
+static int usefulness(const struct tt_view *pod)
+{
+    if (tt_view_str(pod, "spec.nodeName").len == 0) {
+        return 0;
+    }
+    if (!tt_str_eq(tt_view_str(pod, "status.phase"), TT_STR("Running"))) {
+        return 1;
+    }
+    return tt_view_condition_true(pod, "Ready", NULL) ? 3 : 2;
+}
+
+static int remember(struct replicaset_plan *plan, const struct tt_view *pod, struct tt_err *err)
+{
+    if (plan->pod_count == plan->pod_cap) {
+        size_t cap = plan->pod_cap == 0 ? 32 : 2 * plan->pod_cap;
+        struct member *pods =
+            cap > PODS_MAX ? NULL : tt_arena_alloc(plan->pass->arena, cap * sizeof *pods);
+        if (pods == NULL) {
+            return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", plan->pod_count);
+        }
+        if (plan->pod_count > 0) {
+            memcpy(pods, plan->pods, plan->pod_count * sizeof *pods);
+        }
+        plan->pods = pods;
+        plan->pod_cap = cap;
+    }
+    plan->pods[plan->pod_count++] = (struct member){pod->item, usefulness(pod)};
+    return TT_OK;
+}
+
+static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct replicaset_plan *plan = ctx;
+    struct tt_str kind;
+    struct tt_str name;
+    struct tt_str uid;
+    bool owned = tt_view_controller(pod, &kind, &name, &uid);
+    if (owned && !tt_str_eq(uid, tt_view_uid(&plan->set))) {
+        return TT_OK;
+    }
+    if (!pod_is_active(pod)) {
+        return TT_OK;
+    }
+    bool matches =
+        tt_label_selector_imatch(plan->selector, tt_json_get(pod->root, "metadata.labels"));
+    if (owned != matches && !tt_pass_is_full(plan->pass)) {
+        int r = owned ? release_owned(plan->pass, &plan->set, pod, err)
+                      : adopt_orphan(plan->pass, &plan->set, pod, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        plan->moved = true;
+    }
+    if (!matches) {
+        return TT_OK;
+    }
+    uint64_t wait_ms;
+    plan->ready += tt_view_condition_true(pod, "Ready", NULL) ? 1 : 0;
+    plan->available +=
+        pod_is_available(pod, plan->min_ready_seconds, plan->pass->now_ms, &wait_ms) ? 1 : 0;
+    if (wait_ms > 0 && (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms)) {
+        plan->pass->recheck_ms = wait_ms;
+    }
+    return remember(plan, pod, err);
+}
+
+static int create_pod(struct replicaset_plan *plan, struct tt_err *err)
+{
+    yyjson_val *template = tt_json_get(plan->set.root, "spec.template");
+    yyjson_mut_doc *pod = pod_of_template(plan->pass, &plan->set, template);
+    char *prefix = tt_arena_printf(plan->pass->arena, "%.*s-", TT_STR_ARG(plan->set.ref.name));
+    if (pod == NULL || prefix == NULL ||
+        !tt_json_set_str(pod, yyjson_mut_doc_get_root(pod), "metadata.generateName",
+                         tt_str_c(prefix))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+    }
+    return pod_create(plan->pass, &plan->set, pod, err);
+}
+
+static int by_usefulness(const void *left, const void *right)
+{
+    const struct member *a = left;
+    const struct member *b = right;
+    if (a->usefulness != b->usefulness) {
+        return a->usefulness - b->usefulness;
+    }
+    if (a->item->create_revision != b->item->create_revision) {
+        return a->item->create_revision > b->item->create_revision ? -1 : 1;
+    }
+    return tt_str_cmp(a->item->key, b->item->key);
+}
+
+/* Nothing is wrong with the plan: the status tells of it. */
+static int keep_refusal(struct replicaset_plan *plan, struct tt_err *err)
+{
+    const char *cause = tt_err_cause(err);
+    const char *copy = tt_arena_strndup(plan->pass->arena, cause, strlen(cause));
+    plan->refusal = tt_str_c(copy != NULL ? copy : "not admitted");
+    plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+    tt_err_init(err);
+    return TT_OK;
+}
+
+static int scale(struct replicaset_plan *plan, struct tt_err *err)
+{
+    int64_t wanted = tt_view_i64(&plan->set, "spec.replicas", 1);
+    int64_t missing = wanted - (int64_t)plan->pod_count;
+    int r = TT_OK;
+    for (int64_t i = 0; r == TT_OK && i < missing; i++) {
+        if (i == CREATE_MAX) {
+            return TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
+        }
+        r = create_pod(plan, err);
+    }
+    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) {
+        return keep_refusal(plan, err);
+    }
+    if (missing < 0) {
+        qsort(plan->pods, plan->pod_count, sizeof *plan->pods, by_usefulness);
+    }
+    for (int64_t i = 0; r == TT_OK && i < -missing; i++) {
+        if (i == DELETE_MAX) {
+            return TT_FAIL(err, TT_EBUSY, "more deletions follow in the next pass");
+        }
+        r = pod_delete(plan->pass, &plan->set, plan->pods[i].item, err);
+    }
+    return r;
+}
+
+static int write_status(struct replicaset_plan *plan, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, &plan->set, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct tt_condition failure = {.type = "ReplicaFailure",
+                                         .status = "True",
+                                         .reason = "FailedCreate",
+                                         .message = plan->refusal};
+    bool has_failed = plan->refusal.len > 0;
+    bool is_told =
+        tt_view_condition_true(&plan->set, failure.type, NULL); /* each try has its words */
+    int64_t count = (int64_t)plan->pod_count;
+    yyjson_mut_val *status =
+        TT_JSON_BUILD(object.doc,
+                      "{replicas: %, fullyLabeledReplicas: %?, readyReplicas: %?,"
+                      " availableReplicas: %?, observedGeneration: %, conditions: %?}",
+                      TT_IN(count), TT_IN(count), TT_IN(plan->ready), TT_IN(plan->available),
+                      TT_IN(tt_view_i64(&plan->set, "metadata.generation", 0)),
+                      TT_IN(has_failed ? tt_json_get(plan->set.root, "status.conditions") : NULL));
+    if (status == NULL || !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
+        (has_failed && !is_told &&
+         !tt_object_set_condition(&object, &failure, plan->pass->now_ms, false))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+    }
+    return tt_pass_update_status(plan->pass, &plan->set, &object, err);
+}
+
+static int read_selector(const struct set_controller *self, struct replicaset_plan *plan,
+                         struct tt_err *err)
+{
+    struct tt_arena *arena = plan->pass->arena;
+    yyjson_val *selector = tt_json_get(plan->set.root, "spec.selector");
+    if (!self->of->has_plain_selector) {
+        return tt_label_selector_ifrom(arena, selector, &plan->selector, err);
+    }
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *wrapped = TT_JSON_BUILD(doc, "{matchLabels: %}", TT_IN(selector));
+    return wrapped != NULL ? tt_label_selector_from(arena, wrapped, &plan->selector, err)
+                           : TT_FAIL(err, TT_ETOOLARGE, "no room for the selector");
+}
+
+static int plan_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                    struct tt_err *err)
+{
+    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
+    struct replicaset_plan plan = {.pass = pass};
+    struct tt_object_ref ref = {.group = self->of->group, .resource = self->of->resource};
+    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
+    TT_ASSERT(split);
+    int r = tt_pass_get(pass, &ref, &plan.set, err);
+    if (r != TT_OK || plan.set.item == NULL || tt_view_is_deleting(&plan.set)) {
+        return r; /* gone or going: the garbage collector takes its pods */
+    }
+    plan.min_ready_seconds = tt_view_i64(&plan.set, "spec.minReadySeconds", 0);
+    r = read_selector(self, &plan, err);
+    if (r == TT_OK) {
+        r = adopters_visit(self->sets, pass, &plan.set, see_pod, &plan, err);
+    }
+    if (r == TT_OK && plan.moved) { /* one write a key a pass */
+        r = tt_pass_rely(pass, &plan.set, err);
+        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "scaling follows the adoption");
+    }
+    if (r == TT_OK) {
+        r = scale(&plan, err);
+    }
+    if (r != TT_OK && r != TT_EBUSY) {
+        return r;
+    }
+    int status = pass->write_count < TT_PASS_WRITES_MAX ? write_status(&plan, err) : TT_OK;
+    return status != TT_OK ? status : r;
+}
+
+static void observe_set(struct tt_controller *base, const struct tt_change *change,
+                        const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
+    if (tt_str_eq(ref->resource, self->of->resource) && tt_str_eq(ref->group, self->of->group)) {
+        adopters_see(self->sets, change, ref, observer);
+    } else if (tt_str_eq(ref->resource, TT_STR("pods")) && ref->group.len == 0) {
+        adopters_see_owned(self->sets, change, ref, observer);
+    }
+}
+
+static void reset_set(struct tt_controller *base)
+{
+    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
+    adopters_free(self->sets);
+    self->sets = adopters_new(self->of->kind);
+}
+
+static void free_set(struct tt_controller *base)
+{
+    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
+    adopters_free(self->sets);
+    tt_free(self);
+}
+
+static struct tt_controller *set_controller_new(const struct set_kind *of, const char *name,
+                                                const char *component)
+{
+    struct set_controller *self = TT_NEW(struct set_controller);
+    self->of = of;
+    self->base.name = name;
+    self->base.component = component;
+    self->base.reset = reset_set;
+    self->base.observe = observe_set;
+    self->base.plan = plan_set;
+    self->base.free = free_set;
+    reset_set(&self->base);
+    return &self->base;
+}
+
+struct tt_controller *tt_replicaset_controller_new(void)
+{
+    return set_controller_new(&replica_sets, "replicaset", "replicaset-controller");
+}
+
+struct tt_controller *tt_replication_controller_new(void)
+{
+    return set_controller_new(&replication_controllers, "replication", "replication-controller");
+}

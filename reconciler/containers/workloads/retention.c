@@ -1,0 +1,185 @@
+/* Claims are known by their names, TEMPLATE-SET-NUMBER, as the set finds them again itself. Only
+ * references to the set and to its pods are changed; others belong to whoever made them. */
+#include "reconciler/containers/workloads/retention.h"
+
+#include <stdio.h>
+
+#include "lib/json/build.h"
+
+enum { NEEDLE_SIZE_MAX = 1024 };
+
+void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set)
+{
+    struct tt_str deleted =
+        tt_view_str(set, "spec.persistentVolumeClaimRetentionPolicy.whenDeleted");
+    struct tt_str scaled = tt_view_str(set, "spec.persistentVolumeClaimRetentionPolicy.whenScaled");
+    int64_t first = tt_view_i64(set, "spec.ordinals.start", 0);
+    *retention = (struct retention){.pass = pass,
+                                    .set = set,
+                                    .ends_with_set = tt_str_eq_c(deleted, "Delete"), /* or Retain */
+                                    .ends_with_pod = tt_str_eq_c(scaled, "Delete"),
+                                    .first = first,
+                                    .end = first + tt_view_i64(set, "spec.replicas", 1)};
+}
+
+static yyjson_mut_val *reference(const struct tt_pass *pass, yyjson_mut_doc *doc,
+                                 const struct tt_view *owner)
+{
+    const struct tt_kind *kind = tt_pass_kind(pass, &owner->ref);
+    return TT_JSON_BUILD(doc, "{apiVersion: %, kind: %, name: %, uid: %}", TT_IN(kind->api_version),
+                         TT_IN(kind->kind), TT_IN(owner->ref.name), TT_IN(tt_view_uid(owner)));
+}
+
+bool retention_begin(const struct retention *retention, yyjson_mut_doc *claim)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(claim);
+    return !retention->ends_with_set ||
+           (yyjson_mut_arr_append(list, reference(retention->pass, claim, retention->set)) &&
+            tt_json_set(claim, yyjson_mut_doc_get_root(claim), "metadata.ownerReferences", list));
+}
+
+/* "data-web-3" of the template "data" and the set "web": its pod is "web-3". False: it is of
+ * somebody else. */
+static bool read_name(const struct retention *retention, struct tt_str name, struct tt_str *ret_pod,
+                      int64_t *ret_number)
+{
+    struct tt_str set = retention->set->ref.name;
+    yyjson_val *template;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(retention->set->root, "spec.volumeClaimTemplates"), i, n,
+                       template)
+    {
+        struct tt_str own = tt_json_get_str(template, "metadata.name");
+        struct tt_str pod = tt_str_skip(name, own.len + 1);
+        bool is_own = tt_str_starts(name, own) && name.len > own.len + set.len + 2 &&
+                      name.ptr[own.len] == '-' && tt_str_starts(pod, set) &&
+                      pod.ptr[set.len] == '-';
+        if (is_own && tt_str_to_i64(tt_str_skip(pod, set.len + 1), ret_number) &&
+            *ret_number >= 0) {
+            *ret_pod = pod;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is it one of ours to change? */
+static bool is_ours(const struct retention *retention, struct tt_str pod, struct tt_str kind,
+                    struct tt_str name, struct tt_str uid)
+{
+    return tt_str_eq(uid, tt_view_uid(retention->set)) ||
+           (tt_str_eq_c(kind, "Pod") && tt_str_eq(name, pod));
+}
+
+/* Is `owner` the only one of ours? NULL: there is to be none. */
+static bool is_settled(const struct retention *retention, const struct tt_view *claim,
+                       struct tt_str pod, const struct tt_view *owner)
+{
+    size_t i, n, ours = 0;
+    yyjson_val *one;
+    bool is_there = owner == NULL;
+    yyjson_arr_foreach(tt_json_get(claim->root, "metadata.ownerReferences"), i, n, one)
+    {
+        struct tt_str uid = tt_json_get_str(one, "uid");
+        ours += is_ours(retention, pod, tt_json_get_str(one, "kind"), tt_json_get_str(one, "name"),
+                        uid);
+        is_there |= owner != NULL && tt_str_eq(uid, tt_view_uid(owner));
+    }
+    return is_there && ours == (owner != NULL ? 1 : 0);
+}
+
+static int give(const struct retention *retention, const struct tt_view *claim, struct tt_str pod,
+                const struct tt_view *owner, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(retention->pass, claim, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *list = tt_json_mut_get(object.root, "metadata.ownerReferences"), *one;
+    list = list != NULL ? list : yyjson_mut_arr(object.doc);
+    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(list);
+    while ((one = yyjson_mut_arr_iter_next(&iter)) != NULL) {
+        if (is_ours(retention, pod, tt_json_mut_get_str(one, "kind"),
+                    tt_json_mut_get_str(one, "name"), tt_json_mut_get_str(one, "uid"))) {
+            tt_json_remove_item(&iter);
+        }
+    }
+    bool ok =
+        owner == NULL || yyjson_mut_arr_append(list, reference(retention->pass, object.doc, owner));
+    if (yyjson_mut_arr_size(list) == 0) {
+        (void)tt_json_remove_path(object.root, "metadata.ownerReferences"); /* it was there */
+    } else {
+        ok = ok && tt_json_set(object.doc, object.root, "metadata.ownerReferences", list);
+    }
+    return ok ? tt_pass_update(retention->pass, claim, &object, TT_PART_MAIN, err)
+              : TT_FAIL(err, TT_ETOOLARGE, "no room for a claim's owner");
+}
+
+/* Does it go with a pod of this name? It is about to follow when that one is gone. */
+static bool goes_with(const struct tt_view *claim, struct tt_str pod)
+{
+    size_t i, n;
+    yyjson_val *one;
+    yyjson_arr_foreach(tt_json_get(claim->root, "metadata.ownerReferences"), i, n, one)
+    {
+        if (tt_str_eq_c(tt_json_get_str(one, "kind"), "Pod") &&
+            tt_str_eq(tt_json_get_str(one, "name"), pod)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is it there, and the set's? Somebody else may have made one of such a name. */
+static bool has_pod(const struct retention *retention, const struct tt_view *pod)
+{
+    struct tt_str kind, name, uid;
+    return pod->item != NULL && tt_view_controller(pod, &kind, &name, &uid) &&
+           tt_str_eq(uid, tt_view_uid(retention->set));
+}
+
+/* A claim with a higher number than the set's pods should have may be what a former set of its name
+ * left: it gets an owner only while the set has its pod. */
+static int see_claim(void *ctx, const struct tt_view *claim, struct tt_err *err)
+{
+    const struct retention *retention = ctx;
+    struct tt_object_ref ref = {.resource = TT_STR("pods"), .ns = claim->ref.ns};
+    const struct tt_view *owner = retention->ends_with_set ? retention->set : NULL;
+    struct tt_view pod = {.item = NULL};
+    int64_t number;
+    int r = TT_OK;
+    if (tt_view_is_deleting(claim) || !read_name(retention, claim->ref.name, &ref.name, &number)) {
+        return TT_OK;
+    }
+    if (number < retention->first || number >= retention->end) { /* one too many */
+        r = tt_pass_get(retention->pass, &ref, &pod, err);
+        bool is_held = r == TT_OK && has_pod(retention, &pod);
+        if (r != TT_OK || (!is_held && (retention->ends_with_set || goes_with(claim, ref.name)))) {
+            return r;
+        }
+        owner = is_held && retention->ends_with_pod ? &pod : owner;
+    }
+    if (is_settled(retention, claim, ref.name, owner)) {
+        return TT_OK;
+    }
+    return tt_pass_is_full(retention->pass)
+               ? TT_FAIL(err, TT_EBUSY, "more claims follow in the next pass")
+               : give(retention, claim, ref.name, owner, err);
+}
+
+int retention_settle(struct retention *retention, struct tt_err *err)
+{
+    const struct tt_object_ref claims = {.resource = TT_STR("persistentvolumeclaims"),
+                                         .ns = retention->set->ref.ns};
+    char needle[NEEDLE_SIZE_MAX];
+    bool may_need_owners = retention->ends_with_set || retention->ends_with_pod;
+    (void)snprintf(needle, sizeof needle, "-%.*s-", TT_STR_ARG(retention->set->ref.name));
+    const struct tt_pass_search search = {.prefix = &claims,
+                                          .needle = may_need_owners ? tt_str_c(needle)
+                                                                    : TT_STR("\"ownerReferences\""),
+                                          .each = see_claim,
+                                          .ctx = retention};
+    yyjson_val *templates = tt_json_get(retention->set->root, "spec.volumeClaimTemplates");
+    return yyjson_arr_size(templates) > 0 ? tt_pass_search(retention->pass, &search, err) : TT_OK;
+}

@@ -1,0 +1,175 @@
+/* Every namespace has a ServiceAccount `default` and a ConfigMap `kube-root-ca.crt` with what the
+ * servers' certificates are checked by. Deleted or changed, they are put back.
+ *
+ * A namespace is planned when it, or one of the two, changes. That the authority's file changed is
+ * no change of the store: so kube-system is planned every few seconds, and when its ConfigMap is
+ * not what the file says, all others are brought up to date first and its own last. Whoever leads
+ * next sees from that one object whether the work was done. */
+#include "lib/json/build.h"
+#include "model/kinds/core/pod_account.h"
+#include "reconciler/core/core.h"
+
+enum { WRITES_MAX = 100, LOOK_MS = 5000 };
+#define MARKER "kube-system"
+
+struct accounts {
+    struct tt_controller base;    /* first member */
+    struct tt_cell *authority;    /* kept; struct tt_authority_text */
+    struct tt_authority_text now; /* of the plan that runs */
+};
+
+static yyjson_mut_val *data_of(yyjson_mut_doc *doc, struct tt_str ca)
+{
+    return TT_JSON_BUILD(doc, "{ca.crt: %}", TT_IN(ca));
+}
+
+/* root: the new object; NULL: the arena is full. */
+static int create(struct tt_pass *pass, const struct tt_object_ref *ref, yyjson_mut_doc *doc,
+                  yyjson_mut_val *root, struct tt_err *err)
+{
+    if (root == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for what a namespace has");
+    }
+    yyjson_mut_doc_set_root(doc, root);
+    return tt_pass_create(pass, tt_pass_kind(pass, ref), ref->ns, doc, err);
+}
+
+static int ensure_account(struct tt_pass *pass, struct tt_str ns, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("serviceaccounts"), .ns = ns, .name = TT_STR(TT_ACCOUNT_DEFAULT)};
+    struct tt_view view;
+    int r = tt_pass_get(pass, &ref, &view, err);
+    if (r != TT_OK || view.item != NULL) {
+        return r;
+    }
+    yyjson_mut_doc *doc = tt_json_new(pass->arena);
+    return create(pass, &ref, doc, TT_JSON_BUILD(doc, "{metadata: {name: %}}", TT_IN(ref.name)),
+                  err);
+}
+
+static bool says(const struct tt_view *config, struct tt_str ca)
+{
+    yyjson_val *data = yyjson_obj_get(config->root, "data");
+    return yyjson_obj_size(data) == 1 &&
+           tt_str_eq(tt_json_str_of(yyjson_obj_get(data, "ca.crt")), ca);
+}
+
+static int ensure_authority(struct tt_pass *pass, struct tt_str ns, struct tt_str ca,
+                            struct tt_err *err)
+{
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("configmaps"), .ns = ns, .name = TT_STR(TT_ROOT_CA_CONFIG)};
+    struct tt_view view;
+    struct tt_object object;
+    int r = tt_pass_get(pass, &ref, &view, err);
+    if (r != TT_OK || ca.len == 0) {
+        return r;
+    }
+    if (view.item == NULL) {
+        yyjson_mut_doc *doc = tt_json_new(pass->arena);
+        return create(pass, &ref, doc,
+                      TT_JSON_BUILD(doc, "{metadata: {name: %}, data: %}", TT_IN(ref.name),
+                                    TT_IN(data_of(doc, ca))),
+                      err);
+    }
+    if (says(&view, ca) || tt_view_is_deleting(&view)) {
+        return TT_OK;
+    }
+    r = tt_pass_edit(pass, &view, &object, err);
+    if (r == TT_OK &&
+        !tt_json_put(object.doc, object.root, TT_STR("data"), data_of(object.doc, ca))) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "no room for the authority's certificate");
+    }
+    return r != TT_OK ? r : tt_pass_update(pass, &view, &object, TT_PART_MAIN, err);
+}
+
+/* ns may be gone, or going: then nothing is put into it. */
+static int ensure(struct accounts *self, struct tt_pass *pass, const struct tt_view *ns,
+                  struct tt_err *err)
+{
+    size_t before = pass->write_count;
+    if (ns->item == NULL || tt_view_is_deleting(ns)) {
+        return TT_OK;
+    }
+    int r = ensure_account(pass, ns->ref.name, err);
+    if (r == TT_OK) {
+        r = ensure_authority(pass, ns->ref.name, tt_str(self->now.text, self->now.size), err);
+    }
+    return r == TT_OK && pass->write_count > before ? tt_pass_rely(pass, ns, err) : r;
+}
+
+struct sweep {
+    struct accounts *self; /* borrowed */
+    struct tt_pass *pass;  /* borrowed */
+};
+
+static int ensure_other(void *ctx, const struct tt_view *ns, struct tt_err *err)
+{
+    struct sweep *sweep = ctx;
+    if (tt_str_eq_c(ns->ref.name, MARKER)) {
+        return TT_OK;
+    }
+    if (sweep->pass->write_count >= WRITES_MAX || tt_pass_is_full(sweep->pass)) {
+        return TT_FAIL(err, TT_EBUSY, "more namespaces follow in the next pass");
+    }
+    return ensure(sweep->self, sweep->pass, ns, err);
+}
+
+static bool is_done(struct accounts *self, struct tt_pass *pass)
+{
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("configmaps"), .ns = TT_STR(MARKER), .name = TT_STR(TT_ROOT_CA_CONFIG)};
+    struct tt_view view;
+    return tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL &&
+           says(&view, tt_str(self->now.text, self->now.size));
+}
+
+static int plan_accounts(struct tt_controller *controller, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
+{
+    struct accounts *self = TT_CONTAINER_OF(controller, struct accounts, base);
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = key};
+    struct tt_view ns;
+    int r = TT_OK;
+    tt_cell_read(self->authority, &self->now);
+    if (tt_str_eq_c(key, MARKER)) {
+        const struct tt_object_ref all = {.resource = TT_STR("namespaces")};
+        struct sweep sweep = {self, pass};
+        pass->recheck_ms = LOOK_MS;
+        r = is_done(self, pass) ? TT_OK : tt_pass_each(pass, &all, ensure_other, &sweep, err);
+    }
+    if (r == TT_OK) {
+        r = tt_pass_get(pass, &ref, &ns, err);
+    }
+    return r == TT_OK ? ensure(self, pass, &ns, err) : r;
+}
+
+static void observe_accounts(struct tt_controller *self, const struct tt_change *change,
+                             const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self; /* nothing is remembered between passes */
+    if (ref->group.len > 0) {
+        return;
+    }
+    if (tt_str_eq_c(ref->resource, "namespaces") && change->item != NULL) {
+        tt_observe_add(observer, ref->name, 0);
+    } else if ((tt_str_eq_c(ref->resource, "serviceaccounts") &&
+                tt_str_eq_c(ref->name, TT_ACCOUNT_DEFAULT)) ||
+               (tt_str_eq_c(ref->resource, "configmaps") &&
+                tt_str_eq_c(ref->name, TT_ROOT_CA_CONFIG))) {
+        tt_observe_add(observer, ref->ns, 0);
+    }
+}
+
+struct tt_controller *tt_account_controller_new(struct tt_cell *authority)
+{
+    struct accounts *self = TT_NEW(struct accounts);
+    self->base.name = "account";
+    self->base.always_key = MARKER;
+    self->base.observe = observe_accounts;
+    self->base.plan = plan_accounts;
+    self->base.is_machinery = true;
+    self->authority = authority;
+    return &self->base;
+}

@@ -1,0 +1,153 @@
+/* CustomResourceDefinitions: their status says what the registry made of them, and one that is
+ * deleted takes its objects along.
+ *
+ *   known to the registry ─▶ NamesAccepted, Established (or why not)
+ *   deletionTimestamp set ─▶ delete its objects, as a DELETE would (finalizers count) → none left →
+ *   drop the finalizer that admission gave it → the definition is removed
+ * Creating an object compares the definition's row (api/admission/object.c), so that none can slip
+ * in behind the last look. The engine plans only while the registry has what its version says. */
+#include "model/crd/crd.h"
+#include "reconciler/core/core.h"
+#include "reconciler/engine/condition.h"
+
+enum { DELETE_MAX = 100, RECHECK_MS = 1000 };
+
+struct definition_plan {
+    struct tt_pass *pass;      /* borrowed */
+    struct tt_view definition; /* what is planned */
+    size_t left;               /* objects that are still there */
+};
+
+static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct definition_plan *plan = ctx;
+    plan->left++;
+    if (plan->pass->write_count >= DELETE_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "more objects follow in the next pass");
+    }
+    return tt_pass_delete(plan->pass, view, -1, err);
+}
+
+static int plan_deletion(struct definition_plan *plan, struct tt_err *err)
+{
+    const struct tt_object_ref objects = {.group = tt_view_str(&plan->definition, "spec.group"),
+                                          .resource =
+                                              tt_view_str(&plan->definition, "spec.names.plural")};
+    struct tt_object object;
+    bool was_there;
+    int r = tt_pass_each(plan->pass, &objects, delete_one, plan, err);
+    if (r != TT_OK || plan->left > 0) {
+        plan->pass->recheck_ms = RECHECK_MS; /* finalizers end */
+        return r;
+    }
+    r = tt_pass_edit(plan->pass, &plan->definition, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_object_remove_finalizer(&object, TT_STR(TT_DEFINITION_FINALIZER), &was_there);
+    return was_there ? tt_pass_update(plan->pass, &plan->definition, &object, TT_PART_MAIN, err)
+                     : TT_OK; /* others hold it */
+}
+
+static bool put_conditions(struct definition_plan *plan, struct tt_object *object,
+                           const char *problem)
+{
+    bool ok = problem[0] == '\0';
+    const struct tt_condition accepted = {.type = "NamesAccepted",
+                                          .status = ok ? "True" : "False",
+                                          .reason = ok ? "NoConflicts" : "NotAccepted",
+                                          .message = ok ? TT_STR("no conflicts found")
+                                                        : tt_str_c(problem)};
+    const struct tt_condition established = {.type = "Established",
+                                             .status = ok ? "True" : "False",
+                                             .reason = ok ? "InitialNamesAccepted" : "NotAccepted",
+                                             .message =
+                                                 ok ? TT_STR("the initial names have been accepted")
+                                                    : TT_STR("it is not served")};
+    return tt_object_set_condition(object, &accepted, plan->pass->now_ms, false) &&
+           tt_object_set_condition(object, &established, plan->pass->now_ms, false);
+}
+
+/* Versions that objects may be stored in: the present one is added to those before. */
+static bool put_stored_version(struct tt_object *object)
+{
+    yyjson_mut_val *list = tt_json_mut_get(object->root, "status.storedVersions"), *version, *item;
+    size_t i, n, k, m;
+    if (list == NULL) {
+        list = yyjson_mut_arr(object->doc);
+        if (!tt_json_set(object->doc, object->root, "status.storedVersions", list)) {
+            return false;
+        }
+        list = tt_json_mut_get(object->root, "status.storedVersions");
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.versions"), i, n, version)
+    {
+        yyjson_mut_val *name = yyjson_mut_obj_get(version, "name");
+        bool is_new = yyjson_mut_get_bool(yyjson_mut_obj_get(version, "storage"));
+        yyjson_mut_arr_foreach(list, k, m, item)
+        {
+            is_new = is_new && !tt_json_equal(item, name);
+        }
+        if (is_new && !yyjson_mut_arr_append(list, tt_json_copy(object->doc, name))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int plan_status(struct definition_plan *plan, struct tt_err *err)
+{
+    struct tt_object object;
+    const char *problem = "";
+    if (!tt_kinds_defined(plan->pass->kinds, plan->definition.ref.name, &problem)) {
+        return TT_FAIL(err, TT_EBUSY, "the registry does not know the definition yet");
+    }
+    int r = tt_pass_edit(plan->pass, &plan->definition, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *names = tt_json_copy(object.doc, tt_json_mut_get(object.root, "spec.names"));
+    bool ok = put_conditions(plan, &object, problem) && put_stored_version(&object);
+    if (ok && problem[0] == '\0') {
+        ok = tt_json_set(object.doc, object.root, "status.acceptedNames", names);
+    }
+    return ok ? tt_pass_update_status(plan->pass, &plan->definition, &object, err)
+              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+}
+
+static int plan_definition(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                           struct tt_err *err)
+{
+    (void)self; /* nothing is remembered between passes */
+    struct definition_plan plan = {.pass = pass};
+    const struct tt_object_ref ref = {.group = TT_STR(TT_DEFINITION_GROUP),
+                                      .resource = TT_STR(TT_DEFINITION_RESOURCE),
+                                      .name = key};
+    int r = tt_pass_get(pass, &ref, &plan.definition, err);
+    if (r != TT_OK || plan.definition.item == NULL) {
+        return r;
+    }
+    return tt_view_is_deleting(&plan.definition) ? plan_deletion(&plan, err)
+                                                 : plan_status(&plan, err);
+}
+
+static void observe_definition(struct tt_controller *self, const struct tt_change *change,
+                               const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self;   /* nothing is remembered between passes */
+    (void)change; /* one that is gone may have held a name that another wants */
+    if (tt_str_eq_c(ref->resource, TT_DEFINITION_RESOURCE) &&
+        tt_str_eq_c(ref->group, TT_DEFINITION_GROUP)) {
+        tt_observe_add(observer, ref->name, 0);
+    }
+}
+
+struct tt_controller *tt_definition_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "definition";
+    controller->needs_all_kinds = true;
+    controller->observe = observe_definition;
+    controller->plan = plan_definition;
+    return controller;
+}

@@ -1,0 +1,404 @@
+/* The garbage collector: what happens to dependents when owners go.
+ *
+ *   a dependent none of whose owners exists (by uid) → deleted
+ *   some owners gone → those references are dropped
+ *   an owner that waits with "foregroundDeletion" → its blocking dependents that no other owner
+ *   keeps are deleted first, then the finalizer goes
+ *   an owner that waits with "orphan" → its references are taken off its dependents, then the
+ *   finalizer goes
+ *   an object gone whose effects were not forgotten (somebody took its finalizer off) → they go
+ * Keys are object keys, of dependents and of owners that wait, and the uids of objects that are
+ * gone and had effects. Which dependents an owner has comes from an index that observe keeps; what
+ * is true is read from the version when planning.
+ * An owner is identified by kind, name and uid; a cluster-scoped dependent has cluster-scoped
+ * owners only, a namespaced one owners in its namespace or cluster-scoped ones.
+ * Doubt never deletes: an owner is gone when it is not found where the reference says and nobody
+ * else has its uid. A reference that cannot be followed (an unknown kind, a namespaced owner of a
+ * cluster-scoped object, an owner that lives elsewhere) holds its object, and an Event says so. */
+#include "reconciler/core/core.h"
+
+#include "reconciler/core/uids.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/index.h"
+#include "reconciler/engine/observer.h"
+
+enum { WRITES_MAX = 100, RECHECK_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
+
+struct gc_controller {
+    struct tt_controller base; /* what the engine sees; freed with self */
+    size_t owners_max;         /* bound of owners */
+    struct tt_index *owners;   /* owned: from an owner's uid to its dependents */
+    struct uids *uids;         /* owned; of all objects */
+    struct uids *acted;        /* owned; of those that have, or had, effects */
+};
+
+struct gc_plan {
+    struct gc_controller *self; /* borrowed: its indexes */
+    struct tt_pass *pass;       /* borrowed */
+    struct tt_view object;      /* what the key names; its root is not NULL */
+    struct tt_str uid;          /* of object, while it is looked at as an owner */
+    size_t left;                /* dependents that still hold it */
+    bool orphan;                /* else foreground */
+    int result;                 /* of the first failure while walking dependents */
+    struct tt_err *err;         /* borrowed: tells of result; set while dependents are walked */
+};
+
+/* An owner as one of its dependents sees it. */
+enum owner {
+    OWNER_STAYS, /* or nobody knows */
+    OWNER_WAITS, /* for this dependent, among others, to go first */
+    OWNER_GONE,
+};
+
+/* The reference holds its object for ever, which whoever wrote it should know. */
+static void tell_unresolved(struct gc_plan *plan, const struct tt_view *dependent,
+                            yyjson_val *reference, const struct tt_kind *kind)
+{
+    bool misplaced = kind != NULL && kind->namespaced;
+    tt_pass_note(plan->pass, dependent, TT_NOTE_WARNING,
+                 misplaced ? "OwnerRefInvalidNamespace" : "OwnerRefUnresolvable",
+                 "ownerRef [%.*s/%.*s, name: %.*s, uid: %.*s] %s%.*s%s: it keeps this object from "
+                 "being collected; correct or remove it",
+                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "apiVersion"))),
+                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "kind"))),
+                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "name"))),
+                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "uid"))),
+                 misplaced ? "does not exist in namespace \""
+                           : "cannot be followed (unknown kind, or another object has this uid)",
+                 TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
+}
+
+static int judge_owner(struct gc_plan *plan, const struct tt_view *dependent, yyjson_val *reference,
+                       enum owner *ret_owner, struct tt_err *err)
+{
+    struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
+    const struct tt_kind *kind =
+        tt_kinds_kind(plan->pass->kinds, tt_json_str_of(yyjson_obj_get(reference, "apiVersion")),
+                      tt_json_str_of(yyjson_obj_get(reference, "kind")));
+    *ret_owner = OWNER_STAYS;
+    if (kind == NULL || (kind->namespaced && dependent->ref.ns.len == 0)) {
+        tell_unresolved(plan, dependent, reference, kind);
+        return TT_OK;
+    }
+    const struct tt_object_ref ref = {.group = kind->group,
+                                      .resource = kind->plural,
+                                      .ns = kind->namespaced ? dependent->ref.ns : TT_STR(""),
+                                      .name = tt_json_str_of(yyjson_obj_get(reference, "name"))};
+    struct tt_view owner;
+    int r = tt_pass_get(plan->pass, &ref, &owner, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    /* One that does not open counts as the one meant. */
+    if (owner.item != NULL && (owner.root == NULL || tt_str_eq(tt_view_uid(&owner), uid))) {
+        bool holds = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
+        bool waits = holds && owner.root != NULL && tt_view_is_deleting(&owner) &&
+                     tt_view_has_finalizer(&owner, TT_FINALIZER_FOREGROUND);
+        *ret_owner = waits ? OWNER_WAITS : OWNER_STAYS;
+    } else if (uids_has(plan->self->uids, uid)) {
+        tell_unresolved(plan, dependent, reference, kind);
+        return TT_OK;
+    } else {
+        *ret_owner = OWNER_GONE;
+    }
+    return tt_pass_rely(plan->pass, &owner, err);
+}
+
+/* Takes the references off whose uid `drop` names. */
+static int drop_references(struct tt_pass *pass, const struct tt_view *dependent,
+                           const struct tt_str *uids, size_t uid_count, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(pass, dependent, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *list = tt_json_mut_get(object.root, "metadata.ownerReferences");
+    for (size_t u = 0; u < uid_count; u++) {
+        size_t i;
+        size_t count;
+        yyjson_mut_val *reference;
+        yyjson_mut_arr_foreach(list, i, count, reference)
+        {
+            if (tt_str_eq(tt_json_mut_get_str(reference, "uid"), uids[u])) {
+                (void)yyjson_mut_arr_remove(list, i); /* i is in range */
+                break;
+            }
+        }
+    }
+    if (yyjson_mut_arr_size(list) == 0) {
+        (void)tt_json_remove_path(object.root, "metadata.ownerReferences");
+    }
+    return tt_pass_update(pass, dependent, &object, TT_PART_MAIN, err);
+}
+
+/* Deletes a dependent that nobody holds any more; one that somebody holds forgets the others. */
+static int settle_dependent(struct gc_plan *plan, const struct tt_view *dependent,
+                            struct tt_err *err)
+{
+    struct tt_str left[REFERENCES_MAX]; /* uids of owners that left or wait to */
+    size_t left_count = 0;
+    size_t held = 0;
+    size_t i;
+    size_t count;
+    yyjson_val *reference;
+    if (tt_view_is_deleting(dependent)) {
+        return TT_OK;
+    }
+    yyjson_arr_foreach(tt_json_get(dependent->root, "metadata.ownerReferences"), i, count,
+                       reference)
+    {
+        enum owner owner;
+        int r = judge_owner(plan, dependent, reference, &owner, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        held += owner == OWNER_STAYS ? 1 : 0;
+        if (owner != OWNER_STAYS && left_count < REFERENCES_MAX) {
+            left[left_count++] = tt_json_str_of(yyjson_obj_get(reference, "uid"));
+        }
+    }
+    if (left_count == 0) {
+        return TT_OK;
+    }
+    return held > 0 ? drop_references(plan->pass, dependent, left, left_count, err)
+                    : tt_pass_delete(plan->pass, dependent, -1, err);
+}
+
+/* One object that may be a dependent of the owner that waits. */
+static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt_err *err)
+{
+    struct gc_plan *plan = ctx;
+    size_t i;
+    size_t count;
+    yyjson_val *reference;
+    yyjson_arr_foreach(tt_json_get(dependent->root, "metadata.ownerReferences"), i, count,
+                       reference)
+    {
+        if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(reference, "uid")), plan->uid)) {
+            continue;
+        }
+        bool blocks = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
+        plan->left += plan->orphan || blocks ? 1 : 0;
+        if (plan->pass->write_count >= WRITES_MAX) {
+            return TT_OK;
+        }
+        if (plan->orphan) {
+            return drop_references(plan->pass, dependent, &plan->uid, 1, err);
+        }
+        return blocks ? settle_dependent(plan, dependent, err) : TT_OK;
+    }
+    return TT_OK;
+}
+
+static void visit_key(void *ctx, struct tt_str key)
+{
+    struct gc_plan *plan = ctx;
+    const struct tt_item *item = tt_version_get(plan->pass->version, key);
+    struct tt_view dependent;
+    if (plan->result != TT_OK || item == NULL) {
+        return;
+    }
+    plan->result = tt_pass_peek(plan->pass, item, &dependent, plan->err);
+    if (plan->result == TT_OK) {
+        plan->result = visit_dependent(plan, &dependent, plan->err);
+    }
+}
+
+/* Dependents of plan->object: from the index, or from everything when the index is not whole. */
+static int visit_dependents(struct gc_plan *plan, struct tt_err *err)
+{
+    if (tt_index_is_whole(plan->self->owners)) {
+        plan->err = err;
+        tt_index_each(plan->self->owners, plan->uid, visit_key, plan);
+        return plan->result;
+    }
+    int r = TT_OK;
+    size_t count = tt_kinds_count(plan->pass->kinds);
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
+        const struct tt_kind *kind = tt_kinds_at(plan->pass->kinds, i);
+        if (kind->is_other_version) {
+            continue;
+        }
+        const struct tt_object_ref prefix = {.group = kind->group, .resource = kind->plural};
+        const struct tt_pass_search search = {
+            .prefix = &prefix, .needle = plan->uid, .each = visit_dependent, .ctx = plan};
+        r = tt_pass_search(plan->pass, &search, err);
+    }
+    return r;
+}
+
+static int plan_owner(struct gc_plan *plan, const char *finalizer, struct tt_err *err)
+{
+    plan->orphan = strcmp(finalizer, TT_FINALIZER_ORPHAN) == 0;
+    plan->uid = tt_view_uid(&plan->object);
+    int r = visit_dependents(plan, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (plan->left > 0) {
+        plan->pass->recheck_ms = RECHECK_MS; /* their deletion comes back as changes, too */
+        return TT_OK;
+    }
+    struct tt_object object;
+    bool removed;
+    r = tt_pass_edit(plan->pass, &plan->object, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_object_remove_finalizer(&object, tt_str_c(finalizer), &removed);
+    if (!removed) {
+        return TT_OK;
+    }
+    return tt_object_deletion_complete(&object)
+               ? tt_pass_remove(plan->pass, &plan->object, err)
+               : tt_pass_replace(plan->pass, &plan->object, &object, err);
+}
+
+static int plan_gc(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                   struct tt_err *err)
+{
+    struct gc_plan plan = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
+    const struct tt_item *item = tt_version_get(pass->version, key);
+    struct tt_object_ref ref;
+    if (!tt_key_parse(key, &ref)) {
+        return uids_has(plan.self->uids, key) ? TT_OK : tt_effect_forget_all(pass, key, err);
+    }
+    if (item == NULL) {
+        return TT_OK;
+    }
+    int r = tt_pass_view(pass, item, &plan.object, err);
+    if (r != TT_OK || plan.object.root == NULL) {
+        return r;
+    }
+    if (tt_view_is_deleting(&plan.object)) {
+        if (tt_view_has_finalizer(&plan.object, TT_FINALIZER_ORPHAN)) {
+            return plan_owner(&plan, TT_FINALIZER_ORPHAN, err);
+        }
+        if (tt_view_has_finalizer(&plan.object, TT_FINALIZER_FOREGROUND)) {
+            return plan_owner(&plan, TT_FINALIZER_FOREGROUND, err);
+        }
+        return TT_OK;
+    }
+    return settle_dependent(&plan, &plan.object, err);
+}
+
+/* Observing: the index follows ownerReferences, and whoever may be concerned is looked at. */
+
+static void index_references(struct gc_controller *self, const struct tt_view *view, bool add)
+{
+    size_t i;
+    size_t count;
+    yyjson_val *reference;
+    yyjson_arr_foreach(tt_json_get(view->root, "metadata.ownerReferences"), i, count, reference)
+    {
+        struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
+        if (add) {
+            tt_index_add(self->owners, uid, view->item->key);
+        } else {
+            tt_index_remove(self->owners, uid, view->item->key);
+        }
+    }
+}
+
+static void enqueue_dependent(void *ctx, struct tt_str key)
+{
+    tt_observe_add(ctx, key, 0);
+}
+
+static struct tt_str uid_of(struct tt_observer *observer, const struct tt_item *item)
+{
+    return tt_observe_text(observer, item, TT_STR("metadata"), TT_STR("uid"));
+}
+
+static void observe_gone(struct gc_controller *self, const struct tt_item *prev,
+                         struct tt_observer *observer)
+{
+    struct tt_str uid = uid_of(observer, prev);
+    uids_remove(self->uids, uid);
+    if (uids_has(self->acted, uid)) {
+        uids_remove(self->acted, uid);
+        tt_observe_add(observer, uid, 0);
+    }
+    tt_index_each(self->owners, uid, enqueue_dependent, observer);
+}
+
+static void observe_gc(struct tt_controller *base, const struct tt_change *change,
+                       const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)ref; /* every kind can own and be owned */
+    struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
+    struct tt_view view;
+    enum { OWNERS = 1, FINALIZERS = 2 };
+    static const struct tt_str names[] = {{"ownerReferences", 15}, {"finalizers", 10}};
+    /* Cheap tests on the text first: most objects have neither owners nor finalizers, and this sees
+     * each change of the cluster. What was before is no longer in the cache. */
+    bool had = !tt_index_empty(self->owners) &&
+               (tt_observe_metadata(observer, change->prev, names, 1) & OWNERS) != 0;
+    unsigned has = tt_observe_metadata(observer, change->item, names, 2);
+    if (had && tt_observe_view(observer, change->prev, &view)) {
+        index_references(self, &view, false);
+    }
+    if ((has & OWNERS) != 0 && tt_observe_view(observer, change->item, &view)) {
+        index_references(self, &view, true);
+        tt_observe_add(observer, change->item->key, 0);
+    }
+    if (change->prev == NULL) {
+        uids_add(self->uids, uid_of(observer, change->item));
+    }
+    if (change->item == NULL) {
+        observe_gone(self, change->prev, observer);
+    } else if ((has & FINALIZERS) != 0 &&
+               (tt_observe_mentions(observer, change->item, "\"" TT_FINALIZER_FOREGROUND "\"") ||
+                tt_observe_mentions(observer, change->item, "\"" TT_FINALIZER_ORPHAN "\""))) {
+        tt_observe_add(observer, change->item->key, 0);
+    }
+}
+
+/* Objects are listed before effects, and changed before they have any: one that is not known is
+ * gone. */
+static void observe_effect(struct tt_controller *base, struct tt_str uid,
+                           struct tt_observer *observer)
+{
+    struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
+    if (uids_has(self->uids, uid)) {
+        uids_add(self->acted, uid);
+    } else {
+        tt_observe_add(observer, uid, 0);
+    }
+}
+
+static void reset_gc(struct tt_controller *base)
+{
+    struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
+    tt_index_free(self->owners);
+    uids_free(self->uids);
+    uids_free(self->acted);
+    self->owners = tt_index_new("owners", self->owners_max);
+    self->uids = uids_new(UIDS_MAX);
+    self->acted = uids_new(UIDS_MAX);
+}
+
+static void free_gc(struct tt_controller *base)
+{
+    struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
+    tt_index_free(self->owners);
+    uids_free(self->uids);
+    uids_free(self->acted);
+    tt_free(self);
+}
+
+struct tt_controller *tt_gc_controller_new(size_t owners_max)
+{
+    struct gc_controller *self = TT_NEW(struct gc_controller);
+    self->base.name = "gc";
+    self->base.needs_all_kinds = true;
+    self->base.reset = reset_gc;
+    self->base.observe = observe_gc;
+    self->base.observe_effect = observe_effect;
+    self->base.plan = plan_gc;
+    self->base.free = free_gc;
+    self->owners_max = owners_max;
+    reset_gc(&self->base);
+    return &self->base;
+}

@@ -1,0 +1,194 @@
+/* Rows are small JSON documents under t/effects/<uid of the object>.<name>: a uid is never used
+ * again, so an effect of an object that is gone cannot be taken for one of its successor. */
+#include "reconciler/engine/effects/effect.h"
+
+#include "base/json.h"
+
+enum { FAILURES_MAX = 5 }; /* that are counted */
+
+static int row_id(struct tt_pass *pass, const struct tt_view *about, const char *name,
+                  struct tt_str *ret_id, struct tt_err *err)
+{
+    struct tt_str uid = tt_view_uid(about);
+    TT_ASSERT(uid.len > 0);
+    char *id = tt_arena_printf(pass->arena, "%.*s.%s", TT_STR_ARG(uid), name);
+    if (id == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the effect %s", name);
+    }
+    *ret_id = tt_str_c(id);
+    return TT_OK;
+}
+
+bool tt_effect_read(struct tt_arena *arena, const struct tt_item *item,
+                    struct tt_effect_row *ret_row)
+{
+    yyjson_doc *doc = NULL;
+    if (item == NULL || item->value.codec != TT_CODEC_JSON ||
+        tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
+        return false;
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    bool is_done = tt_str_eq_c(tt_json_get_str(root, "state"), "done");
+    *ret_row = (struct tt_effect_row){
+        .item = item,
+        .state = is_done ? TT_EFFECT_DONE : TT_EFFECT_OPEN,
+        .token = tt_json_get_str(root, "token"),
+        .class = tt_json_get_str(root, "class"),
+        .controller = tt_json_get_str(root, "controller"),
+        .key = tt_json_get_str(root, "key"),
+        .term = (uint64_t)tt_json_get_i64(root, "term", 0),
+        .is_repeated = yyjson_is_true(yyjson_obj_get(root, "repeated")),
+        .timeout_ms = (uint32_t)tt_json_get_i64(root, "timeoutMs", 0),
+        .failures = (uint32_t)tt_json_get_i64(root, "failures", 0),
+        .request = yyjson_obj_get(root, "request"),
+        .result = yyjson_obj_get(root, "result"),
+        .code = (int)tt_json_get_i64(root, "code", 0),
+        .message = tt_json_get_str(root, "message"),
+        .ended_ms = (uint64_t)tt_json_get_i64(root, "endedMs", 0),
+    };
+    return ret_row->token.len > 0;
+}
+
+void tt_effect_write(const struct tt_effect_row *row, struct tt_str result, struct tt_buf *buf)
+{
+    struct tt_json_writer w;
+    TT_AUTO_BUF struct tt_buf request;
+    tt_buf_init(&request, TT_EFFECT_REQUEST_SIZE_MAX);
+    tt_json_write(&request, row->request);
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "token", row->token);
+    tt_json_c(&w, "state", row->state == TT_EFFECT_DONE ? "done" : "open");
+    tt_json_str(&w, "class", row->class);
+    tt_json_str(&w, "controller", row->controller);
+    tt_json_str(&w, "key", row->key);
+    tt_json_u64(&w, "term", row->term);
+    tt_json_bool(&w, "repeated", row->is_repeated);
+    tt_json_u64(&w, "timeoutMs", row->timeout_ms);
+    tt_json_u64(&w, "failures", row->failures);
+    tt_json_raw(&w, "request", tt_buf_ok(&request) ? tt_buf_view(&request) : TT_STR("null"));
+    if (row->state == TT_EFFECT_DONE) {
+        tt_json_i64(&w, "code", row->code);
+        tt_json_str(&w, "message", row->message);
+        tt_json_u64(&w, "endedMs", row->ended_ms);
+        tt_json_raw(&w, "result", result.len > 0 ? result : TT_STR("null"));
+    }
+    tt_json_object_end(&w);
+}
+
+int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char *name,
+                  struct tt_effect_row *ret_row, struct tt_err *err)
+{
+    struct tt_str id = TT_STR_NONE;
+    const struct tt_item *item = NULL;
+    int r = row_id(pass, about, name, &id, err);
+    if (r == TT_OK) {
+        r = tt_pass_row(pass, TT_STR(TT_EFFECT_TABLE), id, &item, err);
+    }
+    struct tt_effect_row row = {.item = item};
+    if (r == TT_OK && item != NULL && !tt_effect_read(pass->arena, item, &row)) {
+        row = (struct tt_effect_row){.item = item};
+    }
+    *ret_row = row;
+    return r;
+}
+
+/* The request as an immutable value, which is what rows hold. */
+static int freeze(struct tt_pass *pass, yyjson_mut_val *request, yyjson_val **ret,
+                  struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&text, TT_EFFECT_REQUEST_SIZE_MAX);
+    tt_json_mut_write(&text, request);
+    if (!tt_buf_ok(&text)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the request is larger than %d KiB",
+                       TT_EFFECT_REQUEST_SIZE_MAX >> 10);
+    }
+    int r = tt_json_read(pass->arena, tt_buf_view(&text), &doc, err);
+    *ret = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    return r;
+}
+
+int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
+                    const struct tt_effect *effect, struct tt_err *err)
+{
+    struct tt_effect_row was;
+    struct tt_str id = TT_STR_NONE;
+    char token[TT_UUID_TEXT_SIZE];
+    int r = tt_effect_get(pass, about, effect->name, &was, err);
+    TT_ASSERT(r != TT_OK || was.state != TT_EFFECT_OPEN);
+    TT_ASSERT(pass->controller != NULL && pass->key.len > 0);
+    struct tt_effect_row row = {.state = TT_EFFECT_OPEN,
+                                .class = tt_str_c(effect->class),
+                                .controller = tt_str_c(pass->controller),
+                                .key = pass->key,
+                                .term = pass->term,
+                                .timeout_ms = effect->timeout_ms};
+    tt_rng_uuid(&pass->rng, token);
+    row.token = tt_str_c(token);
+    if (r == TT_OK) {
+        r = freeze(pass, effect->request, &row.request, err);
+    }
+    if (was.state == TT_EFFECT_DONE && was.code != TT_OK &&
+        yyjson_equals(was.request, row.request)) {
+        row.failures = was.failures < FAILURES_MAX ? was.failures + 1 : FAILURES_MAX;
+    }
+    if (r == TT_OK) {
+        r = row_id(pass, about, effect->name, &id, err);
+    }
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "effect %s", effect->name);
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    tt_effect_write(&row, TT_STR_NONE, &text);
+    return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
+}
+
+uint64_t tt_effect_pause_ms(const struct tt_effect_row *row, uint64_t first_ms)
+{
+    return first_ms << (row->failures < FAILURES_MAX ? row->failures : FAILURES_MAX);
+}
+
+int tt_effect_forget(struct tt_pass *pass, const struct tt_view *about, const char *name,
+                     struct tt_err *err)
+{
+    struct tt_str id = TT_STR_NONE;
+    int r = row_id(pass, about, name, &id, err);
+    return r != TT_OK ? r : tt_pass_remove_row(pass, TT_STR(TT_EFFECT_TABLE), id, err);
+}
+
+int tt_effect_forget_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf end;
+    TT_AUTO(tt_scan) rows = NULL;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX + 1);
+    tt_buf_init(&end, TT_OBJECT_KEY_SIZE_MAX + 1);
+    int r = tt_key_row(&from, TT_STR(TT_EFFECT_TABLE), uid, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_buf_char(&from, '.');
+    tt_key_prefix_end(tt_buf_view(&from), &end);
+    r = tt_scan_new(pass->version, tt_buf_view(&from), tt_buf_view(&end), 0, &rows, err);
+    const struct tt_item *item;
+    while (r == TT_OK && (item = tt_scan_next(rows)) != NULL) {
+        struct tt_str id = tt_str_skip(item->key, from.len - uid.len - 1);
+        r = tt_pass_remove_row(pass, TT_STR(TT_EFFECT_TABLE), id, err);
+    }
+    return r;
+}
+
+bool tt_effect_about(struct tt_str key, struct tt_str *ret_uid)
+{
+    struct tt_str prefix = TT_STR("t/" TT_EFFECT_TABLE "/");
+    if (!tt_str_starts(key, prefix)) {
+        return false;
+    }
+    struct tt_str id = tt_str_skip(key, prefix.len);
+    ptrdiff_t dot = tt_str_find(id, '.');
+    *ret_uid = dot >= 0 ? tt_str_head(id, (size_t)dot) : id;
+    return true;
+}

@@ -1,0 +1,734 @@
+/* One run per intent:
+ *
+ *   WAITING ──▶ CLAIMING ──▶ CONFIRMING ──▶ RUNNING ──▶ RECORDING ──▶ ENDED
+ *      ▲ └──────────────────────▲  │            │           │  ▲
+ *      └── no answer ──────────────┘            │           ▼  │
+ *                                               │         DELAYED
+ *   any state ── leadership lost, row changed ──┴──────────────▶ ENDED
+ *
+ * An intent is done by who answers for it: its row names a term, and a new leader writes its own
+ * there before it acts. The read that confirms comes right before the call, so that a leader that
+ * was paused, or cut off, finds that it leads no more or that the row is another's. What can still
+ * happen twice is a call that was under way when its leader died; the next one is told to ask the
+ * target first.
+ *
+ * A timer looks at what waits, is overdue or could not be recorded; it runs while there are runs.
+ */
+#include "reconciler/engine/effects/effects.h"
+
+#include <stdatomic.h>
+
+#include "base/intmath.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/sm.h"
+#include "reconciler/engine/effects/lane.h"
+#include "reconciler/engine/effects/preview.h"
+#include "store/txn.h"
+
+enum {
+    RUNS_MAX = 65536, /* intents known here; others are looked up when there is room again */
+    LANE_MAX = 4096,  /* of a class: what is slow, or stands, leaves room for the others */
+    SCAN_EVERY_MS = 1000,
+    SCAN_STEP = 1024, /* rows looked at in one turn of the loop */
+    MAILBOX_MAX = 16384,
+    TICK_MS = 20,
+    ARENA_CHUNK = 16 << 10,
+    ARENA_MAX = 8 << 20,
+    MESSAGE_SIZE_MAX = 2048,
+    CANCEL_MS = 2000, /* how long a cancelled call may take to end before it is logged */
+};
+
+enum run_state { WAITING, CLAIMING, CONFIRMING, RUNNING, RECORDING, DELAYED, ENDED };
+
+struct class_lane {
+    struct tt_effector *effector; /* owned */
+    struct lane turns;            /* of runs */
+    uint64_t next_start_ms;       /* monotonic: no call begins earlier */
+};
+
+struct run {
+    struct tt_list link;          /* effects.runs */
+    struct lane_entry turn;       /* waits in state WAITING, runs from CLAIMING to RUNNING */
+    struct tt_sm sm;              /* enum run_state */
+    struct tt_effects *effects;   /* borrowed */
+    struct class_lane *lane;      /* borrowed; NULL: nobody does this class */
+    struct tt_arena *arena;       /* owned: the row, and what the effector needs; empty: it waits */
+    struct tt_str key;            /* of the row; the map's own, once it has waited */
+    uint64_t mod_revision;        /* of the row as we know it: what claim and result compare */
+    struct tt_effect_row row;     /* in the arena; its item is not used */
+    uint64_t term;                /* ours, when it was offered */
+    bool is_offered_again;        /* the row changed meanwhile: look at it once more at the end */
+    bool is_cancelled;            /* the effector was told to end it */
+    uint64_t deadline_ms;         /* monotonic, of the call */
+    struct tt_effect_call call;   /* the effector's, in state RUNNING */
+    struct tt_msg ended;          /* the effector said done */
+    atomic_bool is_ended;         /* it did, maybe on a thread of its own */
+    int code;                     /* that it said; the loop's once `ended` has come */
+    struct tt_str message;        /* likewise; in the arena */
+    struct tt_buf result;         /* likewise */
+    struct tt_propose_op propose; /* of the claim, then of the result */
+    struct tt_read_op read;       /* that confirms */
+};
+
+struct tt_effects {
+    struct tt_effects_config config;           /* as given */
+    struct tt_loop *loop;                      /* owned */
+    struct class_lane lanes[TT_EFFECTORS_MAX]; /* one per effector, in the config's order */
+    struct tt_list runs;                       /* all that have not ended */
+    struct tt_map *by_key;                     /* owned: key → run */
+    uint64_t term;                             /* 0: not leading */
+    bool is_scan_due;           /* intents may lie in the store that nobody looks after */
+    uint64_t next_scan_ms;      /* monotonic: not before */
+    struct tt_buf scanned;      /* the first key that a look has not reached; empty: none goes on */
+    bool is_stopping;           /* ends when no call is left */
+    struct tt_timer tick;       /* while there are runs */
+    bool is_ticking;            /* tick is started */
+    atomic_size_t running;      /* calls, for others */
+    struct questions questions; /* about what would happen */
+};
+
+/* Whose part it is now. */
+static bool run_is_sane(const struct tt_sm *sm, uint32_t state)
+{
+    const struct run *run = TT_CONTAINER_OF(sm, const struct run, sm);
+    return run->lane == NULL || run->turn.is_running == (state > WAITING && state < RECORDING);
+}
+
+#define TO(state) TT_SM_BIT(state)
+static const struct tt_sm_state run_states[] = {
+    [WAITING] = {"waiting", TO(CLAIMING) | TO(CONFIRMING) | TO(ENDED), false},
+    [CLAIMING] = {"claiming", TO(WAITING) | TO(CONFIRMING) | TO(ENDED), false},
+    [CONFIRMING] = {"confirming", TO(WAITING) | TO(RUNNING) | TO(ENDED), false},
+    [RUNNING] = {"running", TO(RECORDING) | TO(ENDED), false},
+    [RECORDING] = {"recording", TO(DELAYED) | TO(ENDED), false},
+    [DELAYED] = {"delayed", TO(RECORDING) | TO(ENDED), false},
+    [ENDED] = {"ended", 0, true},
+};
+static const struct tt_sm_def run_def = {"effect", run_states, 7, run_is_sane};
+
+static void offer(struct tt_effects *effects, struct tt_str key);
+static void pump(struct tt_effects *effects, struct class_lane *lane);
+static void record(struct run *run);
+
+static uint64_t now_ms(const struct tt_effects *effects)
+{
+    return tt_clock_ms(effects->config.clock);
+}
+
+static bool is_ours(const struct run *run)
+{
+    return run->term == run->effects->term;
+}
+
+/* ---- life of a run ---- */
+
+static void keep_ticking(struct tt_effects *effects)
+{
+    if (!effects->is_ticking && !effects->is_stopping) {
+        effects->is_ticking = true;
+        tt_timer_start(&effects->tick, TICK_MS, TICK_MS);
+    }
+}
+
+/* "ns" of "ns/name"; all of a key without a namespace. */
+static struct tt_str namespace_of(const struct run *run)
+{
+    ptrdiff_t slash = tt_str_find(run->row.key, '/');
+    return slash >= 0 ? tt_str_head(run->row.key, (size_t)slash) : run->row.key;
+}
+
+static void end(struct run *run)
+{
+    struct tt_effects *effects = run->effects;
+    char *key = run->is_offered_again ? tt_str_xdup(run->key) : NULL;
+    if (run->lane != NULL) {
+        lane_quit(&run->turn);
+    }
+    tt_sm_move(&run->sm, ENDED);
+    tt_sm_fini(&run->sm);
+    tt_list_remove(&run->link);
+    (void)tt_map_remove(effects->by_key, run->key); /* it is there */
+    tt_buf_fini(&run->result);
+    tt_arena_free(run->arena);
+    tt_free(run);
+    if (key != NULL) {
+        offer(effects, tt_str_c(key));
+        tt_free(key);
+    }
+}
+
+static struct class_lane *lane_of(struct tt_effects *effects, struct tt_str class)
+{
+    for (size_t i = 0; i < effects->config.effector_count; i++) {
+        if (tt_str_eq_c(class, effects->lanes[i].effector->class)) {
+            return &effects->lanes[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- the row: claims and results ---- */
+
+/* Writes the row as it is in `run` now; `done` hears how that went. */
+static int put_row(struct run *run, void (*done)(struct tt_propose_op *op), struct tt_err *err)
+{
+    struct tt_effects *effects = run->effects;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_VALUE_SIZE_MAX);
+    tt_effect_write(&run->row, tt_buf_view(&run->result), &text);
+    const struct tt_compare compare = {.key = run->key, .mod_revision = run->mod_revision};
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
+                                  .key = run->key,
+                                  .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&text)}};
+    const struct tt_txn txn = {.compares = &compare,
+                               .compare_count = 1,
+                               .ops = &put,
+                               .op_count = 1,
+                               .actor = effects->config.actor,
+                               .verb = TT_STR("effect")};
+    struct tt_bytes *command = NULL;
+    int r = tt_buf_ok(&text) ? tt_txn_encode(&txn, &command, err)
+                             : TT_FAIL(err, TT_ETOOLARGE, "the effect's row is too large");
+    if (r != TT_OK) {
+        return r;
+    }
+    run->propose = (struct tt_propose_op){.command = command,
+                                          .term = run->term,
+                                          .reply = tt_loop_mailbox(effects->loop),
+                                          .done = done,
+                                          .ctx = run};
+    r = effects->config.proposer->propose(effects->config.proposer, &run->propose);
+    return r != TT_OK ? TT_FAIL(err, r, "propose: %s", tt_err_name(r)) : TT_OK;
+}
+
+/* The row is another's now, or so is the leadership: there is nothing left to say here. */
+static bool is_final(int code)
+{
+    return code == TT_ECONFLICT || code == TT_ENOTLEADER || code == TT_ECLOSED;
+}
+
+static void recorded(struct tt_propose_op *op)
+{
+    struct run *run = op->ctx;
+    if (op->code == TT_OK || is_final(op->code) || !is_ours(run)) {
+        end(run);
+        return;
+    }
+    tt_sm_move(&run->sm, DELAYED); /* a full disk, an overdue commit: the next tick tries again */
+}
+
+static void record(struct run *run)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_sm_move(&run->sm, RECORDING);
+    int r = put_row(run, recorded, &err);
+    if (r != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "effects", "a result cannot be written yet", TT_F_STR("name", run->key),
+               TT_F_ERR(&err));
+        tt_sm_move(&run->sm, DELAYED);
+    }
+}
+
+/* ---- the call ---- */
+
+static void call_ended(struct tt_msg *msg)
+{
+    struct run *run = TT_CONTAINER_OF(msg, struct run, ended);
+    struct tt_effects *effects = run->effects;
+    struct class_lane *lane = run->lane;
+    lane_ended(&run->turn);
+    atomic_fetch_sub(&effects->running, 1);
+    run->row.state = TT_EFFECT_DONE;
+    run->row.code = run->code;
+    run->row.message = run->message;
+    if (is_ours(run)) {
+        run->row.ended_ms = tt_clock_wall_ms(effects->config.clock);
+        record(run);
+    } else {
+        end(run);
+    }
+    pump(effects, lane);
+}
+
+static void said(struct tt_effect_call *call, const struct tt_effect_end *how)
+{
+    struct run *run = TT_CONTAINER_OF(call, struct run, call);
+    TT_ASSERT(tt_sm_state(&run->sm) == RUNNING);
+    TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* said once */
+    bool fits = how->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
+    struct tt_str message =
+        fits ? tt_str_head(how->message, MESSAGE_SIZE_MAX) : TT_STR("the answer is too large");
+    char *copy = tt_arena_strndup(run->arena, message.ptr != NULL ? message.ptr : "", message.len);
+    run->code = fits ? how->code : TT_ETOOLARGE;
+    run->message = copy != NULL ? tt_str(copy, message.len) : TT_STR("");
+    if (fits) {
+        tt_buf_str(&run->result, how->result);
+    }
+    run->ended.run = call_ended;
+    int r = tt_mailbox_post_answer(tt_loop_mailbox(run->effects->loop), &run->ended);
+    TT_ASSERT(r == TT_OK); /* the loop stays while a call runs */
+}
+
+static void start(struct run *run)
+{
+    struct tt_effects *effects = run->effects;
+    tt_sm_move(&run->sm, RUNNING);
+    run->deadline_ms = now_ms(effects) + run->row.timeout_ms;
+    run->call.token = run->row.token;
+    run->call.request = run->row.request;
+    run->call.is_repeated = run->row.is_repeated;
+    run->call.arena = run->arena;
+    run->call.config = &effects->config;
+    run->call.key = run->key;
+    run->call.done = said;
+    atomic_fetch_add(&effects->running, 1);
+    tt_loop_mark(effects->loop, run->lane->effector->class);
+    run->lane->effector->start(run->lane->effector, &run->call);
+}
+
+/* ---- may it be done, and by us? ---- */
+
+/* The row as it is now; false: it needs nobody. */
+static bool read_row(struct run *run)
+{
+    TT_AUTO(tt_version) version = tt_store_version(run->effects->config.store);
+    const struct tt_item *item = tt_version_get(version, run->key);
+    run->mod_revision = item != NULL ? item->mod_revision : 0;
+    return tt_effect_read(run->arena, item, &run->row) && run->row.state == TT_EFFECT_OPEN;
+}
+
+/* Thousands may wait and rows be large: only the key is kept, and the row read again. */
+static void wait_for_turn(struct run *run)
+{
+    run->key = tt_map_key(run->effects->by_key, run->key);
+    tt_arena_free(run->arena);
+    run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    lane_wait(&run->turn);
+}
+
+static void give_back(struct run *run)
+{
+    lane_ended(&run->turn);
+    if (is_ours(run)) {
+        wait_for_turn(run);
+        tt_sm_move(&run->sm, WAITING);
+    } else {
+        end(run);
+    }
+}
+
+/* The newest version holds everything that was committed before we asked. */
+static void confirmed(struct tt_read_op *op)
+{
+    struct run *run = op->ctx;
+    struct tt_effects *effects = run->effects;
+    struct tt_cluster_status status;
+    effects->config.cluster->status(effects->config.cluster, &status);
+    bool leads = status.state == TT_STATE_LEADER && status.term == run->term;
+    if (op->code != TT_OK || !is_ours(run) || !leads) {
+        give_back(run);
+        return;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(effects->config.store);
+    const struct tt_item *item = tt_version_get(version, run->key);
+    if (item == NULL || item->mod_revision != run->mod_revision) {
+        end(run);
+        return;
+    }
+    start(run);
+}
+
+static void confirm(struct run *run)
+{
+    struct tt_effects *effects = run->effects;
+    tt_sm_move(&run->sm, CONFIRMING);
+    run->read =
+        (struct tt_read_op){.reply = tt_loop_mailbox(effects->loop), .done = confirmed, .ctx = run};
+    if (effects->config.cluster->read_index(effects->config.cluster, &run->read) != TT_OK) {
+        give_back(run);
+    }
+}
+
+static void claimed(struct tt_propose_op *op)
+{
+    struct run *run = op->ctx;
+    if (op->code == TT_OK && is_ours(run)) {
+        run->mod_revision = op->revision_last;
+        confirm(run);
+    } else if (is_final(op->code) || !is_ours(run)) {
+        end(run);
+    } else {
+        give_back(run); /* it may commit yet: claimed anew, or found to be changed */
+    }
+}
+
+/* An earlier leader may have begun: from now on it is ours, and the effector asks first. */
+static void claim(struct run *run)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_sm_move(&run->sm, CLAIMING);
+    run->row.term = run->term;
+    run->row.is_repeated = true;
+    if (put_row(run, claimed, &err) != TT_OK) {
+        give_back(run);
+    }
+}
+
+static void pump(struct tt_effects *effects, struct class_lane *lane)
+{
+    uint64_t now = now_ms(effects);
+    struct lane_entry *next;
+    while (effects->term != 0 && now >= lane->next_start_ms &&
+           (next = lane_take(&lane->turns)) != NULL) {
+        struct run *run = TT_CONTAINER_OF(next, struct run, turn);
+        if (!read_row(run)) {
+            end(run);
+            continue;
+        }
+        uint64_t pause_ms = 1000 / lane->effector->starts_per_s;
+        /* What might have begun since the last tick may begin now. */
+        lane->next_start_ms =
+            tt_u64_max(lane->next_start_ms, now - tt_u64_min(now, TICK_MS)) + pause_ms;
+        if (run->row.term == run->term) {
+            confirm(run);
+        } else {
+            claim(run);
+        }
+    }
+}
+
+/* Its time is over, or nobody waits for it any more: it is to end soon. */
+static void cancel(struct run *run)
+{
+    if (tt_sm_state(&run->sm) == RUNNING && !atomic_load(&run->is_ended) && !run->is_cancelled) {
+        run->is_cancelled = true;
+        run->deadline_ms = now_ms(run->effects);
+        run->lane->effector->cancel(run->lane->effector, &run->call);
+    }
+}
+
+/* ---- what there is to do ---- */
+
+static struct run *new_run(struct tt_effects *effects, const struct tt_item *item)
+{
+    struct run *run = TT_NEW(struct run);
+    run->effects = effects;
+    run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    run->term = effects->term;
+    tt_buf_init(&run->result, TT_EFFECT_RESULT_SIZE_MAX);
+    char *key = tt_arena_strndup(run->arena, item->key.ptr, item->key.len);
+    run->key = tt_str(key, item->key.len);
+    if (key == NULL || !read_row(run)) {
+        tt_arena_free(run->arena);
+        tt_free(run);
+        return NULL;
+    }
+    return run;
+}
+
+/* Nobody here can do it: told at once, or its object would wait for ever. */
+static void refuse(struct run *run)
+{
+    char *text = tt_arena_printf(run->arena, "this server does no effects of class %.*s",
+                                 TT_STR_ARG(run->row.class));
+    run->row.state = TT_EFFECT_DONE;
+    run->row.code = TT_EINVALID;
+    run->row.message = tt_str_c(text != NULL ? text : "");
+    run->row.ended_ms = tt_clock_wall_ms(run->effects->config.clock);
+    tt_sm_init(&run->sm, &run_def, DELAYED);
+    keep_ticking(run->effects);
+    record(run);
+}
+
+/* Too many at once: it stays in the store, and a tick looks again. */
+static void put_off(struct run *run)
+{
+    run->effects->is_scan_due = true;
+    keep_ticking(run->effects);
+    tt_buf_fini(&run->result);
+    tt_arena_free(run->arena);
+    tt_free(run);
+}
+
+static void offer(struct tt_effects *effects, struct tt_str key)
+{
+    struct run *known = tt_map_get(effects->by_key, key);
+    if (effects->term == 0 || effects->is_stopping) {
+        return;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(effects->config.store);
+    const struct tt_item *item = tt_version_get(version, key);
+    if (known != NULL) {
+        known->is_offered_again = true;
+        if (item == NULL) {
+            cancel(known);
+        }
+        return;
+    }
+    struct run *run = item != NULL ? new_run(effects, item) : NULL;
+    if (run == NULL) {
+        return;
+    }
+    run->lane = lane_of(effects, run->row.class);
+    if (tt_map_count(effects->by_key) == RUNS_MAX ||
+        (run->lane != NULL && !lane_join(&run->lane->turns, &run->turn, namespace_of(run)))) {
+        put_off(run);
+        return;
+    }
+    int r = tt_map_set(effects->by_key, run->key, run, NULL);
+    TT_ASSERT(r == TT_OK); /* there is room */
+    tt_list_push_back(&effects->runs, &run->link);
+    if (run->lane == NULL) {
+        refuse(run);
+        return;
+    }
+    wait_for_turn(run);
+    tt_sm_init(&run->sm, &run_def, WAITING);
+    keep_ticking(effects);
+    pump(effects, run->lane);
+}
+
+/* A step of a look at all rows, which goes on later where it was when there is no room for more. */
+static void scan(struct tt_effects *effects)
+{
+    TT_AUTO(tt_version) version = tt_store_version(effects->config.store);
+    TT_AUTO(tt_scan) rows = NULL;
+    if (effects->scanned.len == 0) {
+        effects->is_scan_due = false; /* who is put off from here on asks for another look */
+        tt_buf_c(&effects->scanned, "t/" TT_EFFECT_TABLE "/");
+    }
+    int r = tt_scan_new(version, tt_buf_view(&effects->scanned), TT_STR("t/" TT_EFFECT_TABLE "0"),
+                        0, &rows, NULL);
+    TT_ASSERT(r == TT_OK); /* the version's own revision is always there */
+    tt_loop_mark(effects->loop, "effects: look for open ones");
+    for (size_t i = 0; i < SCAN_STEP && tt_map_count(effects->by_key) < RUNS_MAX; i++) {
+        const struct tt_item *item = tt_scan_next(rows);
+        tt_buf_reset(&effects->scanned);
+        if (item == NULL) {
+            return;
+        }
+        tt_buf_str(&effects->scanned, item->key);
+        tt_buf_char(&effects->scanned, '\0'); /* the smallest key behind it */
+        offer(effects, item->key);
+    }
+}
+
+/* ---- time ---- */
+
+static void look_after(struct run *run, uint64_t now)
+{
+    uint32_t state = tt_sm_state(&run->sm);
+    bool is_called = state == RUNNING && !atomic_load(&run->is_ended);
+    if (is_called && now >= run->deadline_ms && !run->is_cancelled) {
+        cancel(run);
+    } else if (is_called && run->is_cancelled && now > run->deadline_ms + CANCEL_MS) {
+        run->deadline_ms = now; /* said once in a while */
+        TT_LOG(TT_LOG_WARN, "effects", "a cancelled call does not end",
+               TT_F_C("class", run->lane->effector->class), TT_F_STR("name", run->key));
+    } else if (state == DELAYED) {
+        record(run);
+    }
+}
+
+static void maybe_close(struct tt_effects *effects);
+
+static void on_tick(struct tt_timer *timer)
+{
+    struct tt_effects *effects = TT_CONTAINER_OF(timer, struct tt_effects, tick);
+    uint64_t now = now_ms(effects);
+    struct tt_list *next;
+    for (struct tt_list *at = effects->runs.next; at != &effects->runs; at = next) {
+        next = at->next;
+        look_after(TT_CONTAINER_OF(at, struct run, link), now);
+    }
+    for (size_t i = 0; i < effects->config.effector_count; i++) {
+        pump(effects, &effects->lanes[i]);
+    }
+    if (effects->scanned.len > 0 || (effects->is_scan_due && now >= effects->next_scan_ms &&
+                                     tt_map_count(effects->by_key) <= RUNS_MAX / 2)) {
+        effects->next_scan_ms = now + SCAN_EVERY_MS;
+        scan(effects);
+    }
+    bool is_looking = effects->is_scan_due || effects->scanned.len > 0;
+    if (tt_list_empty(&effects->runs) && !is_looking && !effects->is_stopping) {
+        tt_timer_stop(&effects->tick);
+        effects->is_ticking = false;
+    }
+    maybe_close(effects);
+}
+
+/* ---- leadership ---- */
+
+/* What waits is somebody else's now; what runs ends soon, and says so. */
+static void let_go(struct tt_effects *effects)
+{
+    struct tt_list *next;
+    for (struct tt_list *at = effects->runs.next; at != &effects->runs; at = next) {
+        next = at->next;
+        struct run *run = TT_CONTAINER_OF(at, struct run, link);
+        uint32_t state = tt_sm_state(&run->sm);
+        run->is_offered_again = false;
+        if (state == WAITING || state == DELAYED) {
+            end(run);
+        } else {
+            cancel(run);
+        }
+    }
+}
+
+struct lead_msg {
+    struct tt_msg msg;          /* runs on_lead, which frees it */
+    struct tt_effects *effects; /* borrowed */
+    uint64_t term;              /* 0: lost */
+};
+
+static void on_lead(struct tt_msg *msg)
+{
+    struct lead_msg *lead = TT_CONTAINER_OF(msg, struct lead_msg, msg);
+    struct tt_effects *effects = lead->effects;
+    effects->term = lead->term;
+    tt_free(lead);
+    let_go(effects);
+    tt_buf_reset(&effects->scanned);
+    effects->is_scan_due = effects->term != 0;
+    keep_ticking(effects);
+}
+
+void tt_effects_lead(struct tt_effects *effects, uint64_t term)
+{
+    struct lead_msg *lead = TT_NEW(struct lead_msg);
+    lead->msg.run = on_lead;
+    lead->effects = effects;
+    lead->term = term;
+    if (tt_mailbox_post_answer(tt_loop_mailbox(effects->loop), &lead->msg) != TT_OK) {
+        tt_free(lead); /* it stops */
+    }
+}
+
+struct offer_msg {
+    struct tt_msg msg;          /* runs on_offer, which frees it */
+    struct tt_effects *effects; /* borrowed */
+    size_t key_size;            /* bytes */
+    char key[];                 /* of the row, without a NUL */
+};
+
+static void on_offer(struct tt_msg *msg)
+{
+    struct offer_msg *offered = TT_CONTAINER_OF(msg, struct offer_msg, msg);
+    offer(offered->effects, tt_str(offered->key, offered->key_size));
+    tt_free(offered);
+}
+
+void tt_effects_offer(struct tt_effects *effects, struct tt_str key)
+{
+    struct offer_msg *offered = tt_xmalloc(sizeof *offered + key.len);
+    offered->msg.run = on_offer;
+    offered->effects = effects;
+    offered->key_size = key.len;
+    memcpy(offered->key, key.ptr, key.len);
+    if (tt_mailbox_post_answer(tt_loop_mailbox(effects->loop), &offered->msg) != TT_OK) {
+        tt_free(offered); /* it stops */
+    }
+}
+
+void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end)
+{
+    call->done(call, end);
+}
+
+struct tt_forecaster *tt_effects_forecaster(struct tt_effects *effects)
+{
+    return &effects->questions.forecaster;
+}
+
+size_t tt_effects_running(const struct tt_effects *effects)
+{
+    return atomic_load(&effects->running);
+}
+
+/* ---- life ---- */
+
+static void loop_started(void *ctx)
+{
+    struct tt_effects *effects = ctx;
+    tt_timer_init(&effects->tick, effects->loop, on_tick);
+    questions_open(&effects->questions);
+    for (size_t i = 0; i < effects->config.effector_count; i++) {
+        effects->lanes[i].effector->open(effects->lanes[i].effector, effects->loop);
+    }
+}
+
+/* Calls end first: what they hold may keep the loop alive. */
+static void maybe_close(struct tt_effects *effects)
+{
+    if (!effects->is_stopping || atomic_load(&effects->running) > 0 || !effects->is_ticking ||
+        !questions_are_done(&effects->questions)) {
+        return;
+    }
+    effects->is_ticking = false;
+    tt_timer_close(&effects->tick, NULL);
+    questions_close(&effects->questions);
+    for (size_t i = 0; i < effects->config.effector_count; i++) {
+        effects->lanes[i].effector->close(effects->lanes[i].effector);
+    }
+}
+
+static void loop_stopping(void *ctx)
+{
+    struct tt_effects *effects = ctx;
+    effects->term = 0;
+    let_go(effects);
+    keep_ticking(effects);
+    effects->is_stopping = true;
+    questions_stop(&effects->questions);
+    maybe_close(effects);
+}
+
+int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **ret_effects,
+                   struct tt_err *err)
+{
+    struct tt_effects *effects = TT_NEW(struct tt_effects);
+    TT_ASSERT(config->effector_count <= TT_EFFECTORS_MAX);
+    effects->config = *config;
+    effects->by_key = tt_map_new(RUNS_MAX, NULL);
+    tt_buf_init(&effects->scanned, TT_KEY_SIZE_MAX + 1);
+    tt_list_init(&effects->runs);
+    for (size_t i = 0; i < config->effector_count; i++) {
+        effects->lanes[i].effector = config->effectors[i];
+        const struct tt_effector *effector = config->effectors[i];
+        lane_init(&effects->lanes[i].turns, LANE_MAX, effector->running_max, effector->share_max);
+    }
+    const struct tt_loop_config loop = {.name = config->name,
+                                        .mailbox_max = MAILBOX_MAX,
+                                        .on_start = loop_started,
+                                        .on_stop = loop_stopping,
+                                        .ctx = effects};
+    effects->loop = tt_loop_new(&loop, err);
+    questions_init(&effects->questions, &effects->config, effects->loop);
+    int r = effects->loop == NULL ? TT_EINTERNAL : tt_loop_start(effects->loop, err);
+    if (r != TT_OK) {
+        tt_effects_free(effects);
+        return TT_WRAP(err, r, "start the effects' thread");
+    }
+    *ret_effects = effects;
+    return TT_OK;
+}
+
+void tt_effects_free(struct tt_effects *effects)
+{
+    if (effects == NULL) {
+        return;
+    }
+    tt_loop_free(effects->loop);
+    TT_ASSERT(tt_list_empty(&effects->runs));
+    for (size_t i = 0; i < effects->config.effector_count; i++) {
+        effects->lanes[i].effector->free(effects->lanes[i].effector);
+        lane_fini(&effects->lanes[i].turns);
+    }
+    tt_map_free(effects->by_key);
+    tt_buf_fini(&effects->scanned);
+    tt_free(effects);
+}

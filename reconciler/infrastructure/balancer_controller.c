@@ -1,0 +1,646 @@
+/* LoadBalancer: keeps the servers of a HAProxy's backend section, or of a target group of AWS, as
+ * LoadBalancerBackends want them. AWS is told the same and answers the same.
+ *
+ *   effect "watch"   stands all the time; ends with news of the section, and is begun again
+ *   effect "write"   orders, where what is wanted is not what was seen last
+ *
+ * A backend gets a finalizer before its server is added, and loses it when the section does not
+ * have the server any more: until then it gets no new requests, and its connections end by
+ * themselves or after drainSeconds. So nothing stays behind in the HAProxy, and a server that a
+ * restart of it has lost is put back. Servers are called NAMESPACE.NAME there; others are left
+ * alone.
+ *
+ * What was seen lies in the watch: in its result, or while it stands in its request. A write is
+ * followed by news; where none come, it was refused, and is tried again after REPEAT_MS.
+ *
+ * Failure: what the HAProxy says stands in the conditions Ready. While it does not answer nobody
+ * knows how its servers are: theirs are Unknown. */
+#include <arpa/inet.h>
+
+#include "lib/json/build.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/infrastructure/balancer_decide.h"
+#include "reconciler/infrastructure/infrastructure.h"
+
+enum {
+    WATCH_MS = 60000,
+    WRITE_MS = 5000,
+    RETRY_MS = 1000, /* after a watch that failed; longer, the longer there is no answer */
+    RETRY_MS_MAX = 5000,
+    AWS_WRITE_MS = 60000,    /* an order after the other */
+    REPEAT_MS = 1000,        /* of a write without effect */
+    AWS_REPEAT_MS = 3000,    /* which is looked for less often */
+    REFUSED_MS = 3000,       /* the same, if the HAProxy has complained */
+    ORDERS_SIZE_MAX = 12000, /* of a write, about: HAProxy reads 16 KiB as one line */
+    ORDER_SIZE = 400,        /* of one, without the names that it repeats */
+    ORDER_NAMES = 4,         /* how often that is */
+    ADDRESS_TEXT_SIZE = 64,
+    ABANDONED_MS = 300000, /* a deleted balancer that is silent holds nobody for longer */
+};
+#define GROUP     "infra.tutti.dev"
+#define FINALIZER "infra.tutti.dev/loadbalancer"
+#define WATCH     "watch"
+#define WRITE     "write"
+#define TURN      "status.repairTime"
+
+struct balancer_plan {
+    struct tt_pass *pass;       /* borrowed */
+    struct tt_view view;        /* the LoadBalancer; its item is NULL when there is none */
+    struct tt_object object;    /* its copy, for status and finalizers */
+    struct tt_effect_row watch; /* the newest */
+    struct tt_effect_row write; /* the newest */
+    yyjson_val *seen;           /* the section as it was seen last; NULL: nobody knows */
+    uint64_t seen_ms;           /* when it was seen last, known or not; 0: never */
+    yyjson_mut_val *orders;     /* what is to be done about it */
+    size_t order_size;          /* of them, about */
+    size_t mended;              /* servers that are being put back, and others wait for them */
+    size_t attached;            /* backends whose servers are, or may be, in the section */
+};
+/* One of its backends. */
+struct server {
+    const struct tt_view *view;   /* the LoadBalancerBackend */
+    struct tt_str name;           /* in the section */
+    struct tt_str address;        /* where it should be there; may be empty */
+    yyjson_val *there;            /* as it was seen; NULL: it was not */
+    bool is_allowed;              /* its namespace may use the balancer */
+    bool is_attached;             /* it has our finalizer */
+    bool is_waiting;              /* others are put back before it */
+    struct balancer_situation is; /* see there */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for what is told of a load balancer");
+}
+
+/* Milliseconds until `at_ms` of the wall clock; 0: it is over. */
+static uint64_t left_ms(const struct balancer_plan *plan, uint64_t at_ms)
+{
+    return at_ms > plan->pass->now_ms ? at_ms - plan->pass->now_ms : 0;
+}
+
+/* ---- one server ---- */
+
+static bool is_allowed(const struct balancer_plan *plan, struct tt_str ns)
+{
+    size_t i, count;
+    yyjson_val *item;
+    yyjson_arr_foreach(tt_json_get(plan->view.root, "spec.namespaces"), i, count, item)
+    {
+        if (tt_str_eq_c(tt_json_str_of(item), "*") || tt_str_eq(tt_json_str_of(item), ns)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static yyjson_val *find_server(const struct balancer_plan *plan, struct tt_str name)
+{
+    size_t i, count;
+    yyjson_val *item;
+    yyjson_arr_foreach(yyjson_obj_get(plan->seen, "servers"), i, count, item)
+    {
+        if (tt_str_eq(tt_json_get_str(item, "name"), name)) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+/* Where it should be, as the section writes that; empty: it has no address to compare. */
+static struct tt_str address_of(const struct balancer_plan *plan, const struct tt_view *view)
+{
+    struct tt_str ip = tt_view_str(view, "spec.address");
+    char text[ADDRESS_TEXT_SIZE];
+    unsigned char binary[16];
+    bool is_v6 = tt_str_find(ip, ':') >= 0;
+    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(ip)); /* the schema bounds it */
+    int family = is_v6 ? AF_INET6 : AF_INET;
+    if (inet_pton(family, text, binary) != 1 ||
+        inet_ntop(family, binary, text, sizeof text) == NULL) {
+        return TT_STR("");
+    }
+    const char *full = tt_arena_printf(plan->pass->arena, is_v6 ? "[%s]:%lld" : "%s:%lld", text,
+                                       (long long)tt_view_i64(view, "spec.port", 0));
+    return full != NULL ? tt_str_c(full) : TT_STR("");
+}
+
+/* When its connections have had their time; 0: they end by themselves. */
+static uint64_t end_ms(const struct server *server)
+{
+    uint64_t since_ms = 0;
+    (void)tt_time_parse(tt_view_str(server->view, "metadata.deletionTimestamp"), &since_ms);
+    int64_t drain_s = tt_view_i64(server->view, "spec.drainSeconds", 0);
+    return since_ms > 0 ? since_ms + (uint64_t)drain_s * 1000 : 0;
+}
+
+static bool is_at(const struct server *server)
+{
+    return server->address.len == 0 ||
+           tt_str_eq(server->address, tt_json_get_str(server->there, "address"));
+}
+
+static bool has_weight(const struct server *server)
+{
+    return tt_json_get_i64(server->there, "weight", 0) ==
+           tt_view_i64(server->view, "spec.weight", 0);
+}
+
+/* A HAProxy that was started anew has lost its servers, which is nobody's wish: they are added
+ * again as if they were new. */
+static yyjson_val *start_of(const struct balancer_plan *plan)
+{
+    return yyjson_obj_get(plan->seen, "started");
+}
+
+static void judge(struct balancer_plan *plan, struct server *server)
+{
+    yyjson_val *there = server->there;
+    bool is_leaving = tt_view_is_deleting(server->view) || !server->is_allowed;
+    uint64_t late_ms = is_leaving ? end_ms(server) : 0;
+    server->is = (struct balancer_situation){
+        .is_leaving = is_leaving,
+        .is_late = late_ms > 0 && left_ms(plan, late_ms) == 0,
+        .is_there = there != NULL,
+        .is_changed = there != NULL && !(is_at(server) && has_weight(server)),
+        .is_out = tt_str_eq_c(tt_json_get_str(there, "state"), "Out"),
+        .is_busy = yyjson_is_true(yyjson_obj_get(there, "busy")),
+        .is_applied = tt_drift_is_applied(plan->pass, server->view, start_of(plan)),
+        .drift = tt_drift_policy_of(server->view->root)};
+    if (server->is.is_there && late_ms > 0 && !server->is.is_late) {
+        tt_pass_recheck_in(plan->pass, left_ms(plan, late_ms));
+    }
+}
+
+/* Into the next write, if there is room; what is left out follows when that has had its effect. */
+static int order(struct balancer_plan *plan, const struct server *server, struct tt_err *err)
+{
+    const char *what = balancer_order(balancer_decide(&server->is));
+    const struct tt_view *view = server->view;
+    size_t names = server->name.len + tt_view_str(&plan->view, "spec.section").len;
+    size_t size = ORDER_SIZE + ORDER_NAMES * names;
+    if (what == NULL || plan->order_size + size > ORDERS_SIZE_MAX || server->is_waiting) {
+        return TT_OK;
+    }
+    yyjson_mut_val *one = TT_JSON_BUILD(
+        plan->object.doc, "{do: %, name: %, ip: %, port: %, weight: %, check: %?}", TT_IN(what),
+        TT_IN(server->name), TT_IN(tt_view_str(view, "spec.address")),
+        TT_IN(tt_view_i64(view, "spec.port", 0)), TT_IN(tt_view_i64(view, "spec.weight", 0)),
+        TT_IN(tt_json_get(plan->view.root, "spec.check")));
+    plan->order_size += size;
+    return yyjson_mut_arr_append(plan->orders, one) ? TT_OK : no_room(err);
+}
+
+/* What the HAProxy said when it was last told something about this server. */
+static struct tt_str complaint_of(const struct balancer_plan *plan, const struct server *server)
+{
+    size_t i, count;
+    yyjson_val *one;
+    yyjson_arr_foreach(yyjson_obj_get(plan->write.request, "orders"), i, count, one)
+    {
+        if (tt_str_eq(tt_json_get_str(one, "name"), server->name)) {
+            return tt_json_get_str(plan->write.result, "complaint");
+        }
+    }
+    return TT_STR_NONE;
+}
+
+static struct tt_str what_happened(const struct server *server)
+{
+    return !server->is.is_there ? TT_STR("somebody has removed it from the load balancer")
+           : server->is.is_out  ? TT_STR("somebody has taken it out of the load balancer")
+                                : TT_STR("somebody has changed it in the load balancer");
+}
+
+static struct tt_condition condition_of(const struct balancer_plan *plan,
+                                        const struct server *server)
+{
+    struct tt_str state = tt_json_get_str(server->there, "state");
+    struct tt_str complaint = complaint_of(plan, server);
+    if (plan->view.item == NULL) {
+        return (struct tt_condition){"Ready", "False", "NoLoadBalancer",
+                                     TT_STR("there is no LoadBalancer of that name")};
+    }
+    if (!server->is_allowed) {
+        return (struct tt_condition){
+            "Ready", "False", "NotAllowed",
+            TT_STR("the load balancer is not for this namespace: see its spec.namespaces")};
+    }
+    if (plan->seen == NULL) {
+        return (struct tt_condition){"Ready", "Unknown", "NoAnswer",
+                                     TT_STR("the load balancer does not answer")};
+    }
+    if (server->is.is_leaving) {
+        return (struct tt_condition){"Ready", "False", "Leaving",
+                                     TT_STR("it gets no new requests; its connections end")};
+    }
+    if (balancer_judge(&server->is) == TT_DRIFT_TELL) {
+        return (struct tt_condition){"Ready", "False", "Drifted", what_happened(server)};
+    }
+    if (balancer_judge(&server->is) == TT_DRIFT_LEAVE &&
+        (!server->is.is_there || server->is.is_out)) {
+        return (struct tt_condition){"Ready", "False", "Out", what_happened(server)};
+    }
+    if (server->there == NULL) {
+        return complaint.len > 0 ? (struct tt_condition){"Ready", "False", "Refused", complaint}
+                                 : (struct tt_condition){"Ready", "False", "Joining",
+                                                         TT_STR("it is being added")};
+    }
+    if (tt_str_eq_c(state, "Up")) {
+        return (struct tt_condition){"Ready", "True", "Up", TT_STR("it gets requests")};
+    }
+    return tt_str_eq_c(state, "Down")
+               ? (struct tt_condition){"Ready", "False", "Down",
+                                       tt_json_get_str(server->there, "check")}
+               : (struct tt_condition){"Ready", "False", "Starting",
+                                       TT_STR("its checks have yet to succeed")};
+}
+
+static bool list_differences(const struct balancer_plan *plan, const struct server *server,
+                             struct tt_drift *drift)
+{
+    struct tt_str address = tt_json_get_str(server->there, "address");
+    yyjson_val *weight = tt_json_get(server->view->root, "spec.weight");
+    yyjson_val *is_weight = yyjson_obj_get(server->there, "weight");
+    if (!server->is.is_there) {
+        return tt_drift_add(drift, TT_STR("server"), server->name, TT_STR(""));
+    }
+    return (!server->is.is_out ||
+            tt_drift_add(drift, TT_STR("state"), TT_STR("gets requests"), TT_STR("taken out"))) &&
+           (is_at(server) || tt_drift_add(drift, TT_STR("address"), server->address, address)) &&
+           (has_weight(server) ||
+            tt_drift_add(drift, TT_STR("weight"), tt_drift_text(plan->pass, weight),
+                         tt_drift_text(plan->pass, is_weight)));
+}
+
+/* It is put back, unless many others are. One that cannot be put back is tried again and again, but
+ * keeps others waiting for some minutes only. */
+static bool take_turn(struct balancer_plan *plan, struct server *server, struct tt_object *object)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    if (tt_view_str(server->view, TURN).len > 0) {
+        return true;
+    }
+    server->is_waiting = plan->mended >= TT_DRIFT_LIMIT;
+    if (server->is_waiting) {
+        return true;
+    }
+    plan->mended++;
+    tt_pass_note(plan->pass, server->view, TT_NOTE_NORMAL, "Repaired", "%.*s: it is put back",
+                 TT_STR_ARG(what_happened(server)));
+    return tt_json_set_str(object->doc, object->root, TURN,
+                           tt_str(text, tt_time_format(plan->pass->now_ms, text)));
+}
+
+/* What others have changed since the section had it as wanted. While it is silent nobody knows. */
+static bool tell_drift(struct balancer_plan *plan, struct server *server, struct tt_object *object)
+{
+    struct tt_drift drift = {.doc = object->doc};
+    enum tt_drift_action action = balancer_judge(&server->is);
+    bool is_drift = action != TT_DRIFT_NOTHING && action != TT_DRIFT_APPLY;
+    if (plan->view.item == NULL || server->is.is_leaving) {
+        tt_drift_forget_applied(object); /* it may join anew */
+    } else if (plan->seen == NULL) {
+        return true;
+    } else if (action == TT_DRIFT_NOTHING &&
+               !tt_drift_note_applied(plan->pass, server->view, object, start_of(plan))) {
+        return false;
+    }
+    return (!is_drift || list_differences(plan, server, &drift)) &&
+           (action != TT_DRIFT_MEND || take_turn(plan, server, object)) &&
+           tt_drift_write(plan->pass, server->view, object, &drift);
+}
+
+static int tell_server(struct balancer_plan *plan, struct server *server, struct tt_object *object,
+                       struct tt_err *err)
+{
+    const struct tt_condition ready = condition_of(plan, server);
+    int64_t generation = tt_view_i64(server->view, "metadata.generation", 0);
+    if (!tell_drift(plan, server, object) ||
+        !tt_pass_tell(plan->pass, server->view, object, &ready) ||
+        !tt_json_set(object->doc, object->root, "status.observedGeneration",
+                     yyjson_mut_sint(object->doc, generation))) {
+        return no_room(err);
+    }
+    return tt_pass_update(plan->pass, server->view, object, TT_PART_STATUS, err);
+}
+
+/* The LoadBalancer was deleted, and its HAProxy has been silent for long: it has gone as well. */
+static bool is_abandoned(const struct balancer_plan *plan)
+{
+    uint64_t since_ms = 0;
+    return plan->seen == NULL && plan->watch.state == TT_EFFECT_DONE &&
+           tt_time_parse(tt_view_str(&plan->view, "metadata.deletionTimestamp"), &since_ms) &&
+           left_ms(plan, since_ms + ABANDONED_MS) == 0 &&
+           left_ms(plan, plan->seen_ms + ABANDONED_MS) == 0;
+}
+
+/* The finalizer comes before the server is added, which a HAProxy that does not answer cannot be
+ * told, and goes when it is gone, or nobody can tell any more where it was. */
+static int keep_server(struct balancer_plan *plan, struct server *server, struct tt_err *err)
+{
+    struct tt_object object;
+    bool is_gone = plan->view.item == NULL || is_abandoned(plan) ||
+                   (plan->seen != NULL && !server->is.is_there);
+    int r = tt_pass_edit(plan->pass, server->view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    server->is_attached = tt_object_has_finalizer(&object, TT_STR(FINALIZER));
+    if (server->is.is_leaving && server->is_attached && is_gone) {
+        bool is_removed;
+        tt_object_remove_finalizer(&object, TT_STR(FINALIZER), &is_removed);
+        return tt_pass_update(plan->pass, server->view, &object, TT_PART_MAIN, err);
+    }
+    if (!server->is.is_leaving && !server->is_attached && plan->seen != NULL) {
+        plan->attached++;
+        return tt_object_add_finalizer(&object, TT_STR(FINALIZER))
+                   ? tt_pass_update(plan->pass, server->view, &object, TT_PART_MAIN, err)
+                   : no_room(err); /* the change wakes this key */
+    }
+    plan->attached += server->is_attached;
+    r = tell_server(plan, server, &object, err);
+    return r == TT_OK && plan->seen != NULL && server->is_attached ? order(plan, server, err) : r;
+}
+
+static int see_server(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct balancer_plan *plan = ctx;
+    struct server server = {.view = view};
+    if (!tt_str_eq(tt_view_str(view, "spec.loadBalancer"), plan->view.ref.name)) {
+        return TT_OK;
+    }
+    const char *name = tt_arena_printf(plan->pass->arena, "%.*s.%.*s", TT_STR_ARG(view->ref.ns),
+                                       TT_STR_ARG(view->ref.name));
+    if (name == NULL) {
+        return no_room(err);
+    }
+    server.name = tt_str_c(name);
+    server.there = find_server(plan, server.name);
+    server.address = address_of(plan, view);
+    server.is_allowed = is_allowed(plan, view->ref.ns);
+    judge(plan, &server);
+    return keep_server(plan, &server, err);
+}
+
+static int see_turn(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct balancer_plan *plan = ctx;
+    (void)err;
+    plan->mended += tt_str_eq(tt_view_str(view, "spec.loadBalancer"), plan->view.ref.name) &&
+                    tt_drift_has_turn(view, plan->pass->now_ms);
+    return TT_OK;
+}
+
+static int see_servers(struct balancer_plan *plan, struct tt_err *err)
+{
+    const struct tt_object_ref all = {.group = TT_STR(GROUP),
+                                      .resource = TT_STR("loadbalancerbackends")};
+    const char *pair = tt_arena_printf(plan->pass->arena, "\"loadBalancer\":\"%.*s\"",
+                                       TT_STR_ARG(plan->view.ref.name));
+    const struct tt_pass_search search = {
+        .prefix = &all, .needle = tt_str_c(pair), .each = see_server, .ctx = plan};
+    const struct tt_pass_search turns = {
+        .prefix = &all, .needle = TT_STR("\"repairTime\":"), .each = see_turn, .ctx = plan};
+    int r = pair != NULL ? tt_pass_search(plan->pass, &turns, err) : no_room(err);
+    return r == TT_OK ? tt_pass_search(plan->pass, &search, err) : r;
+}
+
+/* ---- effects ---- */
+
+/* Whom the request is for. */
+static bool address_request(const struct balancer_plan *plan, const char *name,
+                            yyjson_mut_val *request)
+{
+    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec"), *aws = yyjson_obj_get(spec, "aws");
+    yyjson_mut_doc *doc = plan->object.doc;
+    const char *chain = tt_arena_printf(plan->pass->arena, "%s targets", name);
+    if (aws == NULL) {
+        return tt_json_put(doc, request, TT_STR("server"),
+                           yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "server"))) &&
+               tt_json_put(doc, request, TT_STR("section"),
+                           yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "section")));
+    }
+    return chain != NULL && tt_json_set_str(doc, request, "do", tt_str_c(chain)) &&
+           tt_json_set_str(doc, request, "region", tt_json_get_str(aws, "region")) &&
+           tt_json_set_str(doc, request, "targetGroupArn",
+                           tt_json_get_str(aws, "targetGroupArn")) &&
+           tt_json_set_str(doc, request, "secret.namespace",
+                           tt_json_get_str(aws, "credentialsSecretRef.namespace")) &&
+           tt_json_set_str(doc, request, "secret.name",
+                           tt_json_get_str(aws, "credentialsSecretRef.name"));
+}
+
+static bool is_aws(const struct balancer_plan *plan)
+{
+    return tt_json_get(plan->view.root, "spec.aws") != NULL;
+}
+
+/* Watches stand all the time: they have room of their own, or enough of them would leave none for
+ * anything else. */
+static const char *class_of(const struct balancer_plan *plan, const char *name)
+{
+    bool is_watch = strcmp(name, WATCH) == 0;
+    return is_aws(plan) ? (is_watch ? "aws-watch" : "aws")
+                        : (is_watch ? "haproxy-watch" : "haproxy");
+}
+
+static int begin(struct balancer_plan *plan, const char *name, uint32_t timeout_ms,
+                 yyjson_mut_val *request, struct tt_err *err)
+{
+    const struct tt_effect effect = {
+        .name = name, .class = class_of(plan, name), .request = request, .timeout_ms = timeout_ms};
+    if (request == NULL || !address_request(plan, name, request)) {
+        return no_room(err);
+    }
+    return tt_effect_begin(plan->pass, &plan->view, &effect, err);
+}
+
+/* Unless the last write is out, or may yet show its effect. */
+static int write(struct balancer_plan *plan, struct tt_err *err)
+{
+    bool is_refused = tt_json_get_str(plan->write.result, "complaint").len > 0;
+    uint64_t again_ms = plan->write.ended_ms + (is_refused     ? REFUSED_MS
+                                                : is_aws(plan) ? AWS_REPEAT_MS
+                                                               : REPEAT_MS);
+    if (yyjson_mut_arr_size(plan->orders) == 0 || plan->write.state == TT_EFFECT_OPEN) {
+        return TT_OK;
+    }
+    if (plan->write.state == TT_EFFECT_DONE && plan->seen_ms <= plan->write.ended_ms &&
+        left_ms(plan, again_ms) > 0) {
+        tt_pass_recheck_in(plan->pass, left_ms(plan, again_ms));
+        return TT_OK;
+    }
+    yyjson_mut_val *request =
+        TT_JSON_BUILD(plan->object.doc, "{do: %, orders: %}", TT_IN("write"), TT_IN(plan->orders));
+    return begin(plan, WRITE, is_aws(plan) ? AWS_WRITE_MS : WRITE_MS, request, err);
+}
+
+/* A HAProxy that is gone for good costs a look every RETRY_MS_MAX. */
+static uint64_t retry_ms(const struct balancer_plan *plan)
+{
+    uint64_t since_ms, now = plan->pass->now_ms;
+    bool is_ready = tt_view_condition_true(&plan->view, "Ready", &since_ms);
+    uint64_t silent_ms = is_ready || since_ms > now ? 0 : (now - since_ms) / 4;
+    return silent_ms < RETRY_MS ? RETRY_MS : silent_ms < RETRY_MS_MAX ? silent_ms : RETRY_MS_MAX;
+}
+
+/* Begun again whenever it has ended; after a failure, in a moment. */
+static int watch(struct balancer_plan *plan, struct tt_err *err)
+{
+    uint64_t again_ms = plan->watch.code != TT_OK ? plan->watch.ended_ms + retry_ms(plan) : 0;
+    if (plan->watch.state == TT_EFFECT_OPEN) {
+        return TT_OK; /* its end wakes this key */
+    }
+    if (plan->watch.state == TT_EFFECT_DONE && left_ms(plan, again_ms) > 0) {
+        tt_pass_recheck_in(plan->pass, left_ms(plan, again_ms));
+        return TT_OK;
+    }
+    yyjson_mut_val *request =
+        TT_JSON_BUILD(plan->object.doc, "{do: %, seen: %?, seenMs: %}", TT_IN("watch"),
+                      TT_IN(plan->seen), TT_IN((int64_t)plan->seen_ms));
+    return begin(plan, WATCH, WATCH_MS, request, err);
+}
+
+static void read_watch(struct balancer_plan *plan)
+{
+    const struct tt_effect_row *row = &plan->watch;
+    plan->seen_ms = (uint64_t)tt_json_get_i64(row->request, "seenMs", 0);
+    if (row->state == TT_EFFECT_DONE && row->code == TT_OK) {
+        plan->seen = row->result;
+        plan->seen_ms = row->ended_ms;
+    } else if (row->state == TT_EFFECT_OPEN) {
+        plan->seen = yyjson_obj_get(row->request, "seen");
+    }
+}
+
+/* ---- the balancer ---- */
+
+static struct tt_condition balancer_condition(const struct balancer_plan *plan)
+{
+    if (tt_view_is_deleting(&plan->view)) {
+        return (struct tt_condition){
+            "Ready", "False", "InUse",
+            TT_STR("it goes when its last LoadBalancerBackend has gone: delete them")};
+    }
+    if (plan->seen != NULL) {
+        return (struct tt_condition){"Ready", "True", "Answers", TT_STR("it answers")};
+    }
+    if (plan->watch.state == TT_EFFECT_DONE) {
+        return (struct tt_condition){"Ready", "False", "NoAnswer", plan->watch.message};
+    }
+    yyjson_val *known = tt_view_condition(&plan->view, "Ready"); /* asking again is no news */
+    return tt_str_eq_c(tt_json_get_str(known, "reason"), "NoAnswer")
+               ? (struct tt_condition){"Ready", "False", "NoAnswer",
+                                       tt_json_get_str(known, "message")}
+               : (struct tt_condition){"Ready", "Unknown", "Asked", TT_STR("it is asked")};
+}
+
+static int tell(struct balancer_plan *plan, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_mut_val *root = plan->object.root;
+    yyjson_val *servers = yyjson_obj_get(plan->seen, "servers"), *item;
+    const struct tt_condition ready = balancer_condition(plan);
+    size_t i, count;
+    int64_t up = 0;
+    yyjson_arr_foreach(servers, i, count, item)
+    {
+        up += tt_str_eq_c(tt_json_get_str(item, "state"), "Up");
+    }
+    bool ok = tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+              tt_json_set(doc, root, "status.servers",
+                          yyjson_mut_sint(doc, (int64_t)yyjson_arr_size(servers))) &&
+              tt_json_set(doc, root, "status.up", yyjson_mut_sint(doc, up)) &&
+              tt_json_set(doc, root, "status.observedGeneration",
+                          yyjson_mut_sint(doc, tt_view_i64(&plan->view, "metadata.generation", 0)));
+    struct tt_str address = tt_view_str(&plan->view, "spec.address");
+    if (ok && plan->seen != NULL && address.len > 0) {
+        ok = tt_json_set_str(doc, root, "status.address", address);
+    }
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+}
+
+static int let_go(struct balancer_plan *plan, struct tt_err *err)
+{
+    bool is_removed;
+    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
+    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    if (r == TT_OK) {
+        r = tt_effect_forget(plan->pass, &plan->view, WATCH, err);
+    }
+    return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, WRITE, err) : r;
+}
+
+static int plan_balancer(struct balancer_plan *plan, struct tt_err *err)
+{
+    bool is_going = tt_view_is_deleting(&plan->view);
+    if (!is_going && !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
+        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
+                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
+                   : no_room(err); /* the change wakes this key */
+    }
+    read_watch(plan);
+    plan->orders = yyjson_mut_arr(plan->object.doc);
+    int r = see_servers(plan, err);
+    if (r == TT_OK && is_going && plan->attached == 0) {
+        return let_go(plan, err);
+    }
+    if (r == TT_OK) {
+        r = write(plan, err);
+    }
+    if (r == TT_OK) {
+        r = watch(plan, err);
+    }
+    return r == TT_OK ? tell(plan, err) : r;
+}
+
+static int balancer_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
+{
+    struct balancer_plan plan = {.pass = pass};
+    const struct tt_object_ref ref = {
+        .group = TT_STR(GROUP), .resource = TT_STR("loadbalancers"), .name = key};
+    (void)self;
+    int r = tt_pass_get(pass, &ref, &plan.view, err);
+    if (r == TT_OK && plan.view.item == NULL) {
+        plan.view.ref = ref;
+        return see_servers(&plan, err); /* there may be some that wait for it */
+    }
+    if (r == TT_OK) {
+        r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    }
+    if (r == TT_OK) {
+        r = tt_effect_get(pass, &plan.view, WATCH, &plan.watch, err);
+    }
+    if (r == TT_OK) {
+        r = tt_effect_get(pass, &plan.view, WRITE, &plan.write, err);
+    }
+    return r == TT_OK ? plan_balancer(&plan, err) : r;
+}
+
+static void balancer_observe(struct tt_controller *self, const struct tt_change *change,
+                             const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self;
+    if (!tt_str_eq_c(ref->group, GROUP)) {
+        return;
+    }
+    if (tt_str_eq_c(ref->resource, "loadbalancers")) {
+        tt_observe_add(observer, ref->name, 0);
+    } else if (tt_str_eq_c(ref->resource, "loadbalancerbackends")) {
+        tt_observe_field(observer, change->item != NULL ? change->item : change->prev,
+                         "spec.loadBalancer");
+    }
+}
+
+struct tt_controller *tt_balancer_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "loadbalancer";
+    controller->component = "loadbalancer-controller";
+    controller->observe = balancer_observe;
+    controller->plan = balancer_plan;
+    return controller;
+}

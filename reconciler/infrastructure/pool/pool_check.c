@@ -1,0 +1,175 @@
+/* Health checks of a pool: one effect asks all servers that can be expected to answer, and ends
+ * when the health of one changes (reconciler/provider/check.c). What it found out stays in the
+ * pool's status, for the next one begins with it. Agents report by themselves, as nodes of their
+ * server's name; they are looked at once a period.
+ *
+ * Doubt fails nobody: who has not been checked yet counts as it was. */
+#include "lib/json/build.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/infrastructure/pool/pool.h"
+
+enum { CHECK_MS = 600000, AGAIN_MS = 100 };
+#define CHECK "check"
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for the health checks of a pool");
+}
+
+static yyjson_val *wish_of(const struct pool *pool)
+{
+    return yyjson_obj_get(pool->spec, "healthCheck");
+}
+
+/* ---- what is known ---- */
+
+int pool_see_checks(struct pool *pool, struct tt_err *err)
+{
+    struct tt_effect_row row;
+    int r = tt_effect_get(pool->pass, &pool->view, CHECK, &row, err);
+    pool->checked = r == TT_OK && row.state == TT_EFFECT_DONE && row.code == TT_OK
+                        ? yyjson_obj_get(row.result, "servers")
+                        : NULL;
+    return r;
+}
+
+static void take_answer(const struct pool *pool, struct member *member, yyjson_val *known)
+{
+    yyjson_val *source = known, *item;
+    size_t i, count;
+    yyjson_arr_foreach(pool->checked, i, count, item)
+    {
+        if (tt_str_eq(tt_json_get_str(item, "name"), member->name)) {
+            source = item;
+        }
+    }
+    member->health = tt_json_get_str(source, "health");
+    member->failure = tt_json_get_str(source, "failure");
+}
+
+static int see_agent(struct pool *pool, const struct member *member, bool *ret_is_good,
+                     struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""), member->name};
+    struct tt_view node;
+    int r = tt_pass_get(pool->pass, &ref, &node, err);
+    *ret_is_good = r == TT_OK && node.item != NULL && tt_view_condition_true(&node, "Ready", NULL);
+    pool_look_again(pool, (uint64_t)tt_json_get_i64(wish_of(pool), "periodSeconds", 1) * 1000);
+    return r;
+}
+
+/* One that is outdated is asked what it was before, since what is new may take the new software.
+ * But a port or an agent that the pool does not ask for any more is asked of nobody. */
+static struct member_check check_of(const struct pool *pool, const struct member *member,
+                                    yyjson_val *known)
+{
+    yyjson_val *wish = wish_of(pool);
+    struct member_check check = {.port = tt_json_get_i64(wish, "port", 0),
+                                 .path = tt_json_get_str(wish, "path"),
+                                 .has_agent = yyjson_is_true(yyjson_obj_get(wish, "agent"))};
+    if (member->is.is_outdated && check.port > 0) {
+        check.port = tt_json_get_i64(known, "checkPort", 0);
+        check.path = tt_json_get_str(known, "checkPath");
+    }
+    if (member->is.is_outdated && check.has_agent) {
+        check.has_agent = yyjson_is_true(yyjson_obj_get(known, "checkAgent"));
+    }
+    return check;
+}
+
+int pool_see_health(struct pool *pool, struct member *member, yyjson_val *known, struct tt_err *err)
+{
+    member->check = check_of(pool, member, known);
+    bool has_port = member->check.port > 0, is_good = true;
+    int r = member->check.has_agent ? see_agent(pool, member, &is_good, err) : TT_OK;
+    if (has_port) {
+        take_answer(pool, member, known);
+    }
+    member->is_well = is_good && (!has_port || tt_str_eq_c(member->health, "Healthy"));
+    member->is_health_known = !is_good || !has_port || member->health.len > 0;
+    if (!is_good) {
+        member->failure = TT_STR("its agent does not report that the node is ready");
+    }
+    return r;
+}
+
+/* ---- asking ---- */
+
+static bool is_asked(const struct member *member)
+{
+    return member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING &&
+           member->address.len > 0 && member->check.port > 0;
+}
+
+static yyjson_mut_val *servers_of(const struct pool *pool, yyjson_mut_doc *doc)
+{
+    yyjson_mut_val *servers = yyjson_mut_arr(doc);
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct member *member = &pool->members[i];
+        const struct member_check own =
+            member->is.is_outdated ? member->check : (struct member_check){.port = 0};
+        yyjson_mut_val *server = TT_JSON_BUILD(
+            doc, "{name: %, address: %, health: %?, port: %?, path: %?}", TT_IN(member->name),
+            TT_IN(member->address), TT_IN(member->health), TT_IN(own.port), TT_IN(own.path));
+        if (is_asked(member) && !yyjson_mut_arr_append(servers, server)) {
+            return NULL;
+        }
+    }
+    return servers;
+}
+
+/* NULL in *ret: nobody is to be asked. */
+static int request_of(const struct pool *pool, yyjson_mut_val **ret, struct tt_err *err)
+{
+    yyjson_val *wish = wish_of(pool);
+    yyjson_mut_doc *doc = pool->object.doc;
+    yyjson_mut_val *servers = servers_of(pool, doc);
+    bool is_empty = servers != NULL && yyjson_mut_arr_size(servers) == 0;
+    *ret = NULL;
+    if (is_empty || tt_view_is_deleting(&pool->view)) {
+        return TT_OK;
+    }
+    *ret = TT_JSON_BUILD(doc,
+                         "{servers: %, port: %, path: %?, periodSeconds: %, failureThreshold: %,"
+                         " successThreshold: %}",
+                         TT_IN(servers), TT_IN(yyjson_obj_get(wish, "port")),
+                         TT_IN(yyjson_obj_get(wish, "path")),
+                         TT_IN(yyjson_obj_get(wish, "periodSeconds")),
+                         TT_IN(yyjson_obj_get(wish, "failureThreshold")),
+                         TT_IN(yyjson_obj_get(wish, "successThreshold")));
+    return *ret != NULL ? TT_OK : no_room(err);
+}
+
+/* Each check counts from the beginning: it lasts until it can have found out that somebody fails,
+ * or works. */
+static uint32_t lasting_ms(const struct pool *pool)
+{
+    int64_t failures = tt_json_get_i64(wish_of(pool), "failureThreshold", 1);
+    int64_t successes = tt_json_get_i64(wish_of(pool), "successThreshold", 1);
+    int64_t rounds = 1 + (failures > successes ? failures : successes);
+    int64_t all_ms = rounds * tt_json_get_i64(wish_of(pool), "periodSeconds", 1) * 1000;
+    return (uint32_t)(all_ms > CHECK_MS ? all_ms : CHECK_MS); /* at most 101 hours: the schema */
+}
+
+int pool_keep_checking(struct pool *pool, struct tt_err *err)
+{
+    struct tt_effect check = {.name = CHECK, .class = "check", .timeout_ms = lasting_ms(pool)};
+    struct tt_effect_row row = {.item = NULL};
+    int r = request_of(pool, &check.request, err);
+    if (r == TT_OK) {
+        r = tt_effect_get(pool->pass, &pool->view, CHECK, &row, err);
+    }
+    if (r != TT_OK || (check.request == NULL && row.item == NULL)) {
+        return r;
+    }
+    if (row.state != TT_EFFECT_OPEN && check.request != NULL) {
+        return tt_effect_begin(pool->pass, &pool->view, &check, err);
+    }
+    if (check.request != NULL &&
+        tt_json_equal(check.request, yyjson_val_mut_copy(pool->object.doc, row.request))) {
+        return TT_OK;
+    }
+    pool_look_again(pool, AGAIN_MS); /* others are to be asked: it ends first */
+    return tt_effect_forget(pool->pass, &pool->view, CHECK, err);
+}

@@ -1,0 +1,309 @@
+/* ServerPool: keeps as many servers at work as it should have, and replaces those that fail:
+ *
+ *   Server made → Software installed → LoadBalancerBackend up → DNS records changed, and forgotten
+ *   by others if the old one still works → only then it leaves: no new requests, its connections
+ *   end → its Server is deleted
+ *
+ * Each arrow is a pass that reads what the objects say and writes the next ones (pool_make.c). All
+ * that a pass must know of earlier ones lies in the pool's status, which it writes in the same
+ * transaction: whoever leads goes on from there, and never does a step twice. pool_decide.c says
+ * who is made and who leaves.
+ *
+ * Failure: a step that fails is told by the object that it waits for, which tries again; the pool
+ * repeats its words. Nobody leaves meanwhile. */
+#include "lib/json/build.h"
+#include "model/object/deletion.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/infrastructure/pool/pool.h"
+
+enum { REFUSED_AGAIN_MS = 5000 };
+#define FINALIZER "infra.tutti.dev/serverpool"
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a pool");
+}
+
+/* ---- who leaves ---- */
+
+static int take_away(struct pool *pool, const struct tt_view *view, struct tt_err *err)
+{
+    return view->item == NULL || tt_view_is_deleting(view)
+               ? TT_OK
+               : tt_pass_delete(pool->pass, view, -1, err);
+}
+
+/* Its requests end first; then it goes with what is installed. */
+static int see_off(struct pool *pool, const struct member *member, struct tt_err *err)
+{
+    if (member->backend.item != NULL) {
+        return take_away(pool, &member->backend, err);
+    }
+    int r = take_away(pool, &member->software, err);
+    return r == TT_OK ? take_away(pool, &member->server, err) : r;
+}
+
+static struct pool_choice choose(const struct pool *pool)
+{
+    struct pool_member members[POOL_MEMBERS_MAX];
+    bool is_going = tt_view_is_deleting(&pool->view);
+    const struct pool_wish wish = {
+        .replicas = is_going ? 0 : (size_t)tt_json_get_i64(pool->spec, "replicas", 0),
+        .preparing_max = (size_t)tt_json_get_i64(pool->spec, "preparingMax", 1),
+        .has_other_place = pool_best_place(pool) != NULL};
+    for (size_t i = 0; i < pool->count; i++) {
+        members[i] = pool->members[i].is;
+    }
+    return pool_decide(&wish, members, pool->count);
+}
+
+/* ---- status ---- */
+
+static bool tell_member(struct pool *pool, const struct member *member, yyjson_mut_val *list)
+{
+    const char *step = pool_step_names[member->is.step];
+    bool is_bad = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
+    if (member->is_new_step) {
+        tt_pass_note(pool->pass, &pool->view, is_bad ? TT_NOTE_WARNING : TT_NOTE_NORMAL, step,
+                     "%.*s%s%.*s", TT_STR_ARG(member->name), member->message.len > 0 ? ": " : "",
+                     TT_STR_ARG(member->message));
+    }
+    return yyjson_mut_arr_append(
+        list,
+        TT_JSON_BUILD(pool->object.doc,
+                      "{name: %, address: %?, step: %, since: %, message: %?, served: %?,"
+                      " failedTime: %?, unnamedTime: %?, health: %?, failure: %?,"
+                      " checkPort: %?, checkPath: %?, checkAgent: %?}",
+                      TT_IN(member->name), TT_IN(member->address), TT_IN(step),
+                      TT_IN(member->since), TT_IN(member->message), TT_IN(member->is.has_served),
+                      TT_IN(pool_time(pool, member->is.failed_ms)),
+                      TT_IN(pool_time(pool, member->unnamed_ms)), TT_IN(member->health),
+                      TT_IN(member->failure), TT_IN(member->check.port), TT_IN(member->check.path),
+                      TT_IN(member->check.has_agent)));
+}
+
+/* What their status says is not about what the pool wants of them now. */
+static bool are_records_behind(const struct pool *pool)
+{
+    const struct tt_view *records = &pool->records;
+    return pool->are_records_stale || pool_is_behind(records) ||
+           (records->item != NULL && tt_view_is_deleting(records));
+}
+
+/* All servers are as they should be, which `ready` says; but nobody may find them. */
+static void heed_records(const struct pool *pool, struct tt_condition *ready)
+{
+    const struct tt_view *records = &pool->records;
+    struct tt_str why = TT_STR("no server has an IPv4 address");
+    const char *reason = "RecordsNotReady";
+    if (are_records_behind(pool)) {
+        reason = "Changing";
+        why = TT_STR("they have yet to be written");
+    } else if (records->item != NULL && tt_view_condition_true(records, "Ready", NULL)) {
+        return;
+    } else if (records->item != NULL) {
+        why = tt_json_get_str(tt_view_condition(records, "Ready"), "message");
+    }
+    const char *text = tt_arena_printf(pool->pass->arena, "%.*s; its records: %.*s",
+                                       TT_STR_ARG(ready->message), TT_STR_ARG(why));
+    *ready = (struct tt_condition){"Ready", "False", reason, text != NULL ? tt_str_c(text) : why};
+}
+
+/* The pool is ready when as many serve as should, nobody else is left, and its records hold. */
+static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
+{
+    int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
+    const struct tt_view *records = &pool->records;
+    const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serve", (long long)serving,
+                                       (long long)replicas);
+    struct tt_condition ready = {"Ready", "True", "Serving",
+                                 text != NULL ? tt_str_c(text) : TT_STR("")};
+    if (records->item != NULL && !pool_owns(pool, records)) {
+        ready = (struct tt_condition){
+            "Ready", "False", "NameTaken",
+            TT_STR("there is a DNSRecordSet of the pool's name that is not the pool's")};
+    } else if (serving < replicas || pool->count != (size_t)replicas || outdated > 0) {
+        ready.status = "False";
+        ready.reason = "Changing";
+    } else if (pool_wants_records(pool)) {
+        heed_records(pool, &ready);
+    }
+    return tt_pass_tell(pool->pass, &pool->view, &pool->object, &ready);
+}
+
+static int tell(struct pool *pool, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = pool->object.doc;
+    yyjson_mut_val *list = yyjson_mut_arr(doc), *root = pool->object.root;
+    int64_t serving = 0, outdated = 0,
+            generation = tt_view_i64(&pool->view, "metadata.generation", 0);
+    bool ok = list != NULL;
+    for (size_t i = 0; ok && i < pool->count; i++) {
+        serving += pool->members[i].is.step == POOL_SERVING;
+        outdated += pool->members[i].is.is_outdated;
+        ok = tell_member(pool, &pool->members[i], list);
+    }
+    ok = ok && tt_json_set(doc, root, "status.members", list) &&
+         tt_json_set(doc, root, "status.serving", yyjson_mut_sint(doc, serving)) &&
+         tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, generation)) &&
+         tell_ready(pool, serving, outdated);
+    return ok ? tt_pass_update_status(pool->pass, &pool->view, &pool->object, err) : no_room(err);
+}
+
+/* ---- the plan ---- */
+
+static int let_go(struct pool *pool, struct tt_err *err)
+{
+    bool is_removed;
+    tt_object_remove_finalizer(&pool->object, TT_STR(FINALIZER), &is_removed);
+    return tt_pass_update(pool->pass, &pool->view, &pool->object, TT_PART_MAIN, err);
+}
+
+/* The name server leads to others first, and nobody remembers that it led to this one; from then on
+ * the status says that it leaves. */
+static void let_leave(struct pool *pool, int64_t leaving)
+{
+    struct member *member = leaving != POOL_NOBODY ? &pool->members[leaving] : NULL;
+    for (size_t i = 0; i < pool->count; i++) {
+        if ((int64_t)i != leaving) {
+            pool->members[i].unnamed_ms = 0; /* it stays, or is named again */
+        }
+    }
+    if (member != NULL && !pool_names_others(pool, leaving)) {
+        member->message = TT_STR("the name server has yet to lead to the others only");
+    } else if (member != NULL && pool_is_remembered(pool, member)) {
+        member->message = TT_STR("others may remember its address until the records' ttl is over");
+    } else if (member != NULL) {
+        member->is.step = POOL_LEAVING;
+        member->is_new_step = true;
+        member->message = pool_farewell(member);
+        member->since = pool_time(pool, pool->pass->now_ms);
+    }
+}
+
+/* The status names it in the same transaction: a plan that has not seen it yet cannot commit. */
+static int make_another(struct pool *pool, struct tt_err *err)
+{
+    int r = pool_make_server(pool, err);
+    if (r == TT_OK) {
+        pool->members[pool->count++] = (struct member){.name = tt_pass_written_name(pool->pass),
+                                                       .since = pool_time(pool, pool->pass->now_ms),
+                                                       .is_new_step = true,
+                                                       .place = POOL_NOWHERE,
+                                                       .is = {.step = POOL_CREATING}};
+    }
+    return r;
+}
+
+/* What it wants to make is refused, by a quota or a rule: that is told, and the rest goes on. */
+static int see_refusal(struct pool *pool, int r, struct tt_err *err)
+{
+    if (r != TT_EINVALID && r != TT_EFORBIDDEN) {
+        return r;
+    }
+    pool_look_again(pool, REFUSED_AGAIN_MS);
+    if (err != NULL) {
+        tt_pass_note(pool->pass, &pool->view, TT_NOTE_WARNING, "Refused", "%s", tt_err_cause(err));
+        tt_err_init(err);
+    }
+    return TT_OK;
+}
+
+static int move_on(struct pool *pool, struct tt_err *err)
+{
+    const struct pool_choice choice = choose(pool);
+    size_t write_count = pool->pass->write_count;
+    int r = pool_keep_records(pool, choice.leaving, err);
+    pool->are_records_stale = r != TT_OK || pool->pass->write_count != write_count;
+    r = see_refusal(pool, r, err);
+    let_leave(pool, choice.leaving);
+    for (size_t i = 0; r == TT_OK && i < pool->count; i++) {
+        const struct member *member = &pool->members[i];
+        r = member->is.step == POOL_LEAVING ? see_off(pool, member, err)
+                                            : pool_bring_on(pool, member, err);
+        r = see_refusal(pool, r, err);
+    }
+    if (r == TT_OK && choice.wants_new && pool->count < POOL_MEMBERS_MAX) {
+        r = see_refusal(pool, make_another(pool, err), err);
+    }
+    if (r == TT_OK) {
+        r = pool_keep_checking(pool, err);
+    }
+    return r == TT_OK ? tell(pool, err) : r;
+}
+
+static int plan_pool(struct pool *pool, struct tt_err *err)
+{
+    bool is_going = tt_view_is_deleting(&pool->view);
+    if (is_going && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
+        return TT_OK; /* all stays; after the garbage collector the pool owns nothing, and goes */
+    }
+    if (!is_going && !tt_object_has_finalizer(&pool->object, TT_STR(FINALIZER))) {
+        return tt_object_add_finalizer(&pool->object, TT_STR(FINALIZER))
+                   ? tt_pass_update(pool->pass, &pool->view, &pool->object, TT_PART_MAIN, err)
+                   : no_room(err); /* the change wakes this key */
+    }
+    int r = pool_see_checks(pool, err);
+    if (r == TT_OK) {
+        r = pool_see_members(pool, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    bool is_empty = pool->count == 0 && !pool_owns(pool, &pool->records);
+    return is_going && is_empty ? let_go(pool, err) : move_on(pool, err);
+}
+
+static int pool_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err)
+{
+    struct pool pool = {.pass = pass};
+    struct tt_object_ref ref = {.group = TT_STR(POOL_GROUP), .resource = TT_STR("serverpools")};
+    (void)self;
+    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
+        return TT_OK;
+    }
+    const struct tt_object_ref records = {TT_STR("dns.tutti.dev"), TT_STR("dnsrecordsets"), ref.ns,
+                                          ref.name};
+    int r = tt_pass_get(pass, &ref, &pool.view, err);
+    if (r != TT_OK || pool.view.item == NULL) {
+        return r;
+    }
+    pool.spec = yyjson_obj_get(pool.view.root, "spec");
+    r = tt_pass_edit(pass, &pool.view, &pool.object, err);
+    if (r == TT_OK) {
+        r = tt_pass_get(pass, &records, &pool.records, err);
+    }
+    return r == TT_OK ? plan_pool(&pool, err) : r;
+}
+
+/* What a pool makes has its label. */
+static void pool_observe(struct tt_controller *self, const struct tt_change *change,
+                         const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    const struct tt_item *item = change->item != NULL ? change->item : change->prev;
+    bool is_record = tt_str_eq_c(ref->group, "dns.tutti.dev");
+    struct tt_view view;
+    (void)self;
+    if (!is_record && !tt_str_eq_c(ref->group, POOL_GROUP)) {
+        return;
+    }
+    if (tt_str_eq_c(ref->resource, "serverpools")) {
+        tt_observe_object(observer, ref->ns, ref->name);
+    } else if (tt_observe_mentions(observer, item, "\"" POOL_LABEL "\"") &&
+               tt_observe_view(observer, item, &view)) {
+        yyjson_val *labels = tt_json_get(view.root, "metadata.labels");
+        tt_observe_object(observer, ref->ns, tt_json_str_of(yyjson_obj_get(labels, POOL_LABEL)));
+    }
+}
+
+struct tt_controller *tt_pool_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "serverpool";
+    controller->component = "serverpool-controller";
+    controller->observe = pool_observe;
+    controller->plan = pool_plan;
+    return controller;
+}

@@ -1,0 +1,320 @@
+/* The objects that a pool makes. A Server belongs to the pool, and its Software and its
+ * LoadBalancerBackend belong to it: should somebody delete the Server, the garbage collector takes
+ * them along. */
+#include "lib/json/build.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/infrastructure/pool/pool.h"
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for what a pool makes");
+}
+
+/* Named `name`, or after the pool where that is empty. */
+static yyjson_mut_val *metadata_of(const struct pool *pool, yyjson_mut_doc *doc, struct tt_str name,
+                                   const struct tt_view *owner, const char *owner_kind)
+{
+    const char *prefix =
+        tt_arena_printf(pool->pass->arena, "%.*s-", TT_STR_ARG(pool->view.ref.name));
+    yyjson_mut_val *labels = yyjson_mut_obj(doc);
+    if (prefix == NULL || labels == NULL ||
+        !tt_json_put_str(doc, labels, TT_STR(POOL_LABEL), pool->view.ref.name)) {
+        return NULL;
+    }
+    return TT_JSON_BUILD(
+        doc,
+        "{name: %?, generateName: %?, labels: %, ownerReferences: [{apiVersion: %, kind: %,"
+        " name: %, uid: %, controller: true}]}",
+        TT_IN(name), TT_IN(name.len > 0 ? "" : prefix), TT_IN(labels), TT_IN(POOL_GROUP "/v1"),
+        TT_IN(owner_kind), TT_IN(owner->ref.name), TT_IN(tt_view_uid(owner)));
+}
+
+static int create(const struct pool *pool, const char *group, const char *resource,
+                  yyjson_mut_doc *doc, yyjson_mut_val *root, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.group = tt_str_c(group), .resource = tt_str_c(resource)};
+    if (root == NULL) {
+        return no_room(err);
+    }
+    yyjson_mut_doc_set_root(doc, root);
+    return tt_pass_create(pool->pass, tt_pass_kind(pool->pass, &ref), pool->view.ref.ns, doc, err);
+}
+
+int pool_make_server(struct pool *pool, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
+    yyjson_mut_val *root =
+        TT_JSON_BUILD(doc, "{metadata: %, spec: %}",
+                      TT_IN(metadata_of(pool, doc, TT_STR_NONE, &pool->view, "ServerPool")),
+                      TT_IN(pool_best_place(pool)));
+    return create(pool, POOL_GROUP, "servers", doc, root, err);
+}
+
+static int make_software(struct pool *pool, const struct member *member, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
+    yyjson_mut_val *root =
+        TT_JSON_BUILD(doc, "{metadata: %, spec: %}",
+                      TT_IN(metadata_of(pool, doc, member->name, &member->server, "Server")),
+                      TT_IN(yyjson_obj_get(pool->spec, "software")));
+    if (root == NULL || !tt_json_set_str(doc, root, "spec.server", member->name)) {
+        return no_room(err);
+    }
+    return create(pool, POOL_GROUP, "software", doc, root, err);
+}
+
+static int join(struct pool *pool, const struct member *member, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
+    yyjson_val *balancer = yyjson_obj_get(pool->spec, "loadBalancer");
+    yyjson_mut_val *root = TT_JSON_BUILD(
+        doc, "{metadata: %, spec: {loadBalancer: %, address: %, port: %, drainSeconds: %}}",
+        TT_IN(metadata_of(pool, doc, member->name, &member->server, "Server")),
+        TT_IN(yyjson_obj_get(balancer, "name")), TT_IN(member->address),
+        TT_IN(yyjson_obj_get(balancer, "port")), TT_IN(yyjson_obj_get(balancer, "drainSeconds")));
+    return create(pool, POOL_GROUP, "loadbalancerbackends", doc, root, err);
+}
+
+/* A machine that was made anew may have another address, and the pool another port. One that is
+ * outdated listens where it did: the new port is that of its successor. */
+static int stay_joined(struct pool *pool, const struct member *member, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
+    if (r != TT_OK || tt_view_is_deleting(&member->backend)) {
+        return r;
+    }
+    int64_t port = member->is.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
+                                          : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
+    int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
+    if (!tt_json_set_str(object.doc, object.root, "spec.address", member->address) ||
+        !tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) ||
+        !tt_json_set(object.doc, object.root, "spec.drainSeconds",
+                     yyjson_mut_sint(object.doc, drain_s))) {
+        return no_room(err);
+    }
+    return tt_pass_update(pool->pass, &member->backend, &object, TT_PART_MAIN, err);
+}
+
+/* Neither has the field, or both have it alike. */
+static bool is_same(yyjson_val *a, yyjson_val *b)
+{
+    return a == b || yyjson_equals(a, b);
+}
+
+/* What the template says no more goes, too: then the default counts again. */
+static bool put_manner(struct tt_object *object, yyjson_mut_val *spec, const char *name,
+                       yyjson_val *wanted)
+{
+    if (wanted == NULL) {
+        (void)tt_json_remove(spec, tt_str_c(name)); /* absent is fine */
+        return true;
+    }
+    return tt_json_put(object->doc, spec, tt_str_c(name), yyjson_val_mut_copy(object->doc, wanted));
+}
+
+/* Of a Server or a Software that is made from the template. */
+static int keep_manners(struct pool *pool, const struct tt_view *view, yyjson_val *template,
+                        struct tt_err *err)
+{
+    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
+    struct tt_object object;
+    bool is_changed = false, ok = true;
+    for (size_t i = 0; i < POOL_MANNERS; i++) {
+        is_changed |= !is_same(yyjson_obj_get(template, pool_manners[i]),
+                               yyjson_obj_get(spec, pool_manners[i]));
+    }
+    int r = is_changed ? tt_pass_edit(pool->pass, view, &object, err) : TT_OK;
+    if (r != TT_OK || !is_changed) {
+        return r;
+    }
+    yyjson_mut_val *changed = yyjson_mut_obj_get(object.root, "spec");
+    for (size_t i = 0; ok && i < POOL_MANNERS; i++) {
+        ok = put_manner(&object, changed, pool_manners[i],
+                        yyjson_obj_get(template, pool_manners[i]));
+    }
+    return ok ? tt_pass_update(pool->pass, view, &object, TT_PART_MAIN, err) : no_room(err);
+}
+
+int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err)
+{
+    int r = TT_OK;
+    if (member->place != POOL_NOWHERE) {
+        r = keep_manners(pool, &member->server, pool_place(pool, (size_t)member->place), err);
+    }
+    if (r == TT_OK && member->software.item != NULL && !member->is.is_outdated) {
+        r = keep_manners(pool, &member->software, yyjson_obj_get(pool->spec, "software"), err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    bool may_join = member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING;
+    /* Never on one that has served: that would change all of them at once. */
+    if (member->is.step == POOL_INSTALLING && member->software.item == NULL) {
+        return make_software(pool, member, err);
+    }
+    if (!may_join || yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !pool_has_ip(member)) {
+        return TT_OK;
+    }
+    return member->backend.item == NULL ? join(pool, member, err) : stay_joined(pool, member, err);
+}
+
+/* ---- records ---- */
+
+/* The records are of type A. */
+static bool has_v4(const struct member *member)
+{
+    return pool_has_ip(member) && tt_str_find(member->address, ':') < 0;
+}
+
+/* The addresses of those that serve, or may again in a moment; an empty list when there are none.
+ */
+static yyjson_mut_val *addresses(const struct pool *pool, int64_t but, yyjson_mut_doc *doc)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(doc);
+    for (size_t i = 0; list != NULL && i < pool->count; i++) {
+        const struct member *member = &pool->members[i];
+        bool is_there = member->is.step == POOL_SERVING || member->is.step == POOL_FAILING;
+        if ((int64_t)i != but && is_there && has_v4(member) &&
+            !yyjson_mut_arr_add_strncpy(doc, list, member->address.ptr, member->address.len)) {
+            return NULL;
+        }
+    }
+    return list;
+}
+
+static int make_records(struct pool *pool, int64_t but, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
+    yyjson_mut_val *values = doc != NULL ? addresses(pool, but, doc) : NULL;
+    if (values != NULL && yyjson_mut_arr_size(values) == 0) {
+        return TT_OK; /* nobody serves yet */
+    }
+    yyjson_mut_val *root =
+        TT_JSON_BUILD(doc, "{metadata: %, spec: %}",
+                      TT_IN(metadata_of(pool, doc, pool->view.ref.name, &pool->view, "ServerPool")),
+                      TT_IN(yyjson_obj_get(pool->spec, "records")));
+    if (root == NULL || !tt_json_set_str(doc, root, "spec.type", TT_STR("A")) ||
+        !tt_json_set(doc, root, "spec.values", values)) {
+        return no_room(err);
+    }
+    return create(pool, "dns.tutti.dev", "dnsrecordsets", doc, root, err);
+}
+
+/* The last address stays: a name that leads to a server that may come back is better than none. */
+static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *values = addresses(pool, but, object.doc);
+    yyjson_mut_val *ttl = yyjson_val_mut_copy(object.doc, tt_json_get(pool->spec, "records.ttl"));
+    yyjson_val *key = tt_json_get(pool->spec, "records.tsigSecretRef");
+    yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* the zone is the same */
+    if (aws != NULL &&
+        !tt_json_set(object.doc, object.root, "spec.aws", yyjson_val_mut_copy(object.doc, aws))) {
+        return no_room(err);
+    }
+    if (key == NULL) {
+        (void)tt_json_remove_path(object.root, "spec.tsigSecretRef"); /* absent is fine */
+    } else if (!tt_json_set(object.doc, object.root, "spec.tsigSecretRef",
+                            yyjson_val_mut_copy(object.doc, key))) {
+        return no_room(err);
+    }
+    if (values != NULL && yyjson_mut_arr_size(values) == 0) {
+        return TT_OK;
+    }
+    return tt_json_set(object.doc, object.root, "spec.values", values) &&
+                   tt_json_set(object.doc, object.root, "spec.ttl", ttl)
+               ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
+               : no_room(err);
+}
+
+/* A DNSRecordSet keeps its place: the old one goes, and a later pass makes another. */
+static bool have_records_moved(const struct pool *pool)
+{
+    static const char *const fields[] = {"server", "aws.hostedZoneId", "zone", "name"};
+    yyjson_val *wanted = yyjson_obj_get(pool->spec, "records");
+    yyjson_val *is = yyjson_obj_get(pool->records.root, "spec");
+    bool have_moved = false;
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        have_moved |=
+            !tt_str_eq(tt_json_get_str(wanted, fields[i]), tt_json_get_str(is, fields[i]));
+    }
+    return have_moved;
+}
+
+bool pool_wants_records(const struct pool *pool)
+{
+    return !tt_view_is_deleting(&pool->view) && tt_json_get_i64(pool->spec, "replicas", 0) > 0 &&
+           yyjson_obj_get(pool->spec, "records") != NULL;
+}
+
+int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err)
+{
+    bool is_over = !pool_wants_records(pool);
+    if (pool->records.item == NULL) {
+        return is_over ? TT_OK : make_records(pool, but, err);
+    }
+    if (!pool_owns(pool, &pool->records) || tt_view_is_deleting(&pool->records)) {
+        return TT_OK;
+    }
+    return is_over || have_records_moved(pool) ? tt_pass_delete(pool->pass, &pool->records, -1, err)
+                                               : change_records(pool, but, err);
+}
+
+/* "spec.values": the name server may have it any moment; "status.values": it has it. */
+static bool is_named(const struct pool *pool, const char *values, const struct member *member)
+{
+    size_t i, count;
+    yyjson_val *value;
+    yyjson_arr_foreach(tt_json_get(pool->records.root, values), i, count, value)
+    {
+        if (tt_str_eq(tt_json_str_of(value), member->address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool pool_names_others(const struct pool *pool, int64_t leaving)
+{
+    const struct member *member = &pool->members[leaving];
+    if (!pool_owns(pool, &pool->records) || !member->is.has_served) {
+        return true;
+    }
+    bool is_wanted = !tt_view_is_deleting(&pool->records); /* else it never names the new ones */
+    if (is_wanted && pool_is_behind(&pool->records)) {
+        return false; /* what is being written now may name it */
+    }
+    for (size_t i = 0; is_wanted && i < pool->count; i++) {
+        const struct member *other = &pool->members[i];
+        if ((int64_t)i != leaving && other->is.step == POOL_SERVING && has_v4(other) &&
+            !is_named(pool, "status.values", other)) {
+            return false;
+        }
+    }
+    return !is_named(pool, "spec.values", member) && !is_named(pool, "status.values", member) &&
+           tt_view_condition_true(&pool->records, "Ready", NULL);
+}
+
+/* One that has failed answers nobody; and where no record leads to others, nobody takes over. */
+bool pool_is_remembered(const struct pool *pool, struct member *member)
+{
+    uint64_t now_ms = pool->pass->now_ms;
+    uint64_t ttl_ms = (uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0) * 1000;
+    if (!pool_wants_records(pool) || !has_v4(member) || !member->is.has_served ||
+        member->is.step == POOL_FAILED) {
+        return false;
+    }
+    if (member->unnamed_ms == 0) {
+        member->unnamed_ms = now_ms;
+    }
+    if (now_ms >= member->unnamed_ms + ttl_ms) {
+        return false;
+    }
+    pool_look_again(pool, member->unnamed_ms + ttl_ms - now_ms);
+    return true;
+}

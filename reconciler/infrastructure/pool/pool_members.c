@@ -1,0 +1,365 @@
+/* A member is a Server with the pool's label and its owner reference; its Software and its
+ * LoadBalancerBackend have the same name. What these objects cannot tell (that it has served, since
+ * when it fails, that it is to leave) was written into the pool's status by an earlier pass. */
+#include "model/schema/format.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/infrastructure/pool/pool.h"
+
+const char *const pool_step_names[] = {
+    [POOL_CREATING] = "Creating", [POOL_INSTALLING] = "Installing", [POOL_JOINING] = "Joining",
+    [POOL_SERVING] = "Serving",   [POOL_FAILING] = "Failing",       [POOL_FAILED] = "Failed",
+    [POOL_LEAVING] = "Leaving"};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for the members of a pool");
+}
+
+bool pool_owns(const struct pool *pool, const struct tt_view *view)
+{
+    struct tt_str kind, name, uid;
+    return view->item != NULL && tt_view_controller(view, &kind, &name, &uid) &&
+           tt_str_eq(uid, tt_view_uid(&pool->view));
+}
+
+/* What the last status said of it; NULL: nothing. */
+static yyjson_val *known_of(const struct pool *pool, struct tt_str name)
+{
+    size_t i, count;
+    yyjson_val *item;
+    yyjson_arr_foreach(tt_json_get(pool->view.root, "status.members"), i, count, item)
+    {
+        if (tt_str_eq(tt_json_get_str(item, "name"), name)) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+static bool was_at(yyjson_val *known, enum pool_step step)
+{
+    return tt_str_eq_c(tt_json_get_str(known, "step"), pool_step_names[step]);
+}
+
+/* ---- as its objects say ---- */
+
+const char *const pool_manners[POOL_MANNERS] = {"driftPolicy", "timeoutSeconds"};
+
+static bool is_manner(struct tt_str field)
+{
+    bool is = false;
+    for (size_t i = 0; i < POOL_MANNERS; i++) {
+        is |= tt_str_eq_c(field, pool_manners[i]);
+    }
+    return is;
+}
+
+/* Fields that say which machine it is. */
+static size_t count_fields(yyjson_val *spec)
+{
+    size_t count = yyjson_obj_size(spec);
+    for (size_t i = 0; i < POOL_MANNERS; i++) {
+        count -= yyjson_obj_get(spec, pool_manners[i]) != NULL;
+    }
+    return count;
+}
+
+/* Every field of the template is as the object has it, which has `more` further ones. */
+static bool is_made_from(yyjson_val *template, yyjson_val *spec, size_t more)
+{
+    size_t i, count;
+    yyjson_val *name, *value;
+    yyjson_obj_foreach(template, i, count, name, value)
+    {
+        if (!is_manner(tt_json_str_of(name)) &&
+            !yyjson_equals(value,
+                           yyjson_obj_getn(spec, yyjson_get_str(name), yyjson_get_len(name)))) {
+            return false;
+        }
+    }
+    return count_fields(template) + more == count_fields(spec);
+}
+
+yyjson_val *pool_place(const struct pool *pool, size_t index)
+{
+    return index == 0 ? yyjson_obj_get(pool->spec, "server")
+                      : yyjson_arr_get(yyjson_obj_get(pool->spec, "elsewhere"), index - 1);
+}
+
+/* Members that fail count twice, those that are leaving not at all. */
+yyjson_val *pool_best_place(const struct pool *pool)
+{
+    yyjson_val *best = NULL, *place;
+    size_t best_load = SIZE_MAX;
+    for (size_t i = 0; (place = pool_place(pool, i)) != NULL; i++) {
+        size_t load = 0;
+        bool is_stuck = false;
+        for (size_t j = 0; j < pool->count; j++) {
+            const struct member *member = &pool->members[j];
+            if (member->place == (int64_t)i && member->is.step != POOL_LEAVING) {
+                load += member->is.step == POOL_FAILED ? 2 : 1;
+                is_stuck = is_stuck || member->is.is_stuck;
+            }
+        }
+        if (!is_stuck && load < best_load) {
+            best = place;
+            best_load = load;
+        }
+    }
+    return best;
+}
+
+static int64_t place_of(const struct pool *pool, const struct member *member)
+{
+    yyjson_val *spec = yyjson_obj_get(member->server.root, "spec"), *place;
+    for (size_t i = 0; (place = pool_place(pool, i)) != NULL; i++) {
+        if (is_made_from(place, spec, 0)) {
+            return (int64_t)i;
+        }
+    }
+    return POOL_NOWHERE;
+}
+
+static bool is_outdated(const struct pool *pool, const struct member *member)
+{
+    yyjson_val *software = yyjson_obj_get(pool->spec, "software");
+    bool has_software = member->software.item != NULL;
+    struct tt_str balancer = tt_json_get_str(pool->spec, "loadBalancer.name");
+    if (member->backend.item != NULL &&
+        !tt_str_eq(tt_view_str(&member->backend, "spec.loadBalancer"), balancer)) {
+        return true; /* a backend keeps its balancer */
+    }
+    return member->place == POOL_NOWHERE ||
+           (has_software && !is_made_from(software, yyjson_obj_get(member->software.root, "spec"),
+                                          1 /* the server's name */)) ||
+           (!has_software && software != NULL && member->is.has_served);
+}
+
+bool pool_is_behind(const struct tt_view *view)
+{
+    return view->item != NULL && tt_view_i64(view, "status.observedGeneration", 0) !=
+                                     tt_view_i64(view, "metadata.generation", 0);
+}
+
+/* Ready, for what it asks for now. */
+static bool is_ready(const struct tt_view *view)
+{
+    return view->item != NULL && tt_view_condition_true(view, "Ready", NULL) &&
+           !pool_is_behind(view);
+}
+
+static struct tt_str said(const struct tt_view *view, const char *member)
+{
+    yyjson_val *condition = view->item != NULL ? tt_view_condition(view, "Ready") : NULL;
+    return tt_json_get_str(condition, member);
+}
+
+/* Nobody can say whether it works: the load balancer does not answer. Or there is none, its own
+ * checks do not say that it fails, and its provider cannot ask, or its Server or Software was
+ * changed and has yet to be looked at. */
+static bool is_in_doubt(const struct member *member, bool has_balancer)
+{
+    if (has_balancer) {
+        return tt_str_eq_c(said(&member->backend, "status"), "Unknown");
+    }
+    struct tt_str status = said(&member->server, "status");
+    bool is_changed = pool_is_behind(&member->server) || pool_is_behind(&member->software);
+    return member->is_well &&
+           (tt_str_eq_c(status, "Unknown") || (tt_str_eq_c(status, "True") && is_changed));
+}
+
+static struct pool_sight look_at(const struct pool *pool, const struct member *member,
+                                 yyjson_val *known)
+{
+    bool has_balancer = yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
+    bool is_server_ready = is_ready(&member->server);
+    bool has_served = member->is.has_served;
+    bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
+                        is_ready(&member->software) ||
+                        (has_served && member->software.item == NULL); /* its successor gets it */
+    return (struct pool_sight){
+        .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
+        .is_server_ready = is_server_ready,
+        .is_installed = is_installed,
+        .is_joined = member->is_well &&
+                     (has_balancer ? is_ready(&member->backend) : is_server_ready && is_installed),
+        .is_known = member->is_health_known && !is_in_doubt(member, has_balancer),
+        .was_failing = was_at(known, POOL_FAILING),
+        .had_failed = was_at(known, POOL_FAILED),
+        .has_served = has_served};
+}
+
+bool pool_has_ip(const struct member *member)
+{
+    return format_check(TT_STR("ip"), member->address) == NULL;
+}
+
+struct tt_str pool_farewell(const struct member *member)
+{
+    if (member->backend.item != NULL) {
+        return tt_str_eq_c(said(&member->backend, "reason"), "NoAnswer")
+                   ? said(&member->backend, "message")
+                   : TT_STR("its connections end");
+    }
+    return tt_str_eq_c(said(&member->server, "reason"), "NotDeleted")
+               ? said(&member->server, "message")
+               : TT_STR("its machine is being deleted");
+}
+
+/* In the words of what it waits for. */
+static struct tt_str message_of(const struct member *member)
+{
+    switch (member->is.step) {
+    case POOL_CREATING:
+        return said(&member->server, "message");
+    case POOL_INSTALLING:
+        return said(&member->software, "message");
+    case POOL_JOINING:
+        if (!pool_has_ip(member)) {
+            return TT_STR("its provider does not say an IP address, which it needs to join");
+        }
+        return member->failure.len > 0 ? member->failure : said(&member->backend, "message");
+    case POOL_FAILING:
+    case POOL_FAILED:
+        if (member->failure.len > 0) {
+            return member->failure;
+        }
+        return said(member->backend.item != NULL ? &member->backend : &member->server, "message");
+    case POOL_LEAVING:
+        return pool_farewell(member);
+    case POOL_SERVING:
+        break;
+    }
+    return TT_STR("");
+}
+
+/* ---- in time ---- */
+
+struct tt_str pool_time(const struct pool *pool, uint64_t ms)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    size_t size = ms > 0 ? tt_time_format_micro(ms * 1000, text) : 0;
+    const char *copy = tt_arena_strndup(pool->pass->arena, text, size);
+    return tt_str(copy, copy != NULL ? size : 0);
+}
+
+void pool_look_again(const struct pool *pool, uint64_t after_ms)
+{
+    if (pool->pass->recheck_ms == 0 || pool->pass->recheck_ms > after_ms) {
+        pool->pass->recheck_ms = after_ms;
+    }
+}
+
+/* Its provider has said for long that it cannot make the machine, and there are other places. */
+static bool is_stuck(struct pool *pool, const struct member *member, uint64_t patience_ms)
+{
+    uint64_t since_ms = 0;
+    yyjson_val *condition = tt_view_condition(&member->server, "Ready");
+    if (member->is.step != POOL_CREATING || pool_place(pool, 1) == NULL ||
+        !tt_str_eq_c(said(&member->server, "status"), "False") ||
+        !tt_time_parse(tt_json_get_str(condition, "lastTransitionTime"), &since_ms)) {
+        return false;
+    }
+    if (since_ms + patience_ms > pool->pass->now_ms) {
+        pool_look_again(pool, since_ms + patience_ms - pool->pass->now_ms);
+        return false;
+    }
+    return true;
+}
+
+/* Nothing speaks against it, but the load balancer has yet to get it, or to check it: the pool had
+ * none before, or it has lost its servers. A successor would have to wait for the same. */
+static bool awaits_balancer(const struct pool *pool, const struct member *member)
+{
+    struct tt_str reason = said(&member->backend, "reason");
+    if (yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !member->is_well ||
+        !pool_has_ip(member)) {
+        return false;
+    }
+    return member->backend.item == NULL || pool_is_behind(&member->backend) ||
+           tt_str_eq_c(reason, "Joining") || tt_str_eq_c(reason, "Starting");
+}
+
+/* Since when it has not served, if it does not; how long that may last decides about it. */
+static void judge(struct pool *pool, struct member *member, yyjson_val *known)
+{
+    uint64_t now = pool->pass->now_ms, failed_ms = 0;
+    uint64_t patience_ms = (uint64_t)tt_json_get_i64(pool->spec, "failureSeconds", 0) * 1000;
+    struct pool_sight sight = look_at(pool, member, known);
+    bool was_failing = sight.was_failing || sight.had_failed;
+    (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* none: never */
+    (void)tt_time_parse(tt_json_get_str(known, "unnamedTime"), &member->unnamed_ms); /* likewise */
+    uint64_t end_ms = (was_failing ? failed_ms : now) + patience_ms;
+    sight.is_patience_over = now >= end_ms && (sight.had_failed || !awaits_balancer(pool, member));
+    member->is.step = pool_step(&sight);
+    member->is.is_doubtful = !sight.is_known;
+    member->is.has_served = sight.has_served || member->is.step == POOL_SERVING;
+    bool is_failing = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
+    member->is.failed_ms = is_failing && !was_failing ? now : failed_ms;
+    member->is.is_stuck = is_stuck(pool, member, patience_ms);
+    if (member->is.step == POOL_FAILING && now < end_ms) {
+        pool_look_again(pool, end_ms - now);
+    }
+}
+
+static int see_part(struct pool *pool, struct tt_str name, const char *resource,
+                    struct tt_view *ret, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(POOL_GROUP), tt_str_c(resource), pool->view.ref.ns,
+                                      name};
+    return tt_pass_get(pool->pass, &ref, ret, err);
+}
+
+static int see_member(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct pool *pool = ctx;
+    if (!pool_owns(pool, view)) {
+        return TT_OK;
+    }
+    if (pool->count == POOL_MEMBERS_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "a pool has at most %d servers", POOL_MEMBERS_MAX);
+    }
+    struct member *member = &pool->members[pool->count++];
+    *member = (struct member){.name = view->ref.name};
+    int r = tt_pass_view(pool->pass, view->item, &member->server, err);
+    if (r == TT_OK) {
+        r = see_part(pool, member->server.ref.name, "software", &member->software, err);
+    }
+    if (r == TT_OK) {
+        r = see_part(pool, member->server.ref.name, "loadbalancerbackends", &member->backend, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *known = known_of(pool, member->server.ref.name);
+    member->name = member->server.ref.name;
+    member->address = tt_view_str(&member->server, "status.address");
+    member->place = place_of(pool, member);
+    member->is.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
+    member->is.is_outdated = is_outdated(pool, member);
+    r = pool_see_health(pool, member, known, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    judge(pool, member, known);
+    member->message = message_of(member);
+    member->is_new_step = !was_at(known, member->is.step);
+    member->since = tt_json_get_str(known, "since");
+    if (member->is_new_step) {
+        member->since = pool_time(pool, pool->pass->now_ms);
+    }
+    return member->since.ptr != NULL ? TT_OK : no_room(err);
+}
+
+int pool_see_members(struct pool *pool, struct tt_err *err)
+{
+    const struct tt_object_ref servers = {
+        .group = TT_STR(POOL_GROUP), .resource = TT_STR("servers"), .ns = pool->view.ref.ns};
+    const char *pair = tt_arena_printf(pool->pass->arena, "\"" POOL_LABEL "\":\"%.*s\"",
+                                       TT_STR_ARG(pool->view.ref.name));
+    const struct tt_pass_search search = {
+        .prefix = &servers, .needle = tt_str_c(pair), .each = see_member, .ctx = pool};
+    pool->members = tt_arena_alloc(pool->pass->arena, POOL_MEMBERS_MAX * sizeof *pool->members);
+    return pair != NULL && pool->members != NULL ? tt_pass_search(pool->pass, &search, err)
+                                                 : no_room(err);
+}

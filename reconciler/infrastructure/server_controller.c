@@ -1,0 +1,474 @@
+/* Server: has its provider's program run (effect class "program"), or has AWS asked (class "aws",
+ * which is told the same and answers the same), and tells what it says.
+ *
+ *   no run yet, or another wish → effect "run": apply, which makes the machine unless it is there
+ *   an old run → look, which changes nothing → as it was left
+ *                                            → drift: apply, if its policy is to put it back
+ *   deleted → effect "run": delete → the finalizer goes, and with it the object
+ *
+ * What FirewallRules let in is part of what the program is told: a change of it has the program run
+ * at once. One that does not know `look` is told to apply instead, unless drift is to be left as it
+ * is: then nobody looks.
+ *
+ * Failure: what the program says stands in the condition Ready and in an Event; the next try comes
+ * after RETRY_MS, later the more have failed. status.made remembers that there may be a machine,
+ * also after a run that was cut short: then it is deleted before the object goes. One that never
+ * ran, for lack of its program, keeps nobody waiting. */
+#include "lib/json/build.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/index.h"
+#include "reconciler/infrastructure/firewall.h"
+#include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/infrastructure/server_decide.h"
+
+enum {
+    LOOK_AGAIN_MS = 30000,
+    RETRY_MS = 10000,
+    TIMEOUT_S = 600,         /* machines take their time */
+    LOOK_TIMEOUT_MS = 60000, /* a look does not: one that hangs hides what becomes of a machine */
+    SERVERS_MAX = 1 << 20,
+};
+#define GROUP     "infra.tutti.dev"
+#define FINALIZER "infra.tutti.dev/server"
+#define RUN       "run"
+#define MADE      "status.made"
+#define MACHINE   "machine" /* what differs when it does not run */
+
+struct server_controller {
+    struct tt_controller base; /* what the engine sees; freed with it */
+    struct tt_index *servers;  /* owned: from a namespace to the keys of its Servers */
+};
+struct server_plan {
+    struct tt_pass *pass;       /* borrowed */
+    struct tt_view view;        /* the object */
+    struct tt_object object;    /* its copy, for status and finalizers */
+    struct tt_effect_row run;   /* the newest */
+    struct server_situation is; /* see there */
+    struct firewall firewall;   /* what is let in */
+    struct firewall_state seen; /* of it; valid if it is known */
+    struct tt_drift drift;      /* of the machine, and of what no FirewallRule is about */
+    struct tt_str down;         /* it does not run any more: what the last look found */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+}
+
+static bool note_made(struct server_plan *plan)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    return tt_json_set(doc, plan->object.root, MADE, yyjson_mut_bool(doc, plan->is.may_exist));
+}
+
+/* ---- effects ---- */
+
+static yyjson_val *aws_of(const struct server_plan *plan)
+{
+    return tt_json_get(plan->view.root, "spec.aws");
+}
+
+/* `input` is what the program is told, on its standard input; `what`: apply, look or delete. A look
+ * is told the rules as they were applied, whatever has become of them: it says what is left. */
+static yyjson_mut_val *request_of(const struct server_plan *plan, const char *what)
+{
+    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec"), *aws = aws_of(plan);
+    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_mut_val *input = TT_JSON_BUILD(
+        doc,
+        "{uid: %, namespace: %, name: %, settings: %?, authorizedKeys: %?, aws: %?, machine: %?}",
+        TT_IN(tt_view_uid(&plan->view)), TT_IN(plan->view.ref.ns), TT_IN(plan->view.ref.name),
+        TT_IN(yyjson_obj_get(spec, "settings")), TT_IN(yyjson_obj_get(spec, "authorizedKeys")),
+        TT_IN(aws), TT_IN(tt_view_str(&plan->view, "status.machine")));
+    bool is_look = strcmp(what, "look") == 0;
+    bool has_rules = is_look ? plan->firewall.applied != NULL : plan->firewall.wanted != NULL;
+    if (input != NULL && has_rules &&
+        !tt_json_set(doc, input, "firewall",
+                     is_look ? yyjson_val_mut_copy(doc, plan->firewall.applied)
+                             : firewall_to_tell(&plan->firewall, doc))) {
+        return NULL;
+    }
+    if (aws == NULL) {
+        return TT_JSON_BUILD(doc, "{program: %, do: %, input: %}",
+                             TT_IN(yyjson_obj_get(spec, "provider")), TT_IN(what), TT_IN(input));
+    }
+    const char *order = tt_arena_printf(plan->pass->arena, "%s server", what);
+    return TT_JSON_BUILD(doc, "{do: %, region: %, secret: {namespace: %, name: %}, input: %}",
+                         TT_IN(order), TT_IN(yyjson_obj_get(aws, "region")),
+                         TT_IN(plan->view.ref.ns),
+                         TT_IN(tt_json_get(aws, "credentialsSecretRef.name")), TT_IN(input));
+}
+
+/* Beside what the program is told: which wish for the firewall that serves. A look serves none. */
+static bool note_firewall(const struct server_plan *plan, yyjson_mut_val *request, bool is_look)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_mut_val *wish = is_look ? yyjson_val_mut_copy(doc, plan->firewall.applied)
+                                   : firewall_wish(&plan->firewall, doc);
+    bool has_none = (is_look ? plan->firewall.applied == NULL : plan->firewall.wanted == NULL);
+    return has_none || tt_json_put(doc, request, TT_STR("firewall"), wish);
+}
+
+static uint32_t timeout_ms(const struct server_plan *plan, bool is_look)
+{
+    uint32_t all_ms = (uint32_t)tt_view_i64(&plan->view, "spec.timeoutSeconds", TIMEOUT_S) * 1000;
+    return is_look && all_ms > LOOK_TIMEOUT_MS ? LOOK_TIMEOUT_MS : all_ms;
+}
+
+/* The row of the last run is replaced: that it may have made something stays in the status. Relies
+ * on the object at least: a machine is not made for one that is being deleted meanwhile. */
+static int run(struct server_plan *plan, const char *what, struct tt_err *err)
+{
+    bool is_look = strcmp(what, "look") == 0;
+    yyjson_mut_val *request = request_of(plan, what);
+    if (request == NULL || !note_made(plan) || !note_firewall(plan, request, is_look)) {
+        return no_room(err);
+    }
+    const struct tt_effect effect = {.name = RUN,
+                                     .class = aws_of(plan) != NULL ? "aws" : "program",
+                                     .request = request,
+                                     .timeout_ms = timeout_ms(plan, is_look)};
+    int r = tt_effect_begin(plan->pass, &plan->view, &effect, err);
+    return r == TT_OK ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : r;
+}
+
+/* ---- what is known ---- */
+
+/* Milliseconds until the newest run is old. */
+static uint64_t left_ms(const struct server_plan *plan)
+{
+    uint64_t now = plan->pass->now_ms;
+    uint64_t keep_ms =
+        plan->run.code == TT_OK ? LOOK_AGAIN_MS : tt_effect_pause_ms(&plan->run, RETRY_MS);
+    uint64_t age_ms = now >= plan->run.ended_ms ? now - plan->run.ended_ms : keep_ms;
+    return plan->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
+}
+
+static enum server_run last_run(const struct server_plan *plan)
+{
+    struct tt_str what = tt_json_get_str(plan->run.request, "do");
+    return plan->run.state == TT_EFFECT_NONE       ? SERVER_RUN_NONE
+           : tt_str_starts(what, TT_STR("delete")) ? SERVER_RUN_DELETE
+           : tt_str_starts(what, TT_STR("look"))   ? SERVER_RUN_LOOK
+                                                   : SERVER_RUN_APPLY;
+}
+
+/* A look says what there is; after apply there is what it was told. */
+static void read_firewall(struct server_plan *plan)
+{
+    yyjson_val *said = yyjson_obj_get(plan->run.result, "firewall");
+    bool is_look = plan->is.last == SERVER_RUN_LOOK;
+    plan->firewall.applied = yyjson_obj_get(plan->run.request, "firewall");
+    plan->firewall.found = is_look ? said : tt_json_get(plan->run.request, "input.firewall");
+    plan->firewall.is_known =
+        plan->is.has_succeeded && (is_look ? said != NULL : yyjson_is_true(said));
+}
+
+/* The last answer that there was: a run that failed has learnt nothing. */
+static bool was_down(const struct server_plan *plan)
+{
+    yyjson_val *first =
+        yyjson_arr_get_first(tt_json_get(plan->view.root, "status.drift.differences"));
+    return !plan->is.has_succeeded && tt_str_eq_c(tt_json_get_str(first, "field"), MACHINE);
+}
+
+/* What others have changed. False: no room. */
+static bool judge_drift(struct server_plan *plan)
+{
+    struct server_situation *is = &plan->is;
+    bool ok = true;
+    plan->drift = (struct tt_drift){.doc = plan->object.doc};
+    if (is->last == SERVER_RUN_LOOK && is->has_succeeded) {
+        plan->down = tt_json_get_str(plan->run.result, "down");
+    }
+    if (plan->down.len > 0) {
+        ok = tt_drift_add(&plan->drift, TT_STR(MACHINE), TT_STR("runs"), plan->down);
+    }
+    if (ok && plan->firewall.is_known) {
+        ok = firewall_see(plan->pass, &plan->firewall, &plan->drift, &plan->seen);
+    }
+    is->drift = tt_drift_policy_of(plan->view.root);
+    is->is_down = plan->down.len > 0 || was_down(plan);
+    is->is_mended =
+        plan->seen.is_mended || (plan->drift.differences != NULL && is->drift == TT_DRIFT_REPAIR);
+    return ok;
+}
+
+static bool judge(struct server_plan *plan)
+{
+    bool has_run = plan->run.state == TT_EFFECT_DONE &&
+                   (plan->run.code == TT_OK || plan->run.code == TT_ETIMEOUT);
+    plan->is = (struct server_situation){
+        .is_going = tt_view_is_deleting(&plan->view),
+        .may_exist = has_run || yyjson_is_true(tt_json_get(plan->view.root, MADE)),
+        .last = last_run(plan),
+        .has_succeeded = plan->run.state == TT_EFFECT_DONE && plan->run.code == TT_OK,
+        .is_recent = left_ms(plan) > 0};
+    read_firewall(plan);
+    bool ok = judge_drift(plan);
+    plan->is.is_same = firewall_is_same(&plan->firewall);
+    plan->is.can_look = plan->is.last == SERVER_RUN_LOOK || plan->is.is_down ||
+                        yyjson_is_true(yyjson_obj_get(plan->run.result, "looks"));
+    return ok;
+}
+
+/* ---- what is done ---- */
+
+/* The program has made a machine, for the first time or because it was gone: told once. */
+static bool tell_made(struct server_plan *plan, struct tt_str address)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    struct tt_str when = tt_str(text, tt_time_format(plan->run.ended_ms, text));
+    if (!yyjson_is_true(tt_json_get(plan->run.result, "created")) ||
+        tt_str_eq(when, tt_view_str(&plan->view, "status.madeTime"))) {
+        return true;
+    }
+    tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Made", "a machine at %.*s",
+                 TT_STR_ARG(address));
+    return tt_json_set_str(plan->object.doc, plan->object.root, "status.madeTime", when);
+}
+
+static bool tell_machine(struct server_plan *plan)
+{
+    struct tt_str machine = tt_json_get_str(plan->run.result, "machine");
+    return machine.len == 0 ||
+           tt_json_set_str(plan->object.doc, plan->object.root, "status.machine", machine);
+}
+
+static bool tell_host_keys(struct server_plan *plan)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_val *keys = yyjson_obj_get(plan->run.result, "hostKeys");
+    return !yyjson_is_arr(keys) ||
+           tt_json_set(doc, plan->object.root, "status.hostKeys", yyjson_val_mut_copy(doc, keys));
+}
+
+/* An empty list says nothing, and goes. */
+static bool tell_list(struct server_plan *plan, const char *where, yyjson_mut_val *list)
+{
+    if (yyjson_mut_arr_size(list) == 0) {
+        (void)tt_json_remove_path(plan->object.root, where); /* if there */
+        return true;
+    }
+    return tt_json_set(plan->object.doc, plan->object.root, where, list);
+}
+
+/* Which rules are in force, if the provider says that they are, and which others have changed. */
+static bool tell_firewall(struct server_plan *plan)
+{
+    return tell_list(plan, "status.firewallRules", plan->seen.in_force) &&
+           tell_list(plan, "status.firewallDrift", plan->seen.drift);
+}
+
+static bool tell_drift(struct server_plan *plan)
+{
+    return tell_firewall(plan) &&
+           tt_drift_write(plan->pass, &plan->view, &plan->object, &plan->drift);
+}
+
+static struct tt_condition running(const struct server_plan *plan)
+{
+    bool is_drifted = plan->drift.differences != NULL && plan->is.drift == TT_DRIFT_REPORT;
+    if (!plan->is.can_look && plan->is.drift != TT_DRIFT_REPAIR) {
+        return (struct tt_condition){"Ready", "True", "Running",
+                                     TT_STR("the provider has said that it can be used; it cannot "
+                                            "look without repairing, so nobody looks again")};
+    }
+    return is_drifted ? (struct tt_condition){"Ready", "True", "Drifted",
+                                              TT_STR("it can be used, but somebody has changed its "
+                                                     "firewall: status.drift says how")}
+                      : (struct tt_condition){"Ready", "True", "Running",
+                                              TT_STR("the provider says that it can be used")};
+}
+
+static bool tell_running(struct server_plan *plan)
+{
+    struct tt_str address = tt_json_get_str(plan->run.result, "address");
+    const struct tt_condition ready = running(plan);
+    return tell_made(plan, address) && tell_machine(plan) && tell_host_keys(plan) &&
+           tell_drift(plan) && tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+           tt_json_set_str(plan->object.doc, plan->object.root, "status.address", address);
+}
+
+/* Somebody has ended it, and it stays so, or waits for its turn. */
+static bool tell_down(struct server_plan *plan)
+{
+    char *message = tt_arena_printf(plan->pass->arena, "%.*s%s", TT_STR_ARG(plan->down),
+                                    plan->is.drift == TT_DRIFT_REPAIR ? "; " TT_DRIFT_WAITS
+                                    : plan->is.drift == TT_DRIFT_REPORT
+                                        ? ", though nobody has asked for that here"
+                                        : ", which spec.driftPolicy says to ignore");
+    const struct tt_condition ready = {"Ready", "False",
+                                       plan->is.drift == TT_DRIFT_IGNORE ? "Gone" : "Drifted",
+                                       tt_str_c(message)};
+    return message != NULL && tell_drift(plan) &&
+           tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
+}
+
+/* Unknown: whoever relies on the machine takes it to be as it was. */
+static bool tell_failure(struct server_plan *plan)
+{
+    yyjson_val *known = tt_view_condition(&plan->view, "Ready");
+    bool was_running = known != NULL && !tt_str_eq_c(tt_json_get_str(known, "status"), "False");
+    bool is_look = plan->is.last == SERVER_RUN_LOOK;
+    bool is_certain = yyjson_is_obj(plan->run.result) && !plan->run.is_repeated;
+    bool is_in_doubt = is_look ? was_running
+                               : !plan->is.is_going && was_running &&
+                                     server_is_in_doubt(plan->run.code, is_certain);
+    const struct tt_condition ready = {.type = "Ready",
+                                       .status = is_in_doubt ? "Unknown" : "False",
+                                       .reason = is_in_doubt || is_look ? "NoAnswer"
+                                                 : plan->is.is_going    ? "NotDeleted"
+                                                                        : "NotMade",
+                                       .message = plan->run.message};
+    return tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
+}
+
+static int tell(struct server_plan *plan, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    int64_t generation = tt_view_i64(&plan->view, "metadata.generation", 0);
+    bool ok = (!plan->is.has_succeeded ? tell_failure(plan)
+               : plan->down.len > 0    ? tell_down(plan)
+                                       : tell_running(plan)) &&
+              note_made(plan) &&
+              tt_json_set(doc, plan->object.root, "status.observedGeneration",
+                          yyjson_mut_sint(doc, generation));
+    tt_pass_recheck_in(plan->pass, left_ms(plan));
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+}
+
+static int let_go(struct server_plan *plan, struct tt_err *err)
+{
+    bool is_removed;
+    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
+    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
+}
+
+/* Puts back what others have changed, unless many servers are being put back. */
+static int mend(struct server_plan *plan, struct tt_err *err)
+{
+    bool is_due = false;
+    struct tt_str what =
+        plan->down.len > 0 ? plan->down : TT_STR("somebody has changed its firewall");
+    int r = tt_drift_take_turn(plan->pass, &plan->view, &plan->object, what, &is_due, err);
+    if (r != TT_OK || !is_due) {
+        return r == TT_OK ? tell(plan, err) : r;
+    }
+    /* Where only FirewallRules are concerned there is no drift of its own to tell; writing that
+     * would end its turn. */
+    bool ok = tell_firewall(plan) &&
+              (plan->drift.differences == NULL ||
+               tt_drift_write(plan->pass, &plan->view, &plan->object, &plan->drift));
+    return ok ? run(plan, "apply", err) : no_room(err);
+}
+
+static int plan_server(struct server_plan *plan, struct tt_err *err)
+{
+    if (plan->run.state == TT_EFFECT_OPEN) {
+        return TT_OK; /* its end wakes this key */
+    }
+    if (!judge(plan)) {
+        return no_room(err);
+    }
+    if (!plan->is.is_going && !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
+        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
+                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
+                   : no_room(err); /* the change wakes it */
+    }
+    switch (server_decide(&plan->is)) {
+    case SERVER_APPLY:
+        return run(plan, "apply", err);
+    case SERVER_LOOK:
+        return run(plan, "look", err);
+    case SERVER_MEND:
+        return mend(plan, err);
+    case SERVER_DELETE:
+        return run(plan, "delete", err);
+    case SERVER_LET_GO:
+        return let_go(plan, err);
+    case SERVER_TELL:
+        break;
+    }
+    return tell(plan, err);
+}
+
+static int server_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                       struct tt_err *err)
+{
+    struct server_plan plan = {.pass = pass};
+    struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("servers")};
+    (void)self;
+    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(pass, &ref, &plan.view, err);
+    if (r != TT_OK || plan.view.item == NULL) {
+        return r;
+    }
+    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    if (r == TT_OK) {
+        r = tt_effect_get(pass, &plan.view, RUN, &plan.run, err);
+    }
+    if (r == TT_OK) {
+        r = firewall_of(pass, &plan.view, plan.object.doc, &plan.firewall.wanted, err);
+    }
+    return r == TT_OK ? plan_server(&plan, err) : r;
+}
+
+static struct server_controller *self_of(struct tt_controller *base)
+{
+    return TT_CONTAINER_OF(base, struct server_controller, base);
+}
+
+static void wake(void *ctx, struct tt_str key)
+{
+    tt_observe_add(ctx, key, 0);
+}
+
+/* A rule may concern each server of its namespace. */
+static void server_observe(struct tt_controller *base, const struct tt_change *change,
+                           const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct tt_index *servers = self_of(base)->servers;
+    TT_AUTO_BUF struct tt_buf key = {.ptr = NULL};
+    if (!tt_str_eq_c(ref->group, GROUP)) {
+        return;
+    }
+    if (tt_str_eq_c(ref->resource, "firewallrules")) {
+        tt_index_each(servers, ref->ns, wake, observer);
+    } else if (tt_str_eq_c(ref->resource, "servers")) {
+        tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+        tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+        (change->item != NULL ? tt_index_add : tt_index_remove)(servers, ref->ns,
+                                                                tt_buf_view(&key));
+        tt_observe_add(observer, tt_buf_view(&key), 0);
+    }
+}
+
+static void server_reset(struct tt_controller *base)
+{
+    tt_index_free(self_of(base)->servers);
+    self_of(base)->servers = tt_index_new("servers by namespace", SERVERS_MAX);
+}
+
+static void server_free(struct tt_controller *base)
+{
+    tt_index_free(self_of(base)->servers);
+    tt_free(self_of(base));
+}
+
+struct tt_controller *tt_server_controller_new(void)
+{
+    struct server_controller *self = TT_NEW(struct server_controller);
+    self->servers = tt_index_new("servers by namespace", SERVERS_MAX);
+    self->base = (struct tt_controller){.name = "server",
+                                        .component = "server-controller",
+                                        .reset = server_reset,
+                                        .observe = server_observe,
+                                        .plan = server_plan,
+                                        .free = server_free};
+    return &self->base;
+}

@@ -1,0 +1,338 @@
+/* Software: has its provider's program (Ansible) run against its Server, and tells how that went.
+ *
+ *   the Server is ready → effect "run": the program installs it, unless what it installed last has
+ *   the same hash → once in a while, and whenever the object or the machine changes, again
+ *
+ * Programs that install have a class of their own: those that hang keep no machine from being made.
+ * The key is the Server: two programs that change one machine would be in each other's way, so its
+ * software is installed one after the other, by name. A deleted object goes at once: what it has
+ * installed stays, and a run that is under way is ended.
+ *
+ * Failure: what the program says stands in the condition Ready and in an Event; the next try comes
+ * after RETRY_MS, later the more have failed, or at once when the object or the machine changes. */
+#include "lib/json/build.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/infrastructure/software_decide.h"
+
+enum { LOOK_AGAIN_MS = 300000, RETRY_MS = 10000, OUTPUT_SIZE_MAX = 16 << 10 };
+#define GROUP     "infra.tutti.dev"
+#define FINALIZER "infra.tutti.dev/software"
+#define RUN       "run"
+
+struct software_plan {
+    struct tt_pass *pass;  /* borrowed */
+    struct tt_view server; /* its item is NULL when there is none */
+    bool is_busy;          /* something is being installed there */
+};
+/* One of those that want to be on the server. */
+struct software {
+    struct tt_view view;          /* the object */
+    struct tt_object object;      /* its copy, for status and finalizers */
+    struct tt_effect_row run;     /* the newest */
+    struct software_situation is; /* see there */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+}
+
+static int save(struct software_plan *plan, struct software *software, struct tt_err *err)
+{
+    return tt_pass_update(plan->pass, &software->view, &software->object, TT_PART_STATUS, err);
+}
+
+/* ---- the run ---- */
+
+/* The hash of what is on the machine for certain; "": nobody knows. A run that failed may have
+ * changed it, and one whose wish was changed meanwhile was never told of in the status. */
+static struct tt_str installed_hash(const struct software *software)
+{
+    const struct tt_effect_row *last = &software->run;
+    if (last->state != TT_EFFECT_DONE) {
+        return tt_view_str(&software->view, "status.hash");
+    }
+    return last->code == TT_OK ? tt_json_get_str(last->result, "hash") : TT_STR("");
+}
+
+/* `input` is what the program is told, on its standard input; `files` are Secrets that it finds in
+ * its directory. */
+static yyjson_mut_val *request_of(const struct software_plan *plan, const struct software *software)
+{
+    yyjson_mut_doc *doc = software->object.doc;
+    const struct tt_view *view = &software->view, *server = &plan->server;
+    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
+    struct tt_str key = tt_json_get_str(spec, "sshKeySecretRef.name");
+    yyjson_mut_val *machine = TT_JSON_BUILD(
+        doc, "{name: %, uid: %, madeTime: %?, address: %, hostKeys: %?}", TT_IN(server->ref.name),
+        TT_IN(tt_view_uid(server)), TT_IN(tt_view_str(server, "status.madeTime")),
+        TT_IN(tt_view_str(server, "status.address")),
+        TT_IN(tt_json_get(server->root, "status.hostKeys")));
+    yyjson_mut_val *input = TT_JSON_BUILD(
+        doc, "{playbook: %, variables: %?, user: %, installed: %?, server: %}",
+        TT_IN(yyjson_obj_get(spec, "playbook")), TT_IN(yyjson_obj_get(spec, "variables")),
+        TT_IN(yyjson_obj_get(spec, "user")), TT_IN(installed_hash(software)), TT_IN(machine));
+    yyjson_mut_val *request =
+        TT_JSON_BUILD(doc, "{program: %, do: %, generation: %, input: %}",
+                      TT_IN(yyjson_obj_get(spec, "provider")), TT_IN("apply"),
+                      TT_IN(tt_view_i64(view, "metadata.generation", 0)), TT_IN(input));
+    yyjson_mut_val *files =
+        TT_JSON_BUILD(doc, "[{name: %, secret: {namespace: %, name: %, entry: %}}]", TT_IN("key"),
+                      TT_IN(view->ref.ns), TT_IN(key), TT_IN("ssh-privatekey"));
+    return key.len == 0 || tt_json_put(doc, request, TT_STR("files"), files) ? request : NULL;
+}
+
+/* It counts as ready while it is only looked after. */
+static bool tell_installing(struct software_plan *plan, struct software *software)
+{
+    const struct tt_condition ready = {"Ready", "False", "Installing",
+                                       TT_STR("it is being installed")};
+    return software->is.is_same ||
+           tt_pass_tell(plan->pass, &software->view, &software->object, &ready);
+}
+
+/* Relies on both objects: nothing is installed for a wish that changes meanwhile. */
+static int run(struct software_plan *plan, struct software *software, struct tt_err *err)
+{
+    int64_t timeout_s = tt_view_i64(&software->view, "spec.timeoutSeconds", 1);
+    const struct tt_effect effect = {.name = RUN,
+                                     .class = "installer",
+                                     .request = request_of(plan, software),
+                                     .timeout_ms = (uint32_t)timeout_s * 1000};
+    if (effect.request == NULL || !tell_installing(plan, software)) {
+        return no_room(err);
+    }
+    plan->is_busy = true;
+    int r = tt_effect_begin(plan->pass, &software->view, &effect, err);
+    if (r == TT_OK) {
+        r = tt_pass_rely(plan->pass, &plan->server, err);
+    }
+    return r == TT_OK ? tt_pass_update_status(plan->pass, &software->view, &software->object, err)
+                      : r;
+}
+
+/* ---- what is known ---- */
+
+/* Milliseconds until the newest run is old. */
+static uint64_t left_ms(const struct software_plan *plan, const struct software *software)
+{
+    uint64_t now = plan->pass->now_ms;
+    uint64_t keep_ms =
+        software->run.code == TT_OK ? LOOK_AGAIN_MS : tt_effect_pause_ms(&software->run, RETRY_MS);
+    uint64_t again_ms = software->run.ended_ms + keep_ms;
+    return software->run.state == TT_EFFECT_DONE && again_ms > now ? again_ms - now : 0;
+}
+
+static bool is_of_this_machine(const struct software_plan *plan, const struct software *software)
+{
+    yyjson_val *machine = tt_json_get(software->run.request, "input.server");
+    return tt_str_eq(tt_json_get_str(machine, "uid"), tt_view_uid(&plan->server)) &&
+           tt_str_eq(tt_json_get_str(machine, "madeTime"),
+                     tt_view_str(&plan->server, "status.madeTime")) &&
+           tt_str_eq(tt_json_get_str(machine, "address"),
+                     tt_view_str(&plan->server, "status.address"));
+}
+
+/* One that its provider cannot ask about counts as it was: only what ran is in doubt. */
+static bool is_usable(const struct tt_view *server)
+{
+    yyjson_val *ready = tt_view_condition(server, "Ready");
+    return ready != NULL && !tt_str_eq_c(tt_json_get_str(ready, "status"), "False");
+}
+
+static void judge(struct software_plan *plan, struct software *software)
+{
+    int64_t generation = tt_view_i64(&software->view, "metadata.generation", 0);
+    bool is_there = plan->server.item != NULL && !tt_view_is_deleting(&plan->server);
+    software->is = (struct software_situation){
+        .is_going = tt_view_is_deleting(&software->view),
+        .is_running = software->run.state == TT_EFFECT_OPEN,
+        .is_same = tt_json_get_i64(software->run.request, "generation", -1) == generation &&
+                   is_of_this_machine(plan, software),
+        .is_recent = left_ms(plan, software) > 0,
+        .is_server_ready = is_there && is_usable(&plan->server),
+        .is_server_busy = plan->is_busy};
+}
+
+/* ---- what is told ---- */
+
+/* The program has done something, rather than found all as it should be: told once. */
+static bool tell_anew(struct software_plan *plan, struct software *software)
+{
+    struct tt_object *object = &software->object;
+    struct tt_str message = tt_json_get_str(software->run.result, "message");
+    char text[TT_TIME_TEXT_SIZE];
+    struct tt_str when = tt_str(text, tt_time_format(software->run.ended_ms, text));
+    if (message.len == 0 || tt_str_eq(when, tt_view_str(&software->view, "status.installedTime"))) {
+        return true;
+    }
+    tt_pass_note(plan->pass, &software->view, TT_NOTE_NORMAL, "Ran", "%.*s", TT_STR_ARG(message));
+    return tt_json_set_str(object->doc, object->root, "status.installedTime", when);
+}
+
+/* Of what a program wrote, without a part of a character before it. */
+static struct tt_str end_of(struct tt_str output)
+{
+    struct tt_str end =
+        tt_str_skip(output, output.len > OUTPUT_SIZE_MAX ? output.len - OUTPUT_SIZE_MAX : 0);
+    while (end.len > 0 && ((unsigned char)end.ptr[0] & 0xc0) == 0x80) {
+        end = tt_str_skip(end, 1);
+    }
+    return end;
+}
+
+/* What the program's last run wrote; one that found all as it should be writes nothing. */
+static bool tell_output(struct software *software)
+{
+    struct tt_object *object = &software->object;
+    struct tt_str output = tt_json_get_str(software->run.result, "output");
+    return output.len == 0 ||
+           tt_json_set_str(object->doc, object->root, "status.output", end_of(output));
+}
+
+static int tell(struct software_plan *plan, struct software *software, struct tt_err *err)
+{
+    struct tt_object *object = &software->object;
+    bool is_installed = software->run.code == TT_OK;
+    struct tt_str hash = tt_json_get_str(software->run.result, "hash");
+    int64_t generation = tt_view_i64(&software->view, "metadata.generation", 0);
+    const struct tt_condition ready =
+        is_installed
+            ? (struct tt_condition){"Ready", "True", "Installed", TT_STR("it is installed")}
+            : (struct tt_condition){"Ready", "False", "NotInstalled", software->run.message};
+    bool ok =
+        (!is_installed || (tell_anew(plan, software) &&
+                           tt_json_set_str(object->doc, object->root, "status.hash", hash))) &&
+        tell_output(software) && tt_pass_tell(plan->pass, &software->view, object, &ready) &&
+        tt_json_set(object->doc, object->root, "status.observedGeneration",
+                    yyjson_mut_sint(object->doc, generation));
+    tt_pass_recheck_in(plan->pass, left_ms(plan, software));
+    return ok ? save(plan, software, err) : no_room(err);
+}
+
+static int tell_no_server(struct software_plan *plan, struct software *software, struct tt_err *err)
+{
+    const struct tt_condition ready = {"Ready", "False", "NoServer",
+                                       plan->server.item == NULL
+                                           ? TT_STR("there is no Server of that name")
+                                           : TT_STR("the Server is not ready")};
+    return tt_pass_tell(plan->pass, &software->view, &software->object, &ready)
+               ? save(plan, software, err)
+               : no_room(err);
+}
+
+/* ---- the plan ---- */
+
+static int let_go(struct software_plan *plan, struct software *software, struct tt_err *err)
+{
+    bool is_removed;
+    tt_object_remove_finalizer(&software->object, TT_STR(FINALIZER), &is_removed);
+    int r = tt_pass_update(plan->pass, &software->view, &software->object, TT_PART_MAIN, err);
+    return r == TT_OK ? tt_effect_forget(plan->pass, &software->view, RUN, err) : r;
+}
+
+static int plan_software(struct software_plan *plan, struct software *software, struct tt_err *err)
+{
+    judge(plan, software);
+    if (!software->is.is_going && !tt_object_has_finalizer(&software->object, TT_STR(FINALIZER))) {
+        return tt_object_add_finalizer(&software->object, TT_STR(FINALIZER))
+                   ? tt_pass_update(plan->pass, &software->view, &software->object, TT_PART_MAIN,
+                                    err)
+                   : no_room(err); /* the change wakes this key */
+    }
+    switch (software_decide(&software->is)) {
+    case SOFTWARE_RUN:
+        return run(plan, software, err);
+    case SOFTWARE_TELL:
+        return tell(plan, software, err);
+    case SOFTWARE_NO_SERVER:
+        return tell_no_server(plan, software, err);
+    case SOFTWARE_LET_GO:
+        return let_go(plan, software, err);
+    case SOFTWARE_WAIT:
+        break;
+    }
+    return TT_OK; /* the end of a run wakes this key */
+}
+
+static bool is_ours(const struct software_plan *plan, const struct tt_view *view)
+{
+    return tt_str_eq(tt_view_str(view, "spec.server"), plan->server.ref.name);
+}
+
+static int see_run(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct software_plan *plan = ctx;
+    struct tt_effect_row run = {.item = NULL};
+    int r = is_ours(plan, view) ? tt_effect_get(plan->pass, view, RUN, &run, err) : TT_OK;
+    plan->is_busy |= run.state == TT_EFFECT_OPEN && !tt_view_is_deleting(view);
+    return r;
+}
+
+static int see_software(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct software_plan *plan = ctx;
+    struct software software = {.run = {.item = NULL}};
+    if (!is_ours(plan, view)) {
+        return TT_OK;
+    }
+    int r = tt_pass_view(plan->pass, view->item, &software.view, err);
+    if (r == TT_OK) {
+        r = tt_pass_edit(plan->pass, &software.view, &software.object, err);
+    }
+    if (r == TT_OK) {
+        r = tt_effect_get(plan->pass, &software.view, RUN, &software.run, err);
+    }
+    return r == TT_OK ? plan_software(plan, &software, err) : r;
+}
+
+static int software_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
+{
+    struct software_plan plan = {.pass = pass};
+    struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("servers")};
+    (void)self;
+    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
+        return TT_OK;
+    }
+    const struct tt_object_ref all = {
+        .group = TT_STR(GROUP), .resource = TT_STR("software"), .ns = ref.ns};
+    const char *pair = tt_arena_printf(pass->arena, "\"server\":\"%.*s\"", TT_STR_ARG(ref.name));
+    struct tt_pass_search search = {
+        .prefix = &all, .needle = tt_str_c(pair), .each = see_run, .ctx = &plan};
+    int r = pair != NULL ? tt_pass_get(pass, &ref, &plan.server, err) : no_room(err);
+    plan.server.ref = ref;
+    if (r == TT_OK) {
+        r = tt_pass_search(pass, &search, err);
+    }
+    search.each = see_software;
+    return r == TT_OK ? tt_pass_search(pass, &search, err) : r;
+}
+
+static void software_observe(struct tt_controller *self, const struct tt_change *change,
+                             const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    const struct tt_item *item = change->item != NULL ? change->item : change->prev;
+    struct tt_view view;
+    (void)self;
+    if (!tt_str_eq_c(ref->group, GROUP)) {
+        return;
+    }
+    if (tt_str_eq_c(ref->resource, "servers")) {
+        tt_observe_object(observer, ref->ns, ref->name);
+    } else if (tt_str_eq_c(ref->resource, "software") && tt_observe_view(observer, item, &view)) {
+        tt_observe_object(observer, ref->ns, tt_view_str(&view, "spec.server"));
+    }
+}
+
+struct tt_controller *tt_software_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "software";
+    controller->component = "software-controller";
+    controller->observe = software_observe;
+    controller->plan = software_plan;
+    return controller;
+}

@@ -1,0 +1,584 @@
+/* The effector of AWS: signed requests to its services (libcurl signs).
+ *
+ *   READY ─▶ ASKING ─▶ READY ─▶ WAITING ─▶ READY … ─▶ CLOSING ─▶ done
+ *
+ * Haste (throttling) is met here: the same request again after a pause, a few times. A request that
+ * changes something and has no complete answer may have been carried out: the chain is begun again,
+ * which looks first. When that does not help, the work ends with TT_ETIMEOUT, as every work that
+ * fails after it has changed anything, and the next one looks first. */
+#include "reconciler/provider/aws/aws.h"
+
+#include <openssl/evp.h>
+
+#include "base/egress.h"
+#include "base/sm.h"
+#include "lib/curl/client.h"
+#include "lib/curl/url.h"
+#include "reconciler/provider/provider.h"
+
+enum {
+    RUNNING_MAX = 128,
+    SHARE_MAX = 32,
+    STARTS_PER_S = 50,
+    REQUEST_MS_MAX = 30000,
+    ANSWER_SIZE_MAX = 1 << 20,
+    BODY_SIZE_MAX = 128 << 10,
+    TREE_SIZE_MAX = 8 << 20,
+    PAUSE_MS = 200,
+    PAUSE_MS_MAX = 4000,
+    WAITS_MAX = 16,   /* some half a minute when nothing happens */
+    LOSSES_MAX = 2,   /* answers that may get lost */
+    HASTES_MAX = 4,   /* requests again because AWS wants us to be slower */
+    REASON_MAX = 400, /* of what AWS says */
+};
+enum state { READY, ASKING, WAITING, CLOSING };
+
+struct account {
+    struct tt_str region;   /* "eu-central-1" */
+    struct tt_str key_id;   /* of the access key */
+    struct tt_str key;      /* its secret */
+    struct tt_str session;  /* token of a temporary one; may be empty */
+    struct tt_str endpoint; /* "https://host:port" for all services; empty: AWS's own */
+    struct tt_str ca_pem;   /* who vouches for it; empty: the system's authorities */
+};
+struct aws_effector {
+    struct tt_effector base;      /* what the dispatcher holds */
+    const char *hosts;            /* that endpoints may name; NULL: none */
+    struct tt_loop *loop;         /* the dispatcher's, from open on */
+    struct tt_web_client *client; /* from open to close */
+};
+struct aws_work {
+    struct aws_effector *self;            /* borrowed */
+    struct tt_effect_call *call;          /* the dispatcher's, until we say done */
+    struct tt_sm sm;                      /* enum state */
+    struct account account;               /* in the call's arena */
+    struct tt_web_call *web;              /* state ASKING */
+    struct tt_timer timer;                /* open until we say done */
+    struct tt_arena *tree;                /* of the answer */
+    struct tt_buf url, body;              /* of the request */
+    const char *service;                  /* of the request */
+    const char *action;                   /* likewise, for people */
+    const char *method;                   /* likewise */
+    const char *expected;                 /* errors that `then` deals with */
+    aws_then then;                        /* who hears of the answer */
+    void (*next)(struct aws_work *work);  /* who goes on after a pause */
+    void *state;                          /* of the chain */
+    void (*chain)(struct aws_work *work); /* its first function */
+    unsigned waits, hastes, losses, calm; /* so far */
+    bool is_changed;                      /* something may have been carried out */
+    bool is_cancelled;                    /* its time is over */
+    const char *awaited;                  /* what the pause is for; in the call's arena */
+    int code;                             /* what will be said */
+    struct tt_str result;                 /* likewise; in the call's arena */
+    struct tt_err err;                    /* likewise: the message */
+};
+
+static bool is_sane(const struct tt_sm *sm, uint32_t state)
+{
+    const struct aws_work *work = TT_CONTAINER_OF(sm, const struct aws_work, sm);
+    return (state == ASKING) == (work->web != NULL);
+}
+static const struct tt_sm_state states[] = {
+    [READY] = {"ready", TT_SM_BIT(ASKING) | TT_SM_BIT(WAITING) | TT_SM_BIT(CLOSING), false},
+    [ASKING] = {"asking", TT_SM_BIT(READY), false},
+    [WAITING] = {"waiting", TT_SM_BIT(READY), false},
+    [CLOSING] = {"closing", 0, true},
+};
+static const struct tt_sm_def machine = {"aws", states, 4, is_sane};
+
+struct tt_effect_call *aws_call(const struct aws_work *work)
+{
+    return work->call;
+}
+
+yyjson_val *aws_input(const struct aws_work *work)
+{
+    return yyjson_obj_get(work->call->request, "input");
+}
+
+void **aws_state(struct aws_work *work)
+{
+    return &work->state;
+}
+
+bool aws_has_changed(const struct aws_work *work)
+{
+    return work->is_changed;
+}
+
+/* ---- the end ---- */
+
+static void closed(struct tt_timer *timer)
+{
+    struct aws_work *work = TT_CONTAINER_OF(timer, struct aws_work, timer);
+    const struct tt_effect_end end = {
+        .code = work->code,
+        .result = work->result,
+        .message = work->code != TT_OK ? tt_str_c(tt_err_cause(&work->err)) : TT_STR("")};
+    tt_effect_done(work->call, &end);
+    tt_sm_fini(&work->sm);
+    tt_arena_free(work->tree);
+    tt_buf_fini(&work->url);
+    tt_buf_fini(&work->body);
+    tt_free(work);
+}
+
+static void finish(struct aws_work *work, int code)
+{
+    work->code = code;
+    tt_sm_move(&work->sm, CLOSING);
+    tt_timer_close(&work->timer, closed);
+}
+
+void aws_done(struct aws_work *work, struct tt_str result)
+{
+    const char *copy = tt_arena_strndup(work->call->arena, result.ptr, result.len);
+    if (copy == NULL) {
+        aws_fail(work, TT_ETOOLARGE, "no room for what AWS says");
+        return;
+    }
+    work->result = tt_str(copy, result.len);
+    finish(work, TT_OK);
+}
+
+void aws_fail(struct aws_work *work, int code, const char *why, ...)
+{
+    va_list args;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 2 * REASON_MAX);
+    va_start(args, why);
+    tt_buf_vprintf(&text, why, args);
+    va_end(args);
+    finish(work, TT_FAIL(&work->err, work->is_changed ? TT_ETIMEOUT : code, "%.*s",
+                         TT_STR_ARG(tt_buf_view(&text))));
+}
+
+/* ---- pauses ---- */
+
+static void on_timer(struct tt_timer *timer)
+{
+    struct aws_work *work = TT_CONTAINER_OF(timer, struct aws_work, timer);
+    tt_sm_move(&work->sm, READY);
+    work->next(work);
+}
+
+void aws_rest_for(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work))
+{
+    work->next = next;
+    tt_sm_move(&work->sm, WAITING);
+    tt_timer_start(&work->timer, ms, 0);
+}
+
+static void pause_for(struct aws_work *work, unsigned times, void (*next)(struct aws_work *work))
+{
+    uint32_t ms = (uint32_t)PAUSE_MS << (times < 5 ? times : 5);
+    aws_rest_for(work, ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX, next);
+}
+
+void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const char *what, ...)
+{
+    va_list args;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, REASON_MAX);
+    va_start(args, what);
+    tt_buf_vprintf(&text, what, args);
+    va_end(args);
+    if (work->waits == WAITS_MAX) {
+        aws_fail(work, TT_ETIMEOUT, "%.*s", TT_STR_ARG(tt_buf_view(&text)));
+        return;
+    }
+    work->awaited = tt_arena_strndup(work->call->arena, text.ptr, text.len);
+    work->waits++;
+    pause_for(work, work->calm++, next);
+}
+
+/* ---- answers ---- */
+
+/* The words of a list with blanks between them. */
+static bool is_one_of(struct tt_str word, const char *list)
+{
+    struct tt_str rest = tt_str_c(list), one;
+    while (word.len > 0 && rest.len > 0 && tt_str_cut(&rest, ' ', &one)) {
+        if (tt_str_eq(word, one)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+#define HASTE                                                                                      \
+    "RequestLimitExceeded Throttling ThrottlingException ThrottledException SlowDown "             \
+    "RequestThrottled TooManyRequestsException PriorRequestNotComplete"
+#define KEYS                                                                                       \
+    "AuthFailure InvalidClientTokenId SignatureDoesNotMatch UnrecognizedClientException "          \
+    "InvalidAccessKeyId ExpiredToken ExpiredTokenException InvalidToken IncompleteSignature "      \
+    "MissingAuthenticationToken RequestExpired RequestTimeTooSkewed"
+#define RIGHTS "UnauthorizedOperation AccessDenied AccessDeniedException"
+
+/* Each protocol has its error in another place. */
+static const struct xml_node *error_of(const struct xml_node *root)
+{
+    const struct xml_node *error = xml_get(root, "Errors.Error");
+    error = error != NULL ? error : xml_get(root, "Error");
+    return error != NULL || root == NULL || !tt_str_eq_c(root->name, "Error") ? error : root;
+}
+
+static void refuse(struct aws_work *work, const struct aws_answer *answer)
+{
+    struct tt_str said = answer->message;
+    struct tt_str secret = tt_json_get_str(work->call->request, "secret.name");
+    if (is_one_of(answer->error, KEYS)) {
+        aws_fail(work, TT_EFORBIDDEN,
+                 "AWS does not accept the access key in the Secret %.*s: %.*s (%.*s)",
+                 TT_STR_ARG(secret), TT_STR_ARG(said), TT_STR_ARG(answer->error));
+    } else if (is_one_of(answer->error, RIGHTS)) {
+        aws_fail(work, TT_EFORBIDDEN,
+                 "the access key in the Secret %.*s may not do %s:%s: %.*s (%.*s)",
+                 TT_STR_ARG(secret), work->service, work->action, TT_STR_ARG(said),
+                 TT_STR_ARG(answer->error));
+    } else {
+        bool is_busy = answer->status >= 500 || is_one_of(answer->error, HASTE);
+        aws_fail(work, is_busy ? TT_EUNAVAILABLE : TT_EINVALID, "AWS refuses %s:%s: %.*s (%.*s)",
+                 work->service, work->action, TT_STR_ARG(said), TT_STR_ARG(answer->error));
+    }
+}
+
+static void send_again(struct aws_work *work);
+
+static bool is_expected(const struct aws_work *work, struct tt_str error)
+{
+    bool is_any = strcmp(work->expected, AWS_ANY_ERROR) == 0;
+    return is_any ? !is_one_of(error, KEYS) && !is_one_of(error, RIGHTS)
+                  : is_one_of(error, work->expected);
+}
+
+static void judge(struct aws_work *work, const struct tt_web_end *end)
+{
+    struct aws_answer answer = {.status = end->status};
+    struct tt_err err;
+    tt_err_init(&err);
+    bool is_bad = end->status >= 300;
+    bool is_read =
+        end->body.len == 0 || xml_read(work->tree, end->body, &answer.root, &err) == TT_OK;
+    if (!is_read && !is_bad) {
+        aws_fail(work, TT_EPROTO, "AWS answers %s:%s with nonsense: %s", work->service,
+                 work->action, tt_err_cause(&err));
+        return;
+    }
+    if (is_bad) {
+        struct tt_str code = xml_text(error_of(answer.root), "Code");
+        const char *status = tt_arena_printf(work->tree, "%u", end->status);
+        answer.message = tt_str_head(xml_text(error_of(answer.root), "Message"), REASON_MAX);
+        answer.error = code.len > 0 ? code : tt_str_c(status != NULL ? status : "error");
+    }
+    if ((is_one_of(answer.error, HASTE) || end->status == 503) && work->hastes < HASTES_MAX) {
+        pause_for(work, 1 + work->hastes++, send_again);
+    } else if (answer.error.len == 0 || is_expected(work, answer.error)) {
+        work->then(work, &answer);
+    } else {
+        refuse(work, &answer);
+    }
+}
+
+static bool is_change(const struct aws_work *work)
+{
+    return strncmp(work->action, "Describe", 8) != 0 && strcmp(work->method, "GET") != 0 &&
+           strcmp(work->method, "HEAD") != 0;
+}
+
+static void done(void *ctx, const struct tt_web_end *end)
+{
+    struct aws_work *work = ctx;
+    work->web = NULL;
+    tt_sm_move(&work->sm, READY);
+    tt_arena_reset(work->tree);
+    if (is_change(work)) {
+        work->calm = 0; /* it may be seen soon */
+    }
+    if (end->code == TT_OK && !work->is_cancelled) {
+        /* A refusal has changed nothing; an error of the server's may have. */
+        work->is_changed =
+            work->is_changed || (is_change(work) && (end->status < 300 || end->status >= 500));
+        judge(work, end);
+        return;
+    }
+    bool is_lost = is_change(work) && end->code == TT_ETIMEOUT;
+    work->is_changed = work->is_changed || is_lost;
+    if (is_lost && !work->is_cancelled && work->losses < LOSSES_MAX) {
+        pause_for(work, work->losses++, work->chain);
+        return;
+    }
+    aws_fail(work, end->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : end->code, "no answer to %s:%s: %s",
+             work->service, work->action, end->message != NULL ? end->message : "it came too late");
+}
+
+/* ---- requests ---- */
+
+/* S3 wants to know that a configuration has arrived whole. */
+static struct tt_str digest_of(struct aws_work *work)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+    char *text = tt_arena_alloc(work->tree, tt_base64_encoded_size(sizeof digest) + 1);
+    if (text == NULL ||
+        EVP_Digest(work->body.ptr, work->body.len, digest, &size, EVP_md5(), NULL) != 1) {
+        return TT_STR("");
+    }
+    return tt_str(text, tt_base64_encode(digest, size, text));
+}
+
+/* `body` and `url` stand as they should be sent. */
+static void send_again(struct aws_work *work)
+{
+    const struct account *account = &work->account;
+    bool is_global = strcmp(work->service, "route53") == 0;
+    bool is_form = strcmp(work->method, "POST") == 0 && !is_global;
+    struct tt_web_header headers[3] = {
+        {TT_STR("Content-Type"), is_form
+                                     ? TT_STR("application/x-www-form-urlencoded; charset=utf-8")
+                                     : TT_STR("application/xml")}};
+    size_t count = 1;
+    if (account->session.len > 0) {
+        headers[count++] = (struct tt_web_header){TT_STR("X-Amz-Security-Token"), account->session};
+    }
+    if (strcmp(work->service, "s3") == 0 && work->body.len > 0) {
+        headers[count++] = (struct tt_web_header){TT_STR("Content-MD5"), digest_of(work)};
+    }
+    const char *scope = tt_arena_printf(
+        work->tree, "aws:amz:%.*s:%s",
+        TT_STR_ARG(is_global ? TT_STR("us-east-1") : account->region), work->service);
+    const struct tt_web_request request = {.method = tt_str_c(work->method),
+                                           .url = tt_buf_view(&work->url),
+                                           .headers = headers,
+                                           .header_count = count,
+                                           .body = tt_buf_view(&work->body),
+                                           .auth = TT_WEB_AUTH_SIGV4,
+                                           .user = account->key_id,
+                                           .secret = account->key,
+                                           .scope = tt_str_c(scope),
+                                           .ca_pem = account->ca_pem,
+                                           .timeout_ms = REQUEST_MS_MAX,
+                                           .answer_size_max = ANSWER_SIZE_MAX,
+                                           .done = done,
+                                           .ctx = work};
+    if (!tt_buf_ok(&work->url) || !tt_buf_ok(&work->body)) {
+        aws_fail(work, TT_ETOOLARGE, "%s:%s: the request is too large", work->service,
+                 work->action);
+        return;
+    }
+    int r = tt_web_start(work->self->client, &request, &work->web, &work->err);
+    if (r != TT_OK) {
+        finish(work, work->is_changed ? TT_ETIMEOUT : r);
+        return;
+    }
+    tt_sm_move(&work->sm, ASKING);
+}
+
+static void begin(struct aws_work *work, const char *service, const char *method,
+                  const char *action)
+{
+    struct tt_str region = work->account.region;
+    tt_buf_reset(&work->url);
+    tt_buf_reset(&work->body);
+    work->service = service;
+    work->method = method;
+    work->action = action;
+    if (work->account.endpoint.len > 0) {
+        tt_buf_str(&work->url, work->account.endpoint);
+    } else if (strcmp(service, "route53") == 0) {
+        tt_buf_c(&work->url, "https://route53.amazonaws.com");
+    } else {
+        tt_buf_printf(&work->url, "https://%s.%.*s.amazonaws.com", service, TT_STR_ARG(region));
+    }
+}
+
+void aws_query(struct aws_work *work, const char *service, const char *action)
+{
+    bool is_ec2 = strcmp(service, "ec2") == 0;
+    begin(work, service, "POST", action);
+    tt_buf_char(&work->url, '/');
+    tt_buf_printf(&work->body, "Action=%s&Version=%s", action,
+                  is_ec2 ? "2016-11-15" : "2015-12-01");
+}
+
+void aws_put(struct aws_work *work, struct tt_str value, const char *name, ...)
+{
+    va_list args;
+    tt_buf_char(&work->body, '&');
+    va_start(args, name);
+    tt_buf_vprintf(&work->body, name, args);
+    va_end(args);
+    tt_buf_char(&work->body, '=');
+    url_escape(&work->body, value);
+}
+
+void aws_send(struct aws_work *work, const char *expected, aws_then then)
+{
+    work->expected = expected;
+    work->then = then;
+    work->hastes = 0;
+    send_again(work);
+}
+
+void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const char *expected,
+                   aws_then then)
+{
+    begin(work, rest->service, rest->method, rest->action);
+    tt_buf_str(&work->url, rest->path);
+    tt_buf_str(&work->body, rest->body);
+    aws_send(work, expected, then);
+}
+
+/* ---- whose account ---- */
+
+static int read_entry(struct aws_work *work, const char *entry, bool is_needed, struct tt_str *ret)
+{
+    yyjson_val *secret = yyjson_obj_get(work->call->request, "secret");
+    struct tt_str value = TT_STR("");
+    int r = tt_effect_secret(work->call, tt_json_get_str(secret, "namespace"),
+                             tt_json_get_str(secret, "name"), tt_str_c(entry), &value, &work->err);
+    if (r == TT_ENOTFOUND && !is_needed) {
+        tt_err_init(&work->err);
+        r = TT_OK;
+    }
+    *ret = tt_str_trim(value);
+    return r == TT_OK && is_needed && ret->len == 0
+               ? TT_FAIL(&work->err, TT_EINVALID, "the Secret %.*s has an empty %s",
+                         TT_STR_ARG(tt_json_get_str(secret, "name")), entry)
+               : r;
+}
+
+/* It becomes part of a host's name. */
+static bool is_region(struct tt_str text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        if (!((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-')) {
+            return false;
+        }
+    }
+    return text.len > 0 && text.len <= 32;
+}
+
+static int read_account(struct aws_work *work)
+{
+    struct account *account = &work->account;
+    account->region = tt_json_get_str(work->call->request, "region");
+    int r = read_entry(work, "accessKeyId", true, &account->key_id);
+    if (r == TT_OK) {
+        r = read_entry(work, "secretAccessKey", true, &account->key);
+    }
+    if (r == TT_OK) {
+        r = read_entry(work, "sessionToken", false, &account->session);
+    }
+    if (r == TT_OK) {
+        r = read_entry(work, "endpoint", false, &account->endpoint);
+    }
+    if (r == TT_OK) {
+        r = read_entry(work, "ca.crt", false, &account->ca_pem);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!is_region(account->region)) {
+        return TT_FAIL(&work->err, TT_EINVALID, "this is no region of AWS");
+    }
+    if (account->endpoint.len > 0 && !tt_egress_allows(account->endpoint, work->self->hosts)) {
+        return TT_FAIL(&work->err, TT_EFORBIDDEN,
+                       "the servers may not call the endpoint https://%.*s: their option --egress "
+                       "names hosts",
+                       TT_STR_ARG(tt_egress_host(account->endpoint)));
+    }
+    return TT_OK;
+}
+
+/* ---- the effector ---- */
+
+static const struct {
+    const char *what;                     /* the request's `do` */
+    void (*begin)(struct aws_work *work); /* its chain */
+} chains[] = {
+    {"apply server", aws_server_apply}, {"delete server", aws_server_delete},
+    {"look server", aws_server_look},   {"apply bucket", aws_bucket_apply},
+    {"look bucket", aws_bucket_look},   {"delete bucket", aws_bucket_delete},
+    {"look records", aws_records},      {"write records", aws_records},
+    {"remove records", aws_records},    {"watch targets", aws_targets},
+    {"write targets", aws_targets},
+};
+
+static void start(struct tt_effector *base, struct tt_effect_call *call)
+{
+    struct aws_work *work = TT_NEW(struct aws_work);
+    work->self = TT_CONTAINER_OF(base, struct aws_effector, base);
+    call->work = work;
+    work->call = call;
+    work->tree = tt_arena_new(16 << 10, TREE_SIZE_MAX);
+    tt_err_init(&work->err);
+    tt_buf_init(&work->url, 4 << 10);
+    tt_buf_init(&work->body, BODY_SIZE_MAX);
+    tt_timer_init(&work->timer, work->self->loop, on_timer);
+    tt_sm_init(&work->sm, &machine, READY);
+    work->is_changed = call->is_repeated; /* by an earlier leader, perhaps */
+    int r = read_account(work);
+    if (r != TT_OK) {
+        finish(work, work->is_changed ? TT_ETIMEOUT : r);
+        return;
+    }
+    struct tt_str what = tt_json_get_str(call->request, "do");
+    for (size_t i = 0; i < sizeof chains / sizeof chains[0]; i++) {
+        if (tt_str_eq_c(what, chains[i].what)) {
+            work->chain = chains[i].begin;
+            work->chain(work);
+            return;
+        }
+    }
+    aws_fail(work, TT_EINVALID, "nobody does %.*s", TT_STR_ARG(what));
+}
+
+static void cancel(struct tt_effector *base, struct tt_effect_call *call)
+{
+    struct aws_work *work = call->work;
+    (void)base;
+    work->is_cancelled = true;
+    if (tt_sm_state(&work->sm) == ASKING) {
+        tt_web_cancel(work->web); /* `done` hears of it */
+    } else if (tt_sm_state(&work->sm) == WAITING) {
+        tt_timer_stop(&work->timer);
+        tt_sm_move(&work->sm, READY);
+        aws_fail(work, TT_ETIMEOUT, "%s", work->awaited != NULL ? work->awaited : "AWS is busy");
+    }
+}
+
+static void open_effector(struct tt_effector *base, struct tt_loop *loop)
+{
+    struct aws_effector *self = TT_CONTAINER_OF(base, struct aws_effector, base);
+    const struct tt_web_limits limits = {.calls_max = RUNNING_MAX};
+    self->loop = loop;
+    self->client = tt_web_client_new(loop, &limits);
+}
+
+static void close_effector(struct tt_effector *base)
+{
+    tt_web_client_close(TT_CONTAINER_OF(base, struct aws_effector, base)->client);
+}
+
+static void free_effector(struct tt_effector *base)
+{
+    tt_free(TT_CONTAINER_OF(base, struct aws_effector, base));
+}
+
+struct tt_effector *tt_aws_effector_new(const char *class, const char *hosts)
+{
+    struct aws_effector *self = TT_NEW(struct aws_effector);
+    self->hosts = hosts;
+    self->base = (struct tt_effector){.class = class,
+                                      .running_max = RUNNING_MAX,
+                                      .share_max = SHARE_MAX,
+                                      .starts_per_s = STARTS_PER_S,
+                                      .open = open_effector,
+                                      .start = start,
+                                      .cancel = cancel,
+                                      .close = close_effector,
+                                      .free = free_effector};
+    return &self->base;
+}

@@ -1,0 +1,447 @@
+/* The security group of a Server: made before its instance, found by its tag, and kept as the
+ * FirewallRules say. Without any nobody may come in. It goes after the instance: EC2 refuses to
+ * delete one that is in use, so an instance that is not shown yet is not forgotten. */
+#include "base/json.h"
+#include "lib/json/json.h"
+#include "reconciler/provider/aws/aws_server.h"
+
+enum { FOUND_SIZE_MAX = 8 << 10 }; /* of one rule as text */
+
+struct keeping {
+    void *outer;                                           /* state of the chain that waits */
+    void (*then)(struct aws_work *work, struct tt_str id); /* goes on there */
+    bool is_look;                                          /* nothing is changed */
+    struct tt_str id;                                      /* of the group; empty: none seen */
+};
+
+/* How a group has one of the rules. */
+struct looking {
+    struct tt_arena *arena;     /* borrowed, like the others */
+    yyjson_val *rule;           /* as it was told */
+    const struct aws_rules *is; /* what the group lets in */
+    struct aws_rules *room;     /* for comparing */
+};
+
+/* ---- what it lets in ---- */
+
+static bool has(const struct aws_rules *rules, const struct aws_rule *rule)
+{
+    for (size_t i = 0; i < rules->count; i++) {
+        const struct aws_rule *one = &rules->list[i];
+        if (tt_str_eq(one->protocol, rule->protocol) && tt_str_eq(one->from, rule->from) &&
+            tt_str_eq(one->to, rule->to) && tt_str_eq(one->source, rule->source)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add(struct aws_rules *rules, const struct aws_rule *rule)
+{
+    if (has(rules, rule)) {
+        return;
+    }
+    if (rules->count == AWS_RULES_MAX) {
+        rules->is_full = true;
+    } else {
+        rules->list[rules->count++] = *rule;
+    }
+}
+
+void aws_rules_read(const struct xml_node *group, struct aws_rules *ret)
+{
+    static const struct {
+        const char *list, *member; /* in answers */
+        const char *kind;          /* in requests */
+    } sources[] = {{"ipRanges", "cidrIp", "IpRanges.1.CidrIp"},
+                   {"ipv6Ranges", "cidrIpv6", "Ipv6Ranges.1.CidrIpv6"},
+                   {"groups", "groupId", "Groups.1.GroupId"},
+                   {"prefixListIds", "prefixListId", "PrefixListIds.1.PrefixListId"}};
+    ret->count = 0;
+    ret->is_full = false;
+    for (const struct xml_node *item = xml_first(group, "ipPermissions"); item != NULL;
+         item = item->next) {
+        for (size_t i = 0; i < sizeof sources / sizeof sources[0]; i++) {
+            for (const struct xml_node *from = xml_first(item, sources[i].list); from != NULL;
+                 from = from->next) {
+                const struct aws_rule rule = {.protocol = xml_text(item, "ipProtocol"),
+                                              .from = xml_text(item, "fromPort"),
+                                              .to = xml_text(item, "toPort"),
+                                              .kind = sources[i].kind,
+                                              .source = xml_text(from, sources[i].member)};
+                add(ret, &rule);
+            }
+        }
+    }
+}
+
+static struct tt_str text_of(const char *text)
+{
+    return tt_str_c(text != NULL ? text : "");
+}
+
+/* An address stands for itself alone. */
+static void let_in(struct aws_rules *rules, struct tt_arena *arena, yyjson_val *rule,
+                   yyjson_val *port, struct tt_str source)
+{
+    bool is_udp = tt_str_eq_c(tt_json_get_str(rule, "protocol"), "UDP");
+    bool is_v6 = tt_str_find(source, ':') >= 0;
+    int64_t number = 0;
+    (void)tt_json_to_i64(port, &number); /* the schema has seen to it */
+    struct tt_str ports = text_of(tt_arena_printf(arena, "%lld", (long long)number));
+    if (tt_str_find(source, '/') < 0) {
+        source = text_of(tt_arena_printf(arena, "%.*s/%d", TT_STR_ARG(source), is_v6 ? 128 : 32));
+    }
+    const struct aws_rule one = {.protocol = is_udp ? TT_STR("udp") : TT_STR("tcp"),
+                                 .from = ports,
+                                 .to = ports,
+                                 .kind = is_v6 ? "Ipv6Ranges.1.CidrIpv6" : "IpRanges.1.CidrIp",
+                                 .source = source};
+    add(rules, &one);
+}
+
+static void want_rule(yyjson_val *rule, struct tt_arena *arena, struct aws_rules *ret)
+{
+    size_t i, j, ports, networks;
+    yyjson_val *port, *from, *sources = yyjson_obj_get(rule, "from");
+    yyjson_arr_foreach(yyjson_obj_get(rule, "ports"), i, ports, port)
+    {
+        if (yyjson_arr_size(sources) == 0) {
+            let_in(ret, arena, rule, port, TT_STR("0.0.0.0/0"));
+            let_in(ret, arena, rule, port, TT_STR("::/0"));
+        }
+        yyjson_arr_foreach(sources, j, networks, from)
+        {
+            let_in(ret, arena, rule, port, tt_json_str_of(from));
+        }
+    }
+}
+
+void aws_rules_wanted(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret)
+{
+    size_t i, rules;
+    yyjson_val *rule;
+    ret->count = 0;
+    ret->is_full = false;
+    yyjson_arr_foreach(firewall, i, rules, rule)
+    {
+        want_rule(rule, arena, ret);
+    }
+}
+
+void aws_rules_without(struct aws_rules *of, const struct aws_rules *but)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < of->count; i++) {
+        if (!has(but, &of->list[i])) {
+            of->list[kept++] = of->list[i];
+        }
+    }
+    of->count = kept;
+}
+
+/* ---- keeping it ---- */
+
+static struct keeping *keeping_of(struct aws_work *work)
+{
+    return *aws_state(work);
+}
+
+static void look(struct aws_work *work, aws_then then)
+{
+    aws_query(work, "ec2", "DescribeSecurityGroups");
+    aws_put(work, TT_STR("tag:" AWS_TAG), "Filter.1.Name");
+    aws_put(work, tt_json_get_str(aws_input(work), "uid"), "Filter.1.Value.1");
+    aws_send(work, "", then);
+}
+
+static void seen(struct aws_work *work, const struct aws_answer *answer);
+
+static void look_at_rules(struct aws_work *work)
+{
+    look(work, seen);
+}
+
+static void look_again(struct aws_work *work, const struct aws_answer *answer)
+{
+    (void)answer;
+    aws_wait(work, look_at_rules, "EC2 does not show the security group as it was changed");
+}
+
+/* `in` a VPC: empty for the default one. */
+static void make(struct aws_work *work, struct tt_str in)
+{
+    yyjson_val *input = aws_input(work);
+    struct tt_str uid = tt_json_get_str(input, "uid");
+    const char *name = tt_arena_printf(aws_call(work)->arena, "tutti-%.*s", TT_STR_ARG(uid));
+    aws_query(work, "ec2", "CreateSecurityGroup");
+    aws_put(work, text_of(name), "GroupName");
+    aws_put(work, TT_STR("kept by tutti as its FirewallRules say"), "GroupDescription");
+    if (in.len > 0) {
+        aws_put(work, in, "VpcId");
+    }
+    aws_put(work, TT_STR("security-group"), "TagSpecification.1.ResourceType");
+    aws_put(work, TT_STR(AWS_TAG), "TagSpecification.1.Tag.1.Key");
+    aws_put(work, uid, "TagSpecification.1.Tag.1.Value");
+    aws_put(work, TT_STR("Name"), "TagSpecification.1.Tag.2.Key");
+    aws_put(work, tt_json_get_str(input, "name"), "TagSpecification.1.Tag.2.Value");
+    aws_send(work, "InvalidGroup.Duplicate", look_again);
+}
+
+static void is_located(struct aws_work *work, const struct aws_answer *answer)
+{
+    make(work, xml_text(xml_first(answer->root, "subnetSet"), "vpcId"));
+}
+
+static void find_network(struct aws_work *work)
+{
+    struct tt_str subnet = tt_json_get_str(aws_input(work), "aws.subnetId");
+    if (subnet.len == 0) {
+        make(work, TT_STR(""));
+        return;
+    }
+    aws_query(work, "ec2", "DescribeSubnets");
+    aws_put(work, subnet, "SubnetId.1");
+    aws_send(work, "", is_located);
+}
+
+static void change(struct aws_work *work, const char *action, const struct aws_rules *rules)
+{
+    aws_query(work, "ec2", action);
+    aws_put(work, keeping_of(work)->id, "GroupId");
+    for (size_t i = 0; i < rules->count; i++) {
+        const struct aws_rule *rule = &rules->list[i];
+        aws_put(work, rule->protocol, "IpPermissions.%zu.IpProtocol", i + 1);
+        if (rule->from.len > 0) {
+            aws_put(work, rule->from, "IpPermissions.%zu.FromPort", i + 1);
+            aws_put(work, rule->to, "IpPermissions.%zu.ToPort", i + 1);
+        }
+        aws_put(work, rule->source, "IpPermissions.%zu.%s", i + 1, rule->kind);
+    }
+    aws_send(work, "InvalidPermission.Duplicate InvalidPermission.NotFound", look_again);
+}
+
+static void go_back(struct aws_work *work, struct tt_str with)
+{
+    struct keeping *keeping = keeping_of(work);
+    *aws_state(work) = keeping->outer;
+    keeping->then(work, with);
+}
+
+/* What may not come in goes first. */
+static void compare(struct aws_work *work, const struct xml_node *group)
+{
+    struct tt_arena *arena = aws_call(work)->arena;
+    yyjson_val *firewall = yyjson_obj_get(aws_input(work), "firewall");
+    struct aws_rules *is = tt_arena_alloc(arena, sizeof *is);
+    struct aws_rules *wanted = tt_arena_alloc(arena, sizeof *wanted);
+    struct aws_rules *surplus = tt_arena_alloc(arena, sizeof *surplus);
+    if (is == NULL || wanted == NULL || surplus == NULL) {
+        aws_fail(work, TT_ETOOLARGE, "no room for the rules of a security group");
+        return;
+    }
+    aws_rules_read(group, is);
+    aws_rules_wanted(firewall, arena, wanted);
+    *surplus = *is;
+    aws_rules_without(surplus, wanted);
+    if (wanted->is_full) {
+        aws_fail(
+            work, TT_EINVALID,
+            "its FirewallRules have more than %d pairs of port and network, which is more than a "
+            "security group holds",
+            AWS_RULES_MAX);
+        return;
+    }
+    aws_rules_without(wanted, is);
+    if (surplus->count > 0) {
+        change(work, "RevokeSecurityGroupIngress", surplus);
+    } else if (wanted->count > 0) {
+        change(work, "AuthorizeSecurityGroupIngress", wanted);
+    } else {
+        go_back(work, keeping_of(work)->id);
+    }
+}
+
+/* One opening of a rule, if it is still there: as a rule of the same id. */
+static void write_opening(struct tt_json_writer *w, const struct looking *at, yyjson_val *port,
+                          struct tt_str source)
+{
+    int64_t number = 0;
+    at->room->count = 0;
+    let_in(at->room, at->arena, at->rule, port, source);
+    aws_rules_without(at->room, at->is);
+    if (at->room->count > 0) {
+        return;
+    }
+    (void)tt_json_to_i64(port, &number); /* the schema has seen to it */
+    tt_json_object(w, NULL);
+    tt_json_str(w, "rule", tt_json_get_str(at->rule, "rule"));
+    tt_json_str(w, "protocol", tt_json_get_str(at->rule, "protocol"));
+    tt_json_array(w, "ports");
+    tt_json_i64(w, NULL, number);
+    tt_json_array_end(w);
+    tt_json_array(w, "from");
+    tt_json_str(w, NULL, source);
+    tt_json_array_end(w);
+    tt_json_object_end(w);
+}
+
+static void write_openings(struct tt_json_writer *w, const struct looking *at)
+{
+    size_t i, j, ports, networks;
+    yyjson_val *port, *from, *sources = yyjson_obj_get(at->rule, "from");
+    yyjson_arr_foreach(yyjson_obj_get(at->rule, "ports"), i, ports, port)
+    {
+        if (yyjson_arr_size(sources) == 0) {
+            write_opening(w, at, port, TT_STR("0.0.0.0/0"));
+            write_opening(w, at, port, TT_STR("::/0"));
+        }
+        yyjson_arr_foreach(sources, j, networks, from)
+        {
+            write_opening(w, at, port, tt_json_str_of(from));
+        }
+    }
+}
+
+/* As it was told, if it is whole; else what is left of it. */
+static void write_rule(struct tt_json_writer *w, const struct looking *at)
+{
+    TT_AUTO_BUF struct tt_buf one;
+    tt_buf_init(&one, FOUND_SIZE_MAX);
+    at->room->count = 0;
+    at->room->is_full = false;
+    want_rule(at->rule, at->arena, at->room);
+    aws_rules_without(at->room, at->is);
+    if (at->room->count > 0) {
+        write_openings(w, at);
+        return;
+    }
+    tt_json_write(&one, at->rule);
+    tt_json_raw(w, NULL, tt_buf_view(&one));
+}
+
+/* What there is of the rules that were told, and then whatever else there is. */
+static void write_found(struct aws_work *work, const struct aws_rules *is, struct aws_rules *room,
+                        struct tt_buf *text)
+{
+    struct tt_arena *arena = aws_call(work)->arena;
+    yyjson_val *firewall = yyjson_obj_get(aws_input(work), "firewall"), *rule;
+    size_t i, count;
+    struct tt_json_writer w;
+    tt_json_begin(&w, text);
+    tt_json_array(&w, NULL);
+    yyjson_arr_foreach(firewall, i, count, rule)
+    {
+        write_rule(&w, &(struct looking){arena, rule, is, room});
+    }
+    aws_rules_wanted(firewall, arena, room);
+    for (i = 0; i < is->count; i++) {
+        const struct aws_rule *other = &is->list[i];
+        if (!has(room, other)) {
+            TT_AUTO_BUF struct tt_buf said;
+            tt_buf_init(&said, FOUND_SIZE_MAX);
+            tt_buf_printf(&said, "%.*s %.*s-%.*s from %.*s", TT_STR_ARG(other->protocol),
+                          TT_STR_ARG(other->from), TT_STR_ARG(other->to),
+                          TT_STR_ARG(other->source));
+            tt_json_object(&w, NULL);
+            tt_json_str(&w, "text", tt_buf_view(&said));
+            tt_json_object_end(&w);
+        }
+    }
+    tt_json_array_end(&w);
+}
+
+/* group: NULL when there is none, and nobody comes in. That is also how it is without rules. */
+static void tell_found(struct aws_work *work, const struct xml_node *group)
+{
+    struct tt_arena *arena = aws_call(work)->arena;
+    struct aws_rules *is = tt_arena_alloc(arena, sizeof *is);
+    struct aws_rules *room = tt_arena_alloc(arena, sizeof *room);
+    bool has_rules = yyjson_obj_get(aws_input(work), "firewall") != NULL;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_EFFECT_RESULT_SIZE_MAX / 2);
+    if (is != NULL && room != NULL) {
+        aws_rules_read(group, is);
+        write_found(work, is, room, &text);
+    }
+    const char *copy = tt_buf_ok(&text) ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
+    if (copy == NULL || text.len == 0) {
+        aws_fail(work, TT_ETOOLARGE, "no room for the rules of a security group");
+    } else {
+        go_back(work, !has_rules && is->count == 0 ? TT_STR("null") : tt_str(copy, text.len));
+    }
+}
+
+static void seen(struct aws_work *work, const struct aws_answer *answer)
+{
+    const struct xml_node *group = xml_first(answer->root, "securityGroupInfo");
+    struct tt_str id = xml_text(group, "groupId");
+    struct keeping *keeping = keeping_of(work);
+    if (keeping->is_look) {
+        tell_found(work, group);
+        return;
+    }
+    if (group == NULL) {
+        find_network(work);
+        return;
+    }
+    if (keeping->id.len == 0) {
+        keeping->id = tt_str(tt_arena_strndup(aws_call(work)->arena, id.ptr, id.len), id.len);
+    }
+    if (keeping->id.ptr == NULL) {
+        aws_fail(work, TT_ETOOLARGE, "no room for a security group");
+    } else {
+        compare(work, group);
+    }
+}
+
+static void begin(struct aws_work *work, bool is_look,
+                  void (*then)(struct aws_work *work, struct tt_str with))
+{
+    struct keeping *keeping = tt_arena_alloc(aws_call(work)->arena, sizeof *keeping);
+    if (keeping == NULL) {
+        aws_fail(work, TT_ETOOLARGE, "no room for a security group");
+        return;
+    }
+    *keeping = (struct keeping){.outer = *aws_state(work), .then = then, .is_look = is_look};
+    *aws_state(work) = keeping;
+    look(work, seen);
+}
+
+void aws_group_keep(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id))
+{
+    begin(work, false, then);
+}
+
+void aws_group_look(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str is))
+{
+    begin(work, true, then);
+}
+
+/* ---- removing it ---- */
+
+static void has_removed(struct aws_work *work, const struct aws_answer *answer)
+{
+    if (tt_str_starts(answer->error, TT_STR("DependencyViolation"))) {
+        aws_wait(work, aws_group_remove, "the security group is still in use");
+    } else {
+        aws_done(work, TT_STR("{}"));
+    }
+}
+
+static void seen_to_remove(struct aws_work *work, const struct aws_answer *answer)
+{
+    struct tt_str id = xml_text(xml_first(answer->root, "securityGroupInfo"), "groupId");
+    if (id.len == 0) {
+        aws_done(work, TT_STR("{}"));
+        return;
+    }
+    aws_query(work, "ec2", "DeleteSecurityGroup");
+    aws_put(work, id, "GroupId");
+    aws_send(work, "DependencyViolation InvalidGroup.NotFound", has_removed);
+}
+
+void aws_group_remove(struct aws_work *work)
+{
+    look(work, seen_to_remove);
+}

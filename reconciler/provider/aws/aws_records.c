@@ -1,0 +1,281 @@
+/* Record sets in zones of Route 53: the same requests and results as of name servers (dns.c).
+ *
+ *   look: the set that is there → told        write: the same → change → done
+ *
+ * A change removes what was seen and creates what is wanted, in one step that Route 53 takes only
+ * when that is still there, to the letter. So nobody's records are overwritten, however late it is.
+ */
+#include "lib/curl/url.h"
+#include "reconciler/provider/aws/aws.h"
+#include "reconciler/provider/record_set.h"
+
+#define XMLNS " xmlns=\"https://route53.amazonaws.com/doc/2013-04-01/\">"
+enum { XML_SIZE_MAX = 100 << 10, PATH_SIZE_MAX = 2 << 10 };
+
+struct records {
+    char name[DNS_NAME_SIZE];       /* whole, with a dot */
+    struct dns_record_set wanted;   /* as the request has it; a removal: no values */
+    struct dns_record_set expected; /* what a write wants to find */
+    bool is_write;                  /* else it only looks */
+};
+
+static struct records *records_of(struct aws_work *work)
+{
+    return *aws_state(work);
+}
+
+static bool is_text(const struct dns_record_set *set)
+{
+    return strcmp(set->type, "TXT") == 0;
+}
+
+/* ---- what is there ---- */
+
+/* "\"a\" \"b\"" → "ab"; what is escaped stands for itself, as \c or \ddd. */
+static struct tt_str unquote(struct tt_arena *arena, struct tt_str text)
+{
+    char *out = tt_arena_alloc(arena, text.len + 1);
+    size_t size = 0;
+    bool is_inside = false;
+    for (size_t i = 0; out != NULL && i < text.len; i++) {
+        char c = text.ptr[i];
+        uint64_t code;
+        if (c == '"') {
+            is_inside = !is_inside;
+        } else if (c == '\\' && i + 3 < text.len &&
+                   tt_str_to_u64(tt_str(text.ptr + i + 1, 3), &code) && code <= UINT8_MAX) {
+            out[size++] = (char)(unsigned char)code;
+            i += 3;
+        } else if (c == '\\' && i + 1 < text.len) {
+            out[size++] = text.ptr[++i];
+        } else if (is_inside) {
+            out[size++] = c;
+        }
+    }
+    return tt_str(out, size);
+}
+
+/* Route 53 begins its list at the name and type that were asked for, or behind them. It writes a
+ * wildcard as \052. */
+static const struct xml_node *find(const struct records *records, const struct xml_node *root)
+{
+    const struct xml_node *set = xml_first(root, "ResourceRecordSets");
+    struct tt_str name = xml_text(set, "Name"), wanted = tt_str_c(records->name);
+    if (tt_str_starts(name, TT_STR("\\052")) && tt_str_starts(wanted, TT_STR("*"))) {
+        name = tt_str_skip(name, sizeof "\\052" - 1);
+        wanted = tt_str_skip(wanted, 1);
+    }
+    return tt_str_eq_nocase(name, wanted) &&
+                   tt_str_eq_c(xml_text(set, "Type"), records->wanted.type)
+               ? set
+               : NULL;
+}
+
+/* As answers of name servers have it: sorted, and written as ours. An alias has no values of its
+ * own, but is there. */
+static int read_there(struct aws_work *work, const struct xml_node *set, struct dns_answer *ret,
+                      struct tt_err *err)
+{
+    struct tt_arena *arena = aws_call(work)->arena;
+    const struct records *records = records_of(work);
+    struct dns_record_set there = records->wanted;
+    struct tt_str *values = tt_arena_alloc(arena, DNS_VALUES_MAX * sizeof *values);
+    uint64_t ttl = 0;
+    *ret = (struct dns_answer){.value_count = 0};
+    if (set == NULL) {
+        return TT_OK;
+    }
+    if (values == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the records");
+    }
+    if (xml_get(set, "AliasTarget") != NULL) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "there is an alias of Route 53 under this name: remove it by hand");
+    }
+    there.values = values;
+    there.value_count = 0;
+    for (const struct xml_node *one = xml_first(set, "ResourceRecords");
+         one != NULL && there.value_count < DNS_VALUES_MAX; one = one->next) {
+        struct tt_str value = xml_text(one, "Value");
+        values[there.value_count++] = is_text(&there) ? unquote(arena, value) : value;
+    }
+    (void)tt_str_to_u64(xml_text(set, "TTL"), &ttl); /* 0 is none that anybody wants */
+    int r = dns_values(&there, arena, ret, err);
+    ret->ttl = (uint32_t)ttl;
+    return r;
+}
+
+static bool is_expected(struct aws_work *work, const struct dns_answer *there)
+{
+    const struct dns_record_set *expected = &records_of(work)->expected;
+    bool is_same = expected->value_count == there->rdata_count;
+    for (size_t i = 0; is_same && i < there->rdata_count; i++) {
+        is_same = tt_str_eq(expected->values[i], there->rdata[i]);
+    }
+    return is_same;
+}
+
+/* ---- changes ---- */
+
+/* Of the zone's sets; the rest of the path is what `records` are called. */
+static void put_path(struct aws_work *work, bool is_question, struct tt_buf *path)
+{
+    const struct records *records = records_of(work);
+    tt_buf_c(path, "/2013-04-01/hostedzone/");
+    url_escape(path, tt_json_get_str(aws_call(work)->request, "hostedZoneId"));
+    tt_buf_c(path, "/rrset");
+    if (is_question) {
+        tt_buf_c(path, "?maxitems=1&name=");
+        url_escape(path, tt_str_c(records->name));
+        tt_buf_printf(path, "&type=%s", records->wanted.type);
+    }
+}
+
+static void has_changed(struct aws_work *work, const struct aws_answer *answer)
+{
+    if (answer->error.len == 0) {
+        aws_done(work, TT_STR("{}"));
+    } else if (tt_str_find_str(answer->message, TT_STR("but it already exists")) >= 0 ||
+               tt_str_find_str(answer->message, TT_STR("but it was not found")) >= 0 ||
+               tt_str_find_str(answer->message, TT_STR("do not match the current values")) >= 0) {
+        aws_fail(work, TT_ECONFLICT, "the records have changed meanwhile");
+    } else {
+        aws_fail(work, TT_EFORBIDDEN, "Route 53 refuses the records: %.*s",
+                 TT_STR_ARG(answer->message));
+    }
+}
+
+static void begin_change(struct aws_work *work, const char *action, struct tt_buf *xml)
+{
+    const struct records *records = records_of(work);
+    tt_buf_printf(xml, "<Change><Action>%s</Action><ResourceRecordSet><Name>", action);
+    xml_escape(xml, tt_str_c(records->name));
+    tt_buf_printf(xml, "</Name><Type>%s</Type><TTL>", records->wanted.type);
+}
+
+static void end_change(struct tt_buf *xml)
+{
+    tt_buf_c(xml, "</ResourceRecords></ResourceRecordSet></Change>");
+}
+
+static void put_value(struct tt_buf *xml, struct tt_str value)
+{
+    tt_buf_c(xml, "<ResourceRecord><Value>");
+    xml_escape(xml, value);
+    tt_buf_c(xml, "</Value></ResourceRecord>");
+}
+
+/* `set`: what is there, as Route 53 wrote it; NULL: nothing. */
+static void change(struct aws_work *work, const struct xml_node *set)
+{
+    const struct dns_record_set *wanted = &records_of(work)->wanted;
+    TT_AUTO_BUF struct tt_buf xml;
+    TT_AUTO_BUF struct tt_buf text;
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    put_path(work, false, &path);
+    tt_buf_init(&xml, XML_SIZE_MAX);
+    tt_buf_init(&text, XML_SIZE_MAX);
+    tt_buf_c(&xml, "<ChangeResourceRecordSetsRequest" XMLNS "<ChangeBatch><Changes>");
+    if (set != NULL) {
+        begin_change(work, "DELETE", &xml);
+        xml_escape(&xml, xml_text(set, "TTL"));
+        tt_buf_c(&xml, "</TTL><ResourceRecords>");
+        for (const struct xml_node *one = xml_first(set, "ResourceRecords"); one != NULL;
+             one = one->next) {
+            put_value(&xml, xml_text(one, "Value"));
+        }
+        end_change(&xml);
+    }
+    if (wanted->value_count > 0) {
+        begin_change(work, "CREATE", &xml);
+        tt_buf_printf(&xml, "%u</TTL><ResourceRecords>", wanted->ttl);
+        for (size_t i = 0; i < wanted->value_count; i++) {
+            tt_buf_reset(&text);
+            if (is_text(wanted)) {
+                dns_quote_text(wanted->values[i], &text);
+            } else {
+                tt_buf_str(&text, wanted->values[i]);
+            }
+            put_value(&xml, tt_buf_view(&text));
+        }
+        end_change(&xml);
+    }
+    tt_buf_c(&xml, "</Changes></ChangeBatch></ChangeResourceRecordSetsRequest>");
+    if (!tt_buf_ok(&xml) || !tt_buf_ok(&text)) {
+        aws_fail(work, TT_ETOOLARGE, "the records are larger than allowed");
+        return;
+    }
+    const struct aws_rest rest = {.service = "route53",
+                                  .method = "POST",
+                                  .action = "ChangeResourceRecordSets",
+                                  .path = tt_buf_view(&path),
+                                  .body = tt_buf_view(&xml)};
+    aws_send_rest(work, &rest, "InvalidChangeBatch", has_changed);
+}
+
+/* ---- the chain ---- */
+
+static void seen(struct aws_work *work, const struct aws_answer *answer)
+{
+    struct records *records = records_of(work);
+    struct tt_arena *arena = aws_call(work)->arena;
+    const struct xml_node *set = find(records, answer->root);
+    bool was_there = yyjson_is_true(yyjson_obj_get(aws_call(work)->request, "wasThere"));
+    struct dns_answer there;
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = read_there(work, set, &there, &err);
+    if (r != TT_OK) {
+        aws_fail(work, r, "%s", tt_err_cause(&err));
+    } else if (!records->is_write) {
+        TT_AUTO_BUF struct tt_buf json;
+        tt_buf_init(&json, TT_EFFECT_RESULT_SIZE_MAX);
+        record_set_tell(&records->wanted, &there, arena, &json);
+        aws_done(work, tt_buf_view(&json));
+    } else if ((there.value_count == 0 || (aws_has_changed(work) && !was_there)) &&
+               record_set_fits(&records->wanted, &there, arena)) {
+        aws_done(work, TT_STR("{}")); /* an earlier try has done it; without one, others have */
+    } else if (!is_expected(work, &there)) {
+        aws_fail(work, TT_ECONFLICT, "the records have changed meanwhile");
+    } else {
+        change(work, set);
+    }
+}
+
+void aws_records(struct aws_work *work)
+{
+    struct tt_effect_call *call = aws_call(work);
+    struct records *records = tt_arena_alloc(call->arena, sizeof *records);
+    struct tt_str what = tt_json_get_str(call->request, "do");
+    TT_AUTO_BUF struct tt_buf path;
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    if (records == NULL) {
+        aws_fail(work, TT_ETOOLARGE, "no room for the records");
+        return;
+    }
+    *records = (struct records){.is_write = !tt_str_starts(what, TT_STR("look"))};
+    *aws_state(work) = records;
+    int r = record_set_read(call, "values", &records->wanted, &err);
+    if (r == TT_OK) {
+        r = record_set_read(call, "expected", &records->expected, &err);
+    }
+    if (r == TT_OK) {
+        r = dns_full_name(&records->wanted, records->name, &err);
+    }
+    if (r != TT_OK) {
+        aws_fail(work, r, "%s", tt_err_cause(&err));
+        return;
+    }
+    if (tt_str_starts(what, TT_STR("remove"))) {
+        records->wanted.value_count = 0;
+    }
+    put_path(work, true, &path);
+    const struct aws_rest rest = {.service = "route53",
+                                  .method = "GET",
+                                  .action = "ListResourceRecordSets",
+                                  .path = tt_buf_view(&path)};
+    aws_send_rest(work, &rest, "", seen);
+}

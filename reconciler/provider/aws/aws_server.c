@@ -1,0 +1,392 @@
+/* Servers as EC2 instances.
+ *
+ *   apply: security group (aws_group.c) → look ──there is none──▶ run → look … → running → done
+ *   look: what the group lets in → look → running, or not → done
+ *   delete: look → terminate → look … → none left → the security group goes → done
+ *
+ * An instance has the Server's uid in a tag, which it is given as it is made: whoever looks next
+ * finds it, also when the answer was lost. EC2 shows new instances late, so what is not seen at
+ * once is not taken to be gone; and two requests to run one carry the same client token, which EC2
+ * makes one instance of. The token changes with the instance that was there before, as it would
+ * bring that one back. Should there be two all the same, the younger one goes. */
+#include "reconciler/provider/aws/aws_server.h"
+#include "base/json.h"
+#include "lib/json/json.h"
+#include "reconciler/provider/aws/aws.h"
+
+enum { UNSEEN_MAX = 3, ID_SIZE_MAX = 64, USER_DATA_SIZE_MAX = 16 << 10 };
+
+struct machine {
+    struct tt_str group;    /* its security group; empty: those of the Server */
+    char dead[ID_SIZE_MAX]; /* the newest instance that is gone; "": none */
+    unsigned unseen;        /* times that nothing was there */
+    bool is_new;            /* we have just run it */
+    bool is_going;          /* delete */
+    bool is_look;           /* nothing is changed */
+    struct tt_str firewall; /* what its group lets in, as JSON; empty: nobody has looked */
+};
+
+static struct machine *machine_of(struct aws_work *work)
+{
+    return *aws_state(work);
+}
+
+static bool begin(struct aws_work *work, bool is_going)
+{
+    struct machine *machine = tt_arena_alloc(aws_call(work)->arena, sizeof *machine);
+    if (machine == NULL) {
+        aws_fail(work, TT_ETOOLARGE, "no room for an instance");
+        return false;
+    }
+    struct tt_str known = tt_json_get_str(aws_input(work), "machine");
+    *machine = (struct machine){.is_going = is_going};
+    (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(known)); /* an id fits */
+    *aws_state(work) = machine;
+    return true;
+}
+
+/* ---- what is there ---- */
+
+static enum aws_instance_state state_of(struct tt_str name)
+{
+    static const char *const names[] = {[AWS_INSTANCE_PENDING] = "pending",
+                                        [AWS_INSTANCE_RUNNING] = "running",
+                                        [AWS_INSTANCE_STOPPING] = "stopping",
+                                        [AWS_INSTANCE_STOPPED] = "stopped",
+                                        [AWS_INSTANCE_ENDING] = "shutting-down"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (tt_str_eq_c(name, names[i])) {
+            return (enum aws_instance_state)i;
+        }
+    }
+    return AWS_INSTANCE_GONE;
+}
+
+static bool is_alive(const struct aws_instance *instance)
+{
+    return instance->state < AWS_INSTANCE_ENDING;
+}
+
+/* Of those alive the oldest is kept; of the others the youngest is the last that we had. */
+void aws_instances_read(const struct xml_node *root, struct aws_instances *ret)
+{
+    *ret = (struct aws_instances){.count = 0};
+    for (const struct xml_node *set = xml_first(root, "reservationSet"); set != NULL;
+         set = set->next) {
+        for (const struct xml_node *item = xml_first(set, "instancesSet"); item != NULL;
+             item = item->next) {
+            const struct aws_instance one = {.id = xml_text(item, "instanceId"),
+                                             .state =
+                                                 state_of(xml_text(item, "instanceState.name")),
+                                             .private_address = xml_text(item, "privateIpAddress"),
+                                             .public_address = xml_text(item, "ipAddress"),
+                                             .begun = xml_text(item, "launchTime")};
+            struct aws_instance *best = is_alive(&one) ? &ret->kept : &ret->dead;
+            int order = tt_str_cmp(one.begun, best->begun);
+            order = order != 0 ? order : tt_str_cmp(one.id, best->id);
+            bool is_better = best->id.len == 0 || (is_alive(&one) ? order < 0 : order > 0);
+            ret->ending += one.state == AWS_INSTANCE_ENDING;
+            ret->count += is_alive(&one);
+            if (is_alive(&one) && ret->count > 1) {
+                ret->surplus = is_better ? best->id : one.id;
+            }
+            *best = is_better ? one : *best;
+        }
+    }
+}
+
+/* ---- apply ---- */
+
+static void look(struct aws_work *work);
+
+static void look_again(struct aws_work *work, const struct aws_answer *answer)
+{
+    (void)answer;
+    aws_wait(work, look, "EC2 has begun to change the instance");
+}
+
+static void act_on(struct aws_work *work, const char *action, struct tt_str id)
+{
+    aws_query(work, "ec2", action);
+    aws_put(work, id, "InstanceId.1");
+    aws_send(work, "InvalidInstanceID.NotFound IncorrectInstanceState", look_again);
+}
+
+static void has_run(struct aws_work *work, const struct aws_answer *answer)
+{
+    machine_of(work)->is_new = true;
+    look_again(work, answer);
+}
+
+/* For cloud-init: who may log in. False: it is told that they do not fit. */
+static bool put_user_data(struct aws_work *work)
+{
+    yyjson_val *keys = yyjson_obj_get(aws_input(work), "authorizedKeys");
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, USER_DATA_SIZE_MAX);
+    if (yyjson_arr_size(keys) == 0) {
+        return true;
+    }
+    tt_buf_c(&text, "#cloud-config\nssh_authorized_keys: ");
+    tt_json_write(&text, keys);
+    tt_buf_char(&text, '\n');
+    char *code = tt_buf_ok(&text)
+                     ? tt_arena_alloc(aws_call(work)->arena, tt_base64_encoded_size(text.len) + 1)
+                     : NULL;
+    if (code == NULL) {
+        aws_fail(work, TT_EINVALID, "its authorizedKeys are more than the %d KiB that EC2 takes",
+                 USER_DATA_SIZE_MAX >> 10);
+        return false;
+    }
+    aws_put(work, tt_str(code, tt_base64_encode(text.ptr, text.len, code)), "UserData");
+    return true;
+}
+
+static void put_tags(struct aws_work *work)
+{
+    static const char *const types[] = {"instance", "volume"};
+    yyjson_val *input = aws_input(work);
+    for (size_t i = 0; i < 2; i++) {
+        const char *at = i == 0 ? "TagSpecification.1" : "TagSpecification.2";
+        aws_put(work, tt_str_c(types[i]), "%s.ResourceType", at);
+        aws_put(work, TT_STR(AWS_TAG), "%s.Tag.1.Key", at);
+        aws_put(work, tt_json_get_str(input, "uid"), "%s.Tag.1.Value", at);
+        aws_put(work, TT_STR("Name"), "%s.Tag.2.Key", at);
+        aws_put(work, tt_json_get_str(input, "name"), "%s.Tag.2.Value", at);
+    }
+}
+
+static void run(struct aws_work *work)
+{
+    struct machine *machine = machine_of(work);
+    yyjson_val *input = aws_input(work), *groups = tt_json_get(input, "aws.securityGroupIds"), *id;
+    struct tt_str uid = tt_json_get_str(input, "uid"),
+                  subnet = tt_json_get_str(input, "aws.subnetId");
+    size_t i, count;
+    char token[2 * ID_SIZE_MAX];
+    int size = snprintf(token, sizeof token, "%.*s%s%s", TT_STR_ARG(tt_str_head(uid, 36)),
+                        machine->dead[0] != '\0' ? "." : "", machine->dead);
+    aws_query(work, "ec2", "RunInstances");
+    aws_put(work, tt_json_get_str(input, "aws.imageId"), "ImageId");
+    aws_put(work, tt_json_get_str(input, "aws.instanceType"), "InstanceType");
+    aws_put(work, TT_STR("1"), "MinCount");
+    aws_put(work, TT_STR("1"), "MaxCount");
+    aws_put(work, tt_str_head(tt_str(token, (size_t)size), 64), "ClientToken");
+    aws_put(work, TT_STR("required"), "MetadataOptions.HttpTokens");
+    if (subnet.len > 0) {
+        aws_put(work, subnet, "SubnetId");
+    }
+    yyjson_arr_foreach(groups, i, count, id)
+    {
+        aws_put(work, tt_json_str_of(id), "SecurityGroupId.%zu", i + 1);
+    }
+    if (machine->group.len > 0) {
+        aws_put(work, machine->group, "SecurityGroupId.1");
+    }
+    if (put_user_data(work)) {
+        put_tags(work);
+        aws_send(work, "", has_run);
+    }
+}
+
+/* It does not run as it should, and a look leaves it so. */
+static void tell_down(struct aws_work *work, struct tt_str id, const char *how)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 10);
+    tt_buf_printf(&text, "{\"down\":\"the instance %.*s %s\"}", TT_STR_ARG(id), how);
+    aws_done(work, tt_buf_view(&text));
+}
+
+static void tell(struct aws_work *work, const struct aws_instance *instance)
+{
+    bool is_public = yyjson_is_true(tt_json_get(aws_input(work), "aws.publicAddress"));
+    struct tt_str address = is_public ? instance->public_address : instance->private_address;
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_json_writer w;
+    if (address.len == 0 && machine_of(work)->is_look) {
+        tell_down(work, instance->id, "has no address");
+        return;
+    }
+    if (address.len == 0) {
+        aws_wait(work, look, "the instance %.*s has no %s address%s", TT_STR_ARG(instance->id),
+                 is_public ? "public" : "private",
+                 is_public ? ": its subnet must give it one, or leave out publicAddress" : "");
+        return;
+    }
+    tt_buf_init(&text, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_json_begin(&w, &text);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "address", address);
+    tt_json_str(&w, "machine", instance->id);
+    tt_json_bool(&w, "created",
+                 !tt_str_eq(instance->id, tt_json_get_str(aws_input(work), "machine")));
+    tt_json_bool(&w, "looks", true);
+    if (machine_of(work)->firewall.len > 0) {
+        tt_json_raw(&w, "firewall", machine_of(work)->firewall);
+    } else if (!machine_of(work)->is_look) {
+        tt_json_bool(&w, "firewall", machine_of(work)->group.len > 0);
+    }
+    tt_json_object_end(&w);
+    aws_done(work, tt_buf_view(&text));
+}
+
+/* There is none: another is made, unless that is not asked for. */
+static void replace(struct aws_work *work)
+{
+    struct machine *machine = machine_of(work);
+    if (machine->is_look) {
+        tell_down(work, tt_str_c(machine->dead), "is gone");
+    } else {
+        run(work);
+    }
+}
+
+/* One that was there a moment ago, or has just been begun, may not be shown yet. */
+static void miss(struct aws_work *work)
+{
+    struct machine *machine = machine_of(work);
+    bool may_be_unseen = machine->is_new || machine->dead[0] != '\0';
+    if (may_be_unseen && (machine->is_new || machine->unseen < UNSEEN_MAX)) {
+        machine->unseen++;
+        aws_wait(work, look, "EC2 does not show the instance yet");
+    } else {
+        replace(work);
+    }
+}
+
+static void mend(struct aws_work *work, const struct aws_instance *instance)
+{
+    bool is_look = machine_of(work)->is_look;
+    switch (instance->state) {
+    case AWS_INSTANCE_RUNNING:
+        tell(work, instance);
+        break;
+    case AWS_INSTANCE_STOPPED:
+        if (is_look) {
+            tell_down(work, instance->id, "is stopped");
+        } else {
+            act_on(work, "StartInstances", instance->id);
+        }
+        break;
+    case AWS_INSTANCE_PENDING:
+    case AWS_INSTANCE_STOPPING:
+    case AWS_INSTANCE_ENDING:
+    case AWS_INSTANCE_GONE:
+        if (is_look && instance->state == AWS_INSTANCE_STOPPING) {
+            tell_down(work, instance->id, "is stopping");
+        } else {
+            aws_wait(work, look, "the instance %.*s is %s", TT_STR_ARG(instance->id),
+                     instance->state == AWS_INSTANCE_PENDING ? "starting" : "stopping");
+        }
+        break;
+    }
+}
+
+static void seen_for_delete(struct aws_work *work, const struct aws_instances *there);
+
+static void seen(struct aws_work *work, const struct aws_answer *answer)
+{
+    struct machine *machine = machine_of(work);
+    struct aws_instances there;
+    aws_instances_read(answer->root, &there);
+    /* The one before is still shown, and the new one not yet. */
+    bool is_late = machine->is_new && tt_str_eq_c(there.dead.id, machine->dead);
+    /* That one has ended says nothing of its successor, which may not be shown. */
+    bool is_older =
+        machine->is_look && machine->dead[0] != '\0' && !tt_str_eq_c(there.dead.id, machine->dead);
+    if (machine->is_going) {
+        seen_for_delete(work, &there);
+        return;
+    }
+    if (there.surplus.len > 0 && !machine->is_look) {
+        act_on(work, "TerminateInstances", there.surplus);
+    } else if (there.count > 0) {
+        mend(work, &there.kept);
+    } else if (there.dead.id.len > 0 && !is_late && !is_older) {
+        /* It was seen to end: no doubt is left. */
+        bool is_ours = machine->is_new;
+        (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(there.dead.id));
+        if (is_ours) {
+            aws_fail(work, TT_ETIMEOUT, "the instance %s ended as soon as it was made",
+                     machine->dead);
+        } else {
+            replace(work);
+        }
+    } else {
+        miss(work);
+    }
+}
+
+static void look(struct aws_work *work)
+{
+    aws_query(work, "ec2", "DescribeInstances");
+    aws_put(work, TT_STR("tag:" AWS_TAG), "Filter.1.Name");
+    aws_put(work, tt_json_get_str(aws_input(work), "uid"), "Filter.1.Value.1");
+    aws_send(work, "", seen);
+}
+
+static void is_grouped(struct aws_work *work, struct tt_str group)
+{
+    machine_of(work)->group = group;
+    look(work);
+}
+
+/* Security groups of others say who comes in. */
+static bool has_own_groups(struct aws_work *work)
+{
+    return yyjson_arr_size(tt_json_get(aws_input(work), "aws.securityGroupIds")) > 0;
+}
+
+static void is_guarded(struct aws_work *work, struct tt_str firewall)
+{
+    machine_of(work)->firewall = firewall;
+    look(work);
+}
+
+void aws_server_look(struct aws_work *work)
+{
+    if (!begin(work, false)) {
+        return;
+    }
+    machine_of(work)->is_look = true;
+    if (has_own_groups(work)) {
+        look(work);
+    } else {
+        aws_group_look(work, is_guarded);
+    }
+}
+
+void aws_server_apply(struct aws_work *work)
+{
+    if (!begin(work, false)) {
+        return;
+    }
+    if (has_own_groups(work)) {
+        look(work);
+    } else {
+        aws_group_keep(work, is_grouped);
+    }
+}
+
+/* ---- delete ---- */
+
+static void seen_for_delete(struct aws_work *work, const struct aws_instances *there)
+{
+    if (there->count > 0) {
+        act_on(work, "TerminateInstances", there->kept.id);
+    } else if (there->ending > 0) {
+        aws_wait(work, look, "the instance %.*s is ending", TT_STR_ARG(there->dead.id));
+    } else if (there->dead.id.len == 0 && machine_of(work)->unseen++ < UNSEEN_MAX) {
+        aws_wait(work, look, "EC2 does not show the instance yet");
+    } else {
+        aws_group_remove(work);
+    }
+}
+
+void aws_server_delete(struct aws_work *work)
+{
+    if (begin(work, true)) {
+        look(work);
+    }
+}

@@ -1,0 +1,387 @@
+/* Servers of a target group (Elastic Load Balancing), told and ordered as those of a HAProxy are
+ * (haproxy_text.h).
+ *
+ *   watch: tags → health ──as it was seen last──▶ a pause, again
+ *                       └──▶ told
+ *   write: tags → health → the orders, one after the other → done
+ *
+ * Targets have no names: which of them is whose stands in the group's tags, as
+ * "infra.tutti.dev/NAMESPACE.NAME" = "10.0.0.1:80 100", written before the target is registered and
+ * removed when it is gone. So nothing of ours is forgotten, and what others register is left alone.
+ * A group has at most 50 tags. Weights are remembered and have no effect; how long connections may
+ * go on is the group's to say. An address that two have stays until the last of them leaves. */
+#include "base/json.h"
+#include "lib/json/json.h"
+#include "reconciler/provider/aws/aws.h"
+
+#define PREFIX "infra.tutti.dev/"
+/* Pauses for a third of the time that a watch has: what is left is for answers from far away. */
+enum { TARGETS_MAX = 64, REST_MS = 2000, RESTS_MAX = 10 };
+
+struct target {
+    struct tt_str name;    /* "NAMESPACE.NAME" */
+    struct tt_str address; /* "10.0.0.1:80" */
+    uint64_t weight;       /* as it was ordered */
+    const char *state;     /* as servers of a HAProxy have it */
+    struct tt_str check;   /* why it is down; may be empty */
+    bool is_draining;      /* its connections may go on */
+};
+struct targets {
+    struct target list[TARGETS_MAX]; /* by name */
+    size_t count;                    /* of list */
+    unsigned rests;                  /* so far */
+    bool is_write;                   /* there are orders */
+    size_t next;                     /* order */
+    bool is_outside;                 /* the address lies outside of the group's network */
+    struct tt_str complaint;         /* the first one */
+};
+
+static struct targets *targets_of(struct aws_work *work)
+{
+    return *aws_state(work);
+}
+
+static void look(struct aws_work *work);
+
+static struct tt_str keep(struct aws_work *work, struct tt_str text)
+{
+    const char *copy =
+        tt_arena_strndup(aws_call(work)->arena, text.ptr != NULL ? text.ptr : "", text.len);
+    return tt_str(copy, copy != NULL ? text.len : 0);
+}
+
+/* As HAProxy writes it: "10.0.0.1:80", "[::1]:80". */
+static struct tt_str join(struct aws_work *work, struct tt_str ip, struct tt_str port)
+{
+    bool is_v6 = tt_str_find(ip, ':') >= 0;
+    const char *text = tt_arena_printf(aws_call(work)->arena, is_v6 ? "[%.*s]:%.*s" : "%.*s:%.*s",
+                                       TT_STR_ARG(ip), TT_STR_ARG(port));
+    return tt_str_c(text != NULL ? text : "");
+}
+
+/* ---- what is there ---- */
+
+/* The tags say whose a target is; until its health is known it is out. */
+static void read_tags(struct aws_work *work, const struct xml_node *root)
+{
+    struct targets *targets = targets_of(work);
+    const struct xml_node *group = xml_first(root, "DescribeTagsResult.TagDescriptions");
+    targets->count = 0;
+    for (const struct xml_node *tag = xml_first(group, "Tags"); tag != NULL; tag = tag->next) {
+        struct tt_str key = xml_text(tag, "Key"), rest = xml_text(tag, "Value"), address;
+        size_t at = targets->count;
+        if (!tt_str_starts(key, TT_STR(PREFIX)) || at == TARGETS_MAX ||
+            !tt_str_cut(&rest, ' ', &address)) {
+            continue;
+        }
+        struct target one = {.name = keep(work, tt_str_skip(key, sizeof PREFIX - 1)),
+                             .address = keep(work, address),
+                             .state = "Out"};
+        (void)tt_str_to_u64(rest, &one.weight); /* another one is put right */
+        for (; at > 0 && tt_str_cmp(targets->list[at - 1].name, one.name) > 0; at--) {
+            targets->list[at] = targets->list[at - 1];
+        }
+        targets->list[at] = one;
+        targets->count++;
+    }
+}
+
+static void read_health(struct aws_work *work, const struct xml_node *root)
+{
+    struct targets *targets = targets_of(work);
+    for (const struct xml_node *item =
+             xml_first(root, "DescribeTargetHealthResult.TargetHealthDescriptions");
+         item != NULL; item = item->next) {
+        struct tt_str state = xml_text(item, "TargetHealth.State");
+        struct tt_str address =
+            join(work, xml_text(item, "Target.Id"), xml_text(item, "Target.Port"));
+        for (size_t i = 0; i < targets->count; i++) {
+            struct target *target = &targets->list[i];
+            if (tt_str_eq(target->address, address)) {
+                target->is_draining = tt_str_eq_c(state, "draining");
+                target->state = target->is_draining             ? "Out"
+                                : tt_str_eq_c(state, "healthy") ? "Up"
+                                : tt_str_eq_c(state, "initial") ? "Starting"
+                                                                : "Down";
+                target->check = keep(work, xml_text(item, "TargetHealth.Description"));
+            }
+        }
+    }
+}
+
+static void write_servers(const struct targets *targets, struct tt_buf *json)
+{
+    struct tt_json_writer w;
+    tt_json_begin(&w, json);
+    tt_json_object(&w, NULL);
+    tt_json_array(&w, "servers");
+    for (size_t i = 0; i < targets->count; i++) {
+        const struct target *target = &targets->list[i];
+        tt_json_object(&w, NULL);
+        tt_json_str(&w, "name", target->name);
+        tt_json_str(&w, "address", target->address);
+        tt_json_u64(&w, "weight", target->weight);
+        tt_json_c(&w, "state", target->state);
+        if (strcmp(target->state, "Down") == 0) {
+            tt_json_str(&w, "check", target->check);
+        } else if (strcmp(target->state, "Out") == 0) {
+            tt_json_bool(&w, "busy", target->is_draining);
+        }
+        tt_json_object_end(&w);
+    }
+    tt_json_array_end(&w);
+    tt_json_object_end(&w);
+}
+
+/* ---- orders ---- */
+
+static void next_order(struct aws_work *work);
+
+static struct tt_str group_of(struct aws_work *work)
+{
+    return tt_json_get_str(aws_call(work)->request, "targetGroupArn");
+}
+
+static yyjson_val *order_of(struct aws_work *work)
+{
+    return yyjson_arr_get(yyjson_obj_get(aws_call(work)->request, "orders"),
+                          targets_of(work)->next);
+}
+
+static struct target *find(struct aws_work *work, struct tt_str name)
+{
+    struct targets *targets = targets_of(work);
+    for (size_t i = 0; i < targets->count; i++) {
+        if (tt_str_eq(targets->list[i].name, name)) {
+            return &targets->list[i];
+        }
+    }
+    return NULL;
+}
+
+static void has_ordered(struct aws_work *work, const struct aws_answer *answer)
+{
+    struct targets *targets = targets_of(work);
+    if (answer->error.len > 0 && targets->complaint.len == 0) {
+        targets->complaint = keep(work, answer->message);
+    }
+    targets->is_outside = false;
+    targets->next++;
+    next_order(work);
+}
+
+static void put_target(struct aws_work *work, struct tt_str address)
+{
+    size_t colon = address.len;
+    while (colon > 0 && address.ptr[colon - 1] != ':') {
+        colon--;
+    }
+    aws_put(work, group_of(work), "TargetGroupArn");
+    struct tt_str ip = tt_str_head(address, colon > 0 ? colon - 1 : 0);
+    bool is_v6 = tt_str_starts(ip, TT_STR("["));
+    aws_put(work, is_v6 ? tt_str_skip(tt_str_head(ip, ip.len - 1), 1) : ip, "Targets.member.1.Id");
+    aws_put(work, tt_str_skip(address, colon), "Targets.member.1.Port");
+}
+
+static struct tt_str address_of(struct aws_work *work, yyjson_val *order)
+{
+    char port[TT_U64_DIGITS_MAX];
+    size_t size = tt_u64_digits((uint64_t)tt_json_get_i64(order, "port", 0), port);
+    return join(work, tt_json_get_str(order, "ip"), tt_str(port, size));
+}
+
+static void enter(struct aws_work *work);
+
+/* One of another network, as a hall's, is registered for all zones. */
+static void has_entered(struct aws_work *work, const struct aws_answer *answer)
+{
+    struct targets *targets = targets_of(work);
+    if (answer->error.len > 0 && !targets->is_outside) {
+        targets->is_outside = true;
+        enter(work);
+    } else {
+        has_ordered(work, answer);
+    }
+}
+
+static void enter(struct aws_work *work)
+{
+    aws_query(work, "elasticloadbalancing", "RegisterTargets");
+    put_target(work, address_of(work, order_of(work)));
+    if (targets_of(work)->is_outside) {
+        aws_put(work, TT_STR("all"), "Targets.member.1.AvailabilityZone");
+    }
+    aws_send(work, AWS_ANY_ERROR, has_entered);
+}
+
+static void has_noted(struct aws_work *work, const struct aws_answer *answer)
+{
+    if (answer->error.len > 0) {
+        has_ordered(work, answer);
+    } else {
+        enter(work);
+    }
+}
+
+static void put_tag(struct aws_work *work, const char *field, struct tt_str name)
+{
+    const char *key = tt_arena_printf(aws_call(work)->arena, PREFIX "%.*s", TT_STR_ARG(name));
+    aws_put(work, group_of(work), "ResourceArns.member.1");
+    aws_put(work, tt_str_c(key != NULL ? key : ""), "%s", field);
+}
+
+static void note(struct aws_work *work)
+{
+    yyjson_val *order = order_of(work);
+    const char *value =
+        tt_arena_printf(aws_call(work)->arena, "%.*s %lld", TT_STR_ARG(address_of(work, order)),
+                        (long long)tt_json_get_i64(order, "weight", 0));
+    aws_query(work, "elasticloadbalancing", "AddTags");
+    put_tag(work, "Tags.member.1.Key", tt_json_get_str(order, "name"));
+    aws_put(work, tt_str_c(value != NULL ? value : ""), "Tags.member.1.Value");
+    aws_send(work, AWS_ANY_ERROR, has_noted);
+}
+
+static void has_moved(struct aws_work *work, const struct aws_answer *answer)
+{
+    if (answer->error.len > 0) {
+        has_ordered(work, answer);
+    } else {
+        note(work);
+    }
+}
+
+static void deregister(struct aws_work *work, const struct target *target, aws_then then)
+{
+    aws_query(work, "elasticloadbalancing", "DeregisterTargets");
+    put_target(work, target->address);
+    aws_send(work, AWS_ANY_ERROR, then);
+}
+
+/* Another object has the same address, as one that was made anew under another name. */
+static bool has_twin(const struct targets *targets, const struct target *target)
+{
+    for (size_t i = 0; i < targets->count; i++) {
+        const struct target *one = &targets->list[i];
+        if (one != target && tt_str_eq(one->address, target->address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What is registered leaves first; the tag goes when nothing is left, or nobody waits any longer.
+ */
+static void let_leave(struct aws_work *work, struct target *target, bool is_cut)
+{
+    bool is_registered = strcmp(target->state, "Out") != 0;
+    bool is_needed = has_twin(targets_of(work), target);
+    if (is_registered && !is_needed) {
+        deregister(work, target, has_ordered);
+    } else if (is_needed || is_cut || !target->is_draining) {
+        target->address = TT_STR(""); /* should its twin leave as well, that is the last one */
+        aws_query(work, "elasticloadbalancing", "RemoveTags");
+        put_tag(work, "TagKeys.member.1", target->name);
+        aws_send(work, AWS_ANY_ERROR, has_ordered);
+    } else {
+        targets_of(work)->next++;
+        next_order(work);
+    }
+}
+
+static void tell_orders(struct aws_work *work)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    struct tt_json_writer w;
+    tt_buf_init(&json, 4 << 10);
+    tt_json_begin(&w, &json);
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "complaint", targets_of(work)->complaint);
+    tt_json_object_end(&w);
+    aws_done(work, tt_buf_view(&json));
+}
+
+static void next_order(struct aws_work *work)
+{
+    yyjson_val *order = order_of(work);
+    struct target *target = find(work, tt_json_get_str(order, "name"));
+    struct tt_str what = tt_json_get_str(order, "do");
+    bool is_cut = tt_str_eq_c(what, "cut");
+    if (order == NULL) {
+        tell_orders(work);
+    } else if (is_cut || tt_str_eq_c(what, "leave")) {
+        if (target != NULL) {
+            let_leave(work, target, is_cut);
+        } else {
+            targets_of(work)->next++;
+            next_order(work);
+        }
+    } else if (target != NULL && !tt_str_eq(target->address, address_of(work, order)) &&
+               !has_twin(targets_of(work), target)) {
+        deregister(work, target, has_moved);
+    } else {
+        if (target != NULL) {
+            target->address = address_of(work, order); /* what it had is its twin's alone */
+        }
+        note(work);
+    }
+}
+
+/* ---- looking ---- */
+
+static void compare(struct aws_work *work)
+{
+    struct targets *targets = targets_of(work);
+    yyjson_val *seen = yyjson_obj_get(aws_call(work)->request, "seen");
+    TT_AUTO_BUF struct tt_buf now;
+    TT_AUTO_BUF struct tt_buf then;
+    tt_buf_init(&now, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_buf_init(&then, TT_EFFECT_RESULT_SIZE_MAX);
+    write_servers(targets, &now);
+    if (seen != NULL) {
+        tt_json_write(&then, seen);
+    }
+    if (tt_str_eq(tt_buf_view(&now), tt_buf_view(&then)) && targets->rests++ < RESTS_MAX) {
+        aws_rest_for(work, REST_MS, look);
+    } else {
+        aws_done(work, tt_buf_view(&now));
+    }
+}
+
+static void has_health(struct aws_work *work, const struct aws_answer *answer)
+{
+    read_health(work, answer->root);
+    if (targets_of(work)->is_write) {
+        next_order(work);
+    } else {
+        compare(work);
+    }
+}
+
+static void has_tags(struct aws_work *work, const struct aws_answer *answer)
+{
+    read_tags(work, answer->root);
+    aws_query(work, "elasticloadbalancing", "DescribeTargetHealth");
+    aws_put(work, group_of(work), "TargetGroupArn");
+    aws_send(work, "", has_health);
+}
+
+static void look(struct aws_work *work)
+{
+    aws_query(work, "elasticloadbalancing", "DescribeTags");
+    aws_put(work, group_of(work), "ResourceArns.member.1");
+    aws_send(work, "", has_tags);
+}
+
+void aws_targets(struct aws_work *work)
+{
+    struct targets *targets = tt_arena_alloc(aws_call(work)->arena, sizeof *targets);
+    if (targets == NULL) {
+        aws_fail(work, TT_ETOOLARGE, "no room for the targets of a group");
+        return;
+    }
+    *targets = (struct targets){
+        .is_write = tt_str_starts(tt_json_get_str(aws_call(work)->request, "do"), TT_STR("write"))};
+    *aws_state(work) = targets;
+    look(work);
+}

@@ -1,0 +1,114 @@
+/* Whether a site is heard, by the clock of this cluster.
+ *
+ *   status.beat is another one than was noticed → heard now, Ready=True
+ *   nothing new for SILENT_MS → Ready=Unknown
+ * Nothing else follows from silence: a site that is cut off goes on with what it has. */
+#include "base/clock.h"
+#include "lib/json/build.h"
+#include "model/object/strategy.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/sites/sites.h"
+
+enum { SILENT_MS = 30000 };
+#define GROUP "site.tutti.dev"
+
+/* False: no room. */
+static bool hear(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
+{
+    const struct tt_condition ready = {"Ready", "True", "Heard", TT_STR("the site reports")};
+    char text[TT_TIME_TEXT_SIZE];
+    struct tt_str now = tt_str(text, tt_time_format(pass->now_ms, text));
+    int64_t beat = tt_view_i64(site, "status.beat", 0);
+    pass->recheck_ms = SILENT_MS;
+    return tt_json_set(object->doc, object->root, "status.heardBeat",
+                       yyjson_mut_sint(object->doc, beat)) &&
+           tt_json_set_str(object->doc, object->root, "status.heardTime", now) &&
+           tt_pass_tell(pass, site, object, &ready);
+}
+
+static bool miss(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
+{
+    const struct tt_condition joined = {
+        "Ready", "Unknown", "Silent",
+        TT_STR("the site does not report; what it runs is not known, and goes on")};
+    const struct tt_condition invited = {"Ready", "Unknown", "NotJoined",
+                                         TT_STR("the site has not reported yet")};
+    uint64_t heard_ms = 0;
+    bool was_heard = tt_time_parse(tt_view_str(site, "status.heardTime"), &heard_ms);
+    if (was_heard && heard_ms + SILENT_MS > pass->now_ms) {
+        pass->recheck_ms = heard_ms + SILENT_MS - pass->now_ms;
+        return true;
+    }
+    return was_heard ? tt_pass_tell(pass, site, object, &joined)
+                     : tt_object_set_condition(object, &invited, pass->now_ms, false);
+}
+
+/* Where its Deliveries lie. Who deletes it takes them back without a word to the site. */
+static int make_namespace(struct tt_pass *pass, struct tt_str site, struct tt_err *err)
+{
+    const char *name = tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site));
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = tt_str_c(name)};
+    struct tt_view view;
+    int r = name != NULL ? tt_pass_get(pass, &ref, &view, err)
+                         : TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace");
+    if (r != TT_OK || view.item != NULL) {
+        return r;
+    }
+    yyjson_mut_doc *doc = tt_json_new(pass->arena);
+    yyjson_mut_val *root = TT_JSON_BUILD(doc, "{metadata: {name: %}}", TT_IN(name));
+    if (root == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace");
+    }
+    yyjson_mut_doc_set_root(doc, root);
+    return tt_pass_create(pass, tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Namespace")),
+                          TT_STR(""), doc, err);
+}
+
+static int site_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err)
+{
+    const struct tt_object_ref ref = {
+        .group = TT_STR(GROUP), .resource = TT_STR("sites"), .name = key};
+    struct tt_view site;
+    struct tt_object object;
+    (void)self; /* nothing is remembered between passes */
+    int r = tt_pass_get(pass, &ref, &site, err);
+    if (r != TT_OK || site.item == NULL || tt_view_is_deleting(&site)) {
+        return r;
+    }
+    r = make_namespace(pass, key, err);
+    r = r == TT_OK ? tt_pass_edit(pass, &site, &object, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    int64_t beat = tt_view_i64(&site, "status.beat", 0);
+    bool is_new = beat != 0 && beat != tt_view_i64(&site, "status.heardBeat", 0);
+    if (!(is_new ? hear(pass, &site, &object) : miss(pass, &site, &object))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a site");
+    }
+    return tt_pass_update_status(pass, &site, &object, err);
+}
+
+static void site_observe(struct tt_controller *self, const struct tt_change *change,
+                         const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self; /* nothing is remembered between passes */
+    struct tt_str prefix = TT_STR(TT_SITE_NAMESPACE);
+    if (tt_str_eq_c(ref->group, GROUP) && tt_str_eq_c(ref->resource, "sites") &&
+        change->item != NULL) {
+        tt_observe_add(observer, ref->name, 0);
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces") &&
+               change->item == NULL && tt_str_starts(ref->name, prefix)) {
+        tt_observe_add(observer, tt_str_skip(ref->name, prefix.len), 0); /* made anew */
+    }
+}
+
+struct tt_controller *tt_site_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "site";
+    controller->component = "site-controller";
+    controller->observe = site_observe;
+    controller->plan = site_plan;
+    return controller;
+}

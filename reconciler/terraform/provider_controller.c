@@ -1,0 +1,311 @@
+/* Provider: its program describes itself (effect class "terraform"), and what it is to make kinds
+ * of gets a CustomResourceDefinition.
+ *
+ *   no description yet, an old one, another spec, or kinds missing → effect "run": describe
+ *   definitions in the answer → created, or changed where the program is another one
+ *
+ * A definition belongs to the Provider that it is annotated with, until that is gone; others with
+ * the same program use it. It is never deleted from here: its objects, and what they stand for,
+ * would go with it.
+ *
+ * Failure: what the provider says stands in the condition Ready and in an Event; the next try comes
+ * after RETRY_MS. */
+#include "lib/json/build.h"
+#include "model/crd/crd.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/terraform/definition.h"
+#include "reconciler/terraform/terraform.h"
+
+enum {
+    LOOK_AGAIN_MS = 600000,
+    RETRY_MS = 10000,
+    TIMEOUT_MS = 180000,
+    SOON_MS = 50, /* the definitions just written are there then */
+};
+#define GROUP     "infra.tutti.dev"
+#define FINALIZER "infra.tutti.dev/provider"
+#define RUN       "run"
+/* Of definitions: whose it is, and what it was made from. The number grows when the same schema
+ * makes another definition. */
+#define OWNER         "terraform.tutti.dev/provider"
+#define SOURCE        "terraform.tutti.dev/source"
+#define SOURCE_FORMAT "3."
+
+struct provider_plan {
+    struct tt_pass *pass;     /* borrowed */
+    struct tt_view view;      /* the Provider */
+    struct tt_object object;  /* its copy, for the status */
+    struct tt_effect_row run; /* the newest */
+    yyjson_mut_val *missing;  /* names of types that need a definition, or another one */
+};
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for what is told of a provider");
+}
+
+/* ---- definitions ---- */
+
+static int find_definition(struct provider_plan *plan, struct tt_str name, struct tt_view *ret,
+                           struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.group = TT_STR(TT_DEFINITION_GROUP),
+                                      .resource = TT_STR(TT_DEFINITION_RESOURCE),
+                                      .name = name};
+    return tt_pass_get(plan->pass, &ref, ret, err);
+}
+
+static struct tt_str annotation(const struct tt_view *view, const char *name)
+{
+    return tt_json_str_of(yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), name));
+}
+
+static const char *source_of(const struct provider_plan *plan)
+{
+    return tt_arena_printf(plan->pass->arena, SOURCE_FORMAT "%.*s",
+                           TT_STR_ARG(tt_view_str(&plan->view, "spec.sha256")));
+}
+
+/* Is it this Provider's to write, and not written from this program yet? */
+static int is_due(struct provider_plan *plan, const struct tt_view *definition, bool *ret,
+                  struct tt_err *err)
+{
+    struct tt_view owner = {.item = NULL};
+    const struct tt_object_ref ref = {.group = TT_STR(GROUP),
+                                      .resource = TT_STR("providers"),
+                                      .name = annotation(definition, OWNER)};
+    const char *source = source_of(plan);
+    int r = source != NULL ? TT_OK : no_room(err);
+    *ret = true;
+    if (r == TT_OK && definition->item != NULL) {
+        bool is_ours = tt_str_eq(ref.name, plan->view.ref.name);
+        r = ref.name.len > 0 && !is_ours ? tt_pass_get(plan->pass, &ref, &owner, err) : TT_OK;
+        *ret = (is_ours || (ref.name.len > 0 && owner.item == NULL)) &&
+               !tt_str_eq_c(annotation(definition, SOURCE), source);
+    }
+    return r;
+}
+
+static int find_missing(struct provider_plan *plan, struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_val *item;
+    struct tt_view definition;
+    char name[TF_DEFINITION_NAME_SIZE];
+    bool is_missing = false;
+    plan->missing = yyjson_mut_arr(plan->object.doc);
+    yyjson_arr_foreach(tt_json_get(plan->view.root, "spec.resources"), i, n, item)
+    {
+        tf_definition_name(tt_json_str_of(item), name);
+        int r = find_definition(plan, tt_str_c(name), &definition, err);
+        r = r == TT_OK ? is_due(plan, &definition, &is_missing, err) : r;
+        if (r != TT_OK) {
+            return r;
+        }
+        if (is_missing &&
+            !yyjson_mut_arr_append(plan->missing, yyjson_val_mut_copy(plan->object.doc, item))) {
+            return no_room(err);
+        }
+    }
+    return TT_OK;
+}
+
+static int create(struct provider_plan *plan, yyjson_val *text, struct tt_err *err)
+{
+    const struct tt_kind *kind = tt_kinds_resource(plan->pass->kinds, TT_STR(TT_DEFINITION_GROUP),
+                                                   TT_STR("v1"), TT_STR(TT_DEFINITION_RESOURCE));
+    yyjson_mut_doc *doc = NULL;
+    TT_ASSERT(kind != NULL);
+    int r = tt_json_mutable(plan->pass->arena, text, &doc, err);
+    yyjson_mut_val *notes = r == TT_OK ? yyjson_mut_obj(doc) : NULL;
+    if (notes == NULL || !tt_json_put_str(doc, notes, TT_STR(OWNER), plan->view.ref.name) ||
+        !tt_json_put_str(doc, notes, TT_STR(SOURCE), tt_str_c(source_of(plan))) ||
+        !tt_json_set(doc, yyjson_mut_doc_get_root(doc), "metadata.annotations", notes)) {
+        return no_room(err);
+    }
+    return tt_pass_create(plan->pass, kind, TT_STR(""), doc, err);
+}
+
+/* Its versions are what changes with the program. */
+static int change(struct provider_plan *plan, const struct tt_view *definition, yyjson_val *text,
+                  struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(plan->pass, definition, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *notes = tt_json_mut_get(object.root, "metadata.annotations");
+    yyjson_mut_val *versions = yyjson_val_mut_copy(object.doc, tt_json_get(text, "spec.versions"));
+    return tt_json_put_str(object.doc, notes, TT_STR(OWNER), plan->view.ref.name) &&
+                   tt_json_put_str(object.doc, notes, TT_STR(SOURCE), tt_str_c(source_of(plan))) &&
+                   tt_json_set(object.doc, object.root, "spec.versions", versions)
+               ? tt_pass_change(plan->pass, definition, &object, err)
+               : no_room(err);
+}
+
+/* The answer is of the program that is wanted now: another one's kinds are not taken for its. */
+static bool is_of_program(const struct provider_plan *plan)
+{
+    yyjson_val *provider = yyjson_obj_get(plan->run.request, "provider");
+    return tt_str_eq(tt_json_get_str(provider, "sha256"), tt_view_str(&plan->view, "spec.sha256"));
+}
+
+/* What the last answer defines and nobody has written yet. */
+static int write_definitions(struct provider_plan *plan, bool *ret_wrote, struct tt_err *err)
+{
+    size_t i, n;
+    yyjson_val *text;
+    struct tt_view definition;
+    bool is_missing = false;
+    yyjson_arr_foreach(yyjson_obj_get(plan->run.result, "definitions"), i, n, text)
+    {
+        int r = find_definition(plan, tt_json_get_str(text, "metadata.name"), &definition, err);
+        r = r == TT_OK ? is_due(plan, &definition, &is_missing, err) : r;
+        if (r == TT_OK && is_missing) {
+            *ret_wrote = true;
+            r = definition.item == NULL ? create(plan, text, err)
+                                        : change(plan, &definition, text, err);
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+/* ---- describing ---- */
+
+static int describe(struct provider_plan *plan, struct tt_err *err)
+{
+    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
+    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_mut_val *request = TT_JSON_BUILD(
+        doc,
+        "{do: %, generation: %, types: %,"
+        " provider: {program: %, sha256: %, configuration: %?, secrets: %?}}",
+        TT_IN("describe"), TT_IN(tt_view_i64(&plan->view, "metadata.generation", 0)),
+        TT_IN(plan->missing), TT_IN(yyjson_obj_get(spec, "program")),
+        TT_IN(yyjson_obj_get(spec, "sha256")), TT_IN(yyjson_obj_get(spec, "configuration")),
+        TT_IN(yyjson_obj_get(spec, "secrets")));
+    const struct tt_effect effect = {
+        .name = RUN, .class = "terraform", .request = request, .timeout_ms = TIMEOUT_MS};
+    return request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, err) : no_room(err);
+}
+
+static uint64_t left_ms(const struct provider_plan *plan)
+{
+    uint64_t now = plan->pass->now_ms;
+    bool is_well = plan->run.code == TT_OK && yyjson_obj_get(plan->run.result, "problem") == NULL;
+    uint64_t keep_ms = is_well ? LOOK_AGAIN_MS : tt_effect_pause_ms(&plan->run, RETRY_MS);
+    uint64_t age_ms = now >= plan->run.ended_ms ? now - plan->run.ended_ms : keep_ms;
+    return plan->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
+}
+
+/* The last run was told what is wanted now, and has answered all that is missing, or why not. */
+static bool is_answered(const struct provider_plan *plan)
+{
+    bool has_failed =
+        plan->run.code != TT_OK || yyjson_obj_get(plan->run.result, "problem") != NULL;
+    return left_ms(plan) > 0 &&
+           tt_json_get_i64(plan->run.request, "generation", 0) ==
+               tt_view_i64(&plan->view, "metadata.generation", 0) &&
+           (yyjson_mut_arr_size(plan->missing) == 0 || has_failed);
+}
+
+static int tell(struct provider_plan *plan, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    struct tt_str problem =
+        plan->run.code != TT_OK ? plan->run.message : tt_json_get_str(plan->run.result, "problem");
+    bool is_well = plan->run.code == TT_OK && problem.len == 0;
+    const struct tt_condition ready = {
+        .type = "Ready",
+        .status = is_well ? "True" : "False",
+        .reason = is_well                   ? "Running"
+                  : plan->run.code == TT_OK ? "NotConfigured"
+                                            : "NotRunning",
+        .message = is_well ? TT_STR("the provider accepts its configuration") : problem};
+    int64_t generation = tt_view_i64(&plan->view, "metadata.generation", 0);
+    bool ok = tt_json_set(doc, plan->object.root, "status.observedGeneration",
+                          yyjson_mut_sint(doc, generation)) &&
+              tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
+    if (ok && plan->run.code == TT_OK) {
+        int64_t types = tt_json_get_i64(plan->run.result, "types", 0);
+        ok = tt_json_set(doc, plan->object.root, "status.types", yyjson_mut_sint(doc, types));
+    }
+    plan->pass->recheck_ms = left_ms(plan);
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+}
+
+/* Nothing but what was remembered of it has to go first. */
+static int let_go(struct provider_plan *plan, struct tt_err *err)
+{
+    bool was_held;
+    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &was_held);
+    if (!was_held) {
+        return TT_OK; /* others hold it */
+    }
+    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
+}
+
+static int plan_provider(struct provider_plan *plan, struct tt_err *err)
+{
+    bool wrote = false;
+    if (tt_view_is_deleting(&plan->view)) {
+        return let_go(plan, err);
+    }
+    if (!tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
+        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
+                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
+                   : no_room(err); /* the change wakes it */
+    }
+    int r = is_of_program(plan) ? write_definitions(plan, &wrote, err) : TT_OK;
+    if (r != TT_OK || wrote) {
+        plan->pass->recheck_ms = SOON_MS;
+        return r;
+    }
+    r = find_missing(plan, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return is_answered(plan) ? tell(plan, err) : describe(plan, err);
+}
+
+static int provider_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
+{
+    struct provider_plan plan = {.pass = pass};
+    const struct tt_object_ref ref = {
+        .group = TT_STR(GROUP), .resource = TT_STR("providers"), .name = key};
+    (void)self;
+    int r = tt_pass_get(pass, &ref, &plan.view, err);
+    if (r != TT_OK || plan.view.item == NULL) {
+        return r;
+    }
+    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    r = r == TT_OK ? tt_effect_get(pass, &plan.view, RUN, &plan.run, err) : r;
+    return r != TT_OK || plan.run.state == TT_EFFECT_OPEN ? r : plan_provider(&plan, err);
+}
+
+static void provider_observe(struct tt_controller *self, const struct tt_change *change,
+                             const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self;
+    (void)change;
+    if (tt_str_eq_c(ref->group, GROUP) && tt_str_eq_c(ref->resource, "providers")) {
+        tt_observe_add(observer, ref->name, 0);
+    }
+}
+
+struct tt_controller *tt_provider_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "provider";
+    controller->component = "provider-controller";
+    controller->observe = provider_observe;
+    controller->plan = provider_plan;
+    return controller;
+}

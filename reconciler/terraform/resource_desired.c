@@ -1,0 +1,77 @@
+/* What is wanted of a provider, as objects, their Providers and the last runs say it. */
+#include "reconciler/terraform/resource.h"
+
+#include "lib/json/build.h"
+
+bool resource_is_allowed(const struct resource_plan *plan)
+{
+    size_t i, count;
+    yyjson_val *item;
+    yyjson_arr_foreach(tt_json_get(plan->provider.root, "spec.namespaces"), i, count, item)
+    {
+        if (tt_str_eq_c(tt_json_str_of(item), "*") ||
+            tt_str_eq(tt_json_str_of(item), plan->view.ref.ns)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Of what is being deleted it is the one that looked after it
+ * last: another one that is named now may not be for this namespace, and may have something else
+ * under the same ID. */
+struct tt_str resource_provider_name(const struct resource_plan *plan)
+{
+    struct tt_str last = tt_json_get_str(plan->run.request, "by");
+    return tt_view_is_deleting(&plan->view) && last.len > 0
+               ? last
+               : tt_view_str(&plan->view, "spec.provider");
+}
+
+yyjson_mut_val *resource_provider(const struct resource_plan *plan)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_val *spec = yyjson_obj_get(plan->provider.root, "spec");
+    if (spec == NULL) {
+        yyjson_val *last = yyjson_obj_get(plan->run.request, "provider");
+        return plan->is.is_going && last != NULL ? yyjson_val_mut_copy(doc, last) : NULL;
+    }
+    return TT_JSON_BUILD(
+        doc, "{program: %, sha256: %, configuration: %?, secrets: %?}",
+        TT_IN(yyjson_obj_get(spec, "program")), TT_IN(yyjson_obj_get(spec, "sha256")),
+        TT_IN(yyjson_obj_get(spec, "configuration")), TT_IN(yyjson_obj_get(spec, "secrets")));
+}
+
+/* Taken over once: what is gone later is made anew. */
+struct tt_str resource_import(const struct resource_plan *plan, const char *field)
+{
+    struct tt_str named = tt_view_str(&plan->view, field);
+    return tt_str_eq(named, tt_view_str(&plan->view, "status.imported")) ? TT_STR("") : named;
+}
+
+/* An ID counts for more: it is what people add when the other way has led to nothing. */
+struct tt_str resource_import_secret(const struct resource_plan *plan)
+{
+    return tt_view_str(&plan->view, "spec.import").len > 0
+               ? TT_STR("")
+               : resource_import(plan, "spec.importSecret");
+}
+
+/* A result without a state says that there is nothing; without a result that of the request still
+ * counts. */
+struct tt_str resource_state(const struct tt_effect_row *run)
+{
+    return tt_json_get_str(yyjson_is_obj(run->result) ? run->result : run->request, "state");
+}
+
+yyjson_mut_val *resource_wish(const struct resource_plan *plan, yyjson_mut_val *provider)
+{
+    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
+    return TT_JSON_BUILD(
+        plan->object.doc,
+        "{provider: %, namespace: %, type: %?, arguments: %?, argumentSecrets: %?, import: %?,"
+        " importSecret: %?}",
+        TT_IN(provider), TT_IN(plan->view.ref.ns), TT_IN(yyjson_obj_get(spec, "type")),
+        TT_IN(yyjson_obj_get(spec, "arguments")), TT_IN(yyjson_obj_get(spec, "argumentSecrets")),
+        TT_IN(resource_import(plan, "spec.import")), TT_IN(resource_import_secret(plan)));
+}

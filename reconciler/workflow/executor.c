@@ -1,0 +1,485 @@
+/* Who does a task, by its resource: an object of another kind stands for it, and its status says
+ * how it went.
+ *
+ *   approval                                      people, who see an Approval
+ *   arn:aws:states:::states:startExecution[.sync] another state machine: an Execution
+ *   object:create, object:apply, object:delete    we ourselves (object_task.c)
+ *   anything else                                 workers, who see a Task
+ * Executions started so belong to the one that waits: they are stopped and deleted with it. */
+#include "lib/json/build.h"
+#include "reconciler/workflow/step.h"
+
+enum {
+    NAME_KEPT = 40,      /* of the name around: an execution's is a label */
+    TITLE_SIZE_MAX = 80, /* as clients may name executions */
+};
+#define NESTED      "arn:aws:states:::states:startExecution"
+#define MACHINE_ARN TT_ARN_PREFIX "stateMachine:"
+#define ACTIVITY    TT_ARN_PREFIX "activity:"
+
+static const struct {
+    const char *kind, *plural; /* of the object */
+} doers[] = {
+    {"Task", "tasks"}, {"Approval", "approvals"}, {"Execution", "executions"}, {"Object", NULL}};
+enum { WORKER, PERSON, MACHINE, OURSELVES };
+
+static size_t doer_of(struct tt_str resource)
+{
+    struct tt_str rest = tt_str_skip(resource, sizeof NESTED - 1);
+    bool is_nested = tt_str_starts(resource, TT_STR(NESTED)) &&
+                     (rest.len == 0 || tt_str_eq_c(rest, ".sync") || tt_str_eq_c(rest, ".sync:2"));
+    if (tt_str_starts(resource, TT_STR("object:create")) ||
+        tt_str_starts(resource, TT_STR("object:apply")) ||
+        tt_str_starts(resource, TT_STR("object:delete"))) {
+        return OURSELVES;
+    }
+    return is_nested ? MACHINE : tt_str_eq_c(resource, "approval") ? PERSON : WORKER;
+}
+
+/* Of what is remembered of a task. */
+static size_t remembered(yyjson_mut_val *task)
+{
+    struct tt_str kind = tt_json_mut_get_str(task, "kind");
+    size_t i = OURSELVES;
+    while (i > WORKER && !tt_str_eq_c(kind, doers[i].kind)) {
+        i--;
+    }
+    return i;
+}
+
+const char *doer_kind(yyjson_mut_val *task)
+{
+    return doers[remembered(task)].kind;
+}
+
+bool doer_is_ourselves(yyjson_mut_val *task)
+{
+    return remembered(task) == OURSELVES;
+}
+
+struct tt_object_ref doer_ref(const struct play *play, yyjson_mut_val *task)
+{
+    if (doer_is_ourselves(task)) {
+        return object_task_ref(play, task);
+    }
+    return (struct tt_object_ref){.group = TT_STR(WORKFLOW_GROUP),
+                                  .resource = tt_str_c(doers[remembered(task)].plural),
+                                  .ns = play->view.ref.ns,
+                                  .name = tt_json_mut_get_str(task, "name")};
+}
+
+bool doer_has_activity(void *context, struct tt_str resource)
+{
+    const struct play *play = context;
+    struct tt_str title = tt_str_skip(resource, sizeof ACTIVITY - 1);
+    const struct tt_object_ref ref = {
+        .group = TT_STR(WORKFLOW_GROUP),
+        .resource = TT_STR("activities"),
+        .ns = play->view.ref.ns,
+        .name = tt_workflow_object_name(play->pass->arena, title, TT_STR(""))};
+    struct tt_view view;
+    return !tt_str_starts(resource, TT_STR(ACTIVITY)) ||
+           tt_pass_get(play->pass, &ref, &view, NULL) != TT_OK || view.item != NULL;
+}
+
+/* ---- what is made ---- */
+
+static yyjson_mut_val *work(const struct play *play, const struct tt_asl_task *task,
+                            struct tt_str deadline)
+{
+    yyjson_mut_doc *doc = play->object.doc;
+    return TT_JSON_BUILD(
+        doc, "{execution: %, state: %, resource: %, number: %, input: %, token: %, deadline: %?}",
+        TT_IN(play->view.ref.name), TT_IN(task->state), TT_IN(task->resource),
+        TT_IN((int64_t)task->number), TT_IN(tt_json_copy(doc, task->input)), TT_IN(task->token),
+        TT_IN(deadline));
+}
+
+static yyjson_mut_val *question(const struct play *play, const struct tt_asl_task *task,
+                                struct tt_str deadline)
+{
+    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_val *assignees = tt_json_member(task->input, TT_STR("assignees"));
+    yyjson_mut_val *list =
+        yyjson_mut_is_arr(assignees) ? tt_json_copy(doc, assignees) : yyjson_mut_arr(doc);
+    return TT_JSON_BUILD(doc,
+                         "{execution: %, state: %, title: %?, reason: %?, assignees: %, input: %,"
+                         " deadline: %?}",
+                         TT_IN(play->view.ref.name), TT_IN(task->state),
+                         TT_IN(tt_json_mut_get_str(task->input, "title")),
+                         TT_IN(tt_json_mut_get_str(task->input, "reason")), TT_IN(list),
+                         TT_IN(tt_json_copy(doc, task->input)), TT_IN(deadline));
+}
+
+/* The other state machine, as clients call it. */
+static struct tt_workflow_choice choice_of(const struct tt_asl_task *task)
+{
+    struct tt_str arn = tt_json_mut_get_str(task->input, "StateMachineArn");
+    return tt_workflow_choice(
+        tt_str_starts(arn, TT_STR(MACHINE_ARN)) ? tt_str_skip(arn, sizeof MACHINE_ARN - 1) : arn);
+}
+
+static struct tt_str machine_of(const struct play *play, const struct tt_asl_task *task)
+{
+    return tt_workflow_object_name(play->pass->arena, choice_of(task).title, TT_STR(""));
+}
+
+/* Executions of an express machine may share a name: each has a UUID behind it, as clients know it.
+ */
+static struct tt_str title_of(const struct play *play, const struct tt_asl_task *task)
+{
+    struct tt_arena *arena = play->pass->arena;
+    struct tt_str name = tt_str_head(tt_json_mut_get_str(task->input, "Name"), TITLE_SIZE_MAX);
+    const struct tt_object_ref ref =
+        tt_workflow_machine(arena, play->view.ref.ns, machine_of(play, task), 0);
+    struct tt_view machine;
+    char uuid[TT_UUID_TEXT_SIZE];
+    if (name.len == 0 || tt_pass_get(play->pass, &ref, &machine, NULL) != TT_OK ||
+        !tt_str_eq_c(tt_view_str(&machine, "spec.type"), "Express")) {
+        return name;
+    }
+    tt_rng_uuid(&play->pass->rng, uuid);
+    const char *title = tt_arena_printf(arena, "%.*s:%s", TT_STR_ARG(name), uuid);
+    return title != NULL ? tt_str_c(title) : name;
+}
+
+/* title: see there. */
+static yyjson_mut_val *run(const struct play *play, const struct tt_asl_task *task,
+                           struct tt_str title)
+{
+    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_val *input = tt_json_member(task->input, TT_STR("Input"));
+    const struct tt_workflow_choice choice = choice_of(task);
+    int64_t ttl_s = tt_view_i64(&play->view, "spec.ttlSecondsAfterFinished", -1);
+    yyjson_mut_val *spec = TT_JSON_BUILD(
+        doc,
+        "{stateMachine: %, version: %?, alias: %?, title: %?, input: %, depth: %, outermost: %}",
+        TT_IN(machine_of(play, task)), TT_IN(choice.version), TT_IN(choice.alias), TT_IN(title),
+        TT_IN(input != NULL ? tt_json_copy(doc, input) : yyjson_mut_obj(doc)),
+        TT_IN(tt_view_i64(&play->view, "spec.depth", 0) + 1), TT_IN(play_outermost(&play->view)));
+    bool is_good =
+        ttl_s < 0 || tt_json_put_i64(doc, spec, TT_STR("ttlSecondsAfterFinished"), ttl_s);
+    return is_good ? spec : NULL;
+}
+
+/* What has this name: another machine's execution, one that goes by this title, or nothing. */
+enum taken { FREE, ANOTHERS, SAME };
+static enum taken look_up(const struct play *play, struct tt_str name, struct tt_str machine,
+                          struct tt_str title)
+{
+    const struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP),
+                                      .resource = TT_STR("executions"),
+                                      .ns = play->view.ref.ns,
+                                      .name = name};
+    struct tt_view view;
+    if (tt_pass_get(play->pass, &ref, &view, NULL) != TT_OK || view.item == NULL) {
+        return FREE;
+    }
+    return tt_str_eq(tt_view_str(&view, "spec.stateMachine"), machine) &&
+                   tt_str_eq(tt_workflow_title(view.root), title)
+               ? SAME
+               : ANOTHERS;
+}
+
+/* Where clients look for this title, and where theirs lie: one that is there has to be found. */
+static struct tt_str titled(const struct play *play, struct tt_str machine, struct tt_str title)
+{
+    struct tt_arena *arena = play->pass->arena;
+    struct tt_str name = tt_workflow_object_name(arena, title, TT_STR("")),
+                  other = tt_workflow_object_name(arena, title, machine);
+    enum taken taken = look_up(play, name, machine, title);
+    return taken == ANOTHERS || (taken == FREE && look_up(play, other, machine, title) == SAME)
+               ? other
+               : name;
+}
+
+static const char *name_of(const struct play *play, const struct tt_asl_task *task, size_t doer,
+                           struct tt_str title)
+{
+    struct tt_str prefix = tt_journal_task_prefix(&play->object),
+                  uid = tt_str_head(tt_view_uid(&play->view), 8);
+    struct tt_arena *arena = play->pass->arena;
+    if (doer == MACHINE && title.len > 0) {
+        struct tt_str name = titled(play, machine_of(play, task), title);
+        return tt_arena_printf(arena, "%.*s", TT_STR_ARG(name));
+    }
+    if (doer == MACHINE) {
+        struct tt_str head = tt_str_head(play->view.ref.name, NAME_KEPT);
+        return tt_arena_printf(arena, "%.*s-%.*s-%llu", TT_STR_ARG(head), TT_STR_ARG(uid),
+                               (unsigned long long)task->number);
+    }
+    return tt_arena_printf(arena, "%.*s-%llu", TT_STR_ARG(prefix),
+                           (unsigned long long)task->number);
+}
+
+yyjson_mut_val *doer_remember(const struct play *play, const struct tt_asl_task *task)
+{
+    yyjson_mut_doc *doc = play->object.doc;
+    char text[TT_TIME_TEXT_SIZE];
+    size_t size = task->deadline_ms > 0 ? tt_time_format(task->deadline_ms, text) : 0;
+    size_t doer = doer_of(task->resource);
+    if (doer == OURSELVES) {
+        return object_task_remember(play, task);
+    }
+    struct tt_str title = doer == MACHINE ? title_of(play, task) : TT_STR("");
+    yyjson_mut_val *spec = doer == WORKER   ? work(play, task, tt_str(text, size))
+                           : doer == PERSON ? question(play, task, tt_str(text, size))
+                                            : run(play, task, title);
+    const char *name = name_of(play, task, doer, title);
+    struct tt_str sync =
+        tt_str_skip(task->resource, doer == MACHINE ? sizeof NESTED - 1 : SIZE_MAX);
+    struct tt_str machine = doer == MACHINE ? choice_of(task).title : TT_STR("");
+    return TT_JSON_BUILD(doc, "{number: %, name: %, kind: %, sync: %?, machine: %?, make: %}",
+                         TT_IN((int64_t)task->number), TT_IN(name), TT_IN(doers[doer].kind),
+                         TT_IN(sync), TT_IN(machine), TT_IN(spec));
+}
+
+/* ---- what it says ---- */
+
+/* Whoever may make such objects could put one of his own in its place, and answer himself. What was
+ * remembered by older servers does not say which it is. */
+static bool is_ours(yyjson_mut_val *task, const struct tt_view *view)
+{
+    struct tt_str uid = tt_json_mut_get_str(task, "uid");
+    return uid.len == 0 || tt_str_eq(uid, tt_view_uid(view));
+}
+
+static struct tt_str kept(const struct play *play, yyjson_mut_val *val)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    if (val == NULL) {
+        return TT_STR("null");
+    }
+    tt_json_mut_write(&text, val);
+    char *copy = tt_buf_ok(&text) ? tt_arena_strndup(play->pass->arena, text.ptr, text.len) : NULL;
+    return copy != NULL ? tt_str(copy, text.len) : TT_STR("null");
+}
+
+struct tt_str play_json(const struct play *play, yyjson_val *val)
+{
+    return kept(play, val != NULL ? yyjson_val_mut_copy(play->object.doc, val) : NULL);
+}
+
+static bool fail(struct tt_asl_signal *signal, struct tt_str error, struct tt_str cause)
+{
+    signal->kind = TT_ASL_TASK_FAILED;
+    signal->error = error;
+    signal->cause = cause;
+    return true;
+}
+
+static bool begin(const struct play *play, yyjson_mut_val *task, struct tt_asl_signal *signal)
+{
+    signal->kind = TT_ASL_TASK_STARTED;
+    return tt_json_member(task, TT_STR("started")) == NULL &&
+           tt_json_put(play->object.doc, task, TT_STR("started"),
+                       yyjson_mut_true(play->object.doc));
+}
+
+static bool hear_worker(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+                        struct tt_asl_signal *signal)
+{
+    yyjson_mut_doc *doc = play->object.doc;
+    struct tt_str phase = tt_view_str(view, "status.phase");
+    struct tt_str beat = tt_view_str(view, "status.heartbeatTime");
+    signal->worker = play_text(view, "status.worker");
+    if ((tt_str_eq_c(phase, "Running") || signal->worker.ptr != NULL) &&
+        begin(play, task, signal)) {
+        return true; /* he may be done already: that is heard next */
+    }
+    if (tt_str_eq_c(phase, "Succeeded")) {
+        signal->kind = TT_ASL_TASK_SUCCEEDED;
+        signal->output = play_json(play, tt_json_get(view->root, "status.output"));
+        return true;
+    }
+    if (tt_str_eq_c(phase, "Failed")) {
+        return fail(signal, play_text(view, "status.error"), play_text(view, "status.cause"));
+    }
+    signal->kind = TT_ASL_TASK_HEARTBEAT;
+    return beat.len > 0 && !tt_str_eq(beat, tt_json_mut_get_str(task, "heartbeat")) &&
+           tt_json_put_str(doc, task, TT_STR("heartbeat"), beat);
+}
+
+static bool hear_person(const struct play *play, const struct tt_view *view,
+                        struct tt_asl_signal *signal)
+{
+    struct tt_str decision = tt_view_str(view, "status.decision");
+    struct tt_str by = tt_view_str(view, "status.by"),
+                  comment = tt_view_str(view, "status.comment");
+    if (tt_str_eq_c(decision, "Rejected")) {
+        const char *cause =
+            tt_arena_printf(play->pass->arena, "rejected by %.*s%s%.*s", TT_STR_ARG(by),
+                            comment.len > 0 ? ": " : "", TT_STR_ARG(comment));
+        return fail(signal, TT_STR("Rejected"), tt_str_c(cause != NULL ? cause : ""));
+    }
+    signal->kind = TT_ASL_TASK_SUCCEEDED;
+    signal->output = kept(play, TT_JSON_BUILD(play->object.doc, "{decision: %, by: %, comment: %}",
+                                              TT_IN(decision), TT_IN(by), TT_IN(comment)));
+    return decision.len > 0;
+}
+
+static int64_t time_of(const struct tt_view *view, const char *field)
+{
+    uint64_t ms = 0;
+    (void)tt_time_parse(tt_view_str(view, field), &ms); /* our own */
+    return (int64_t)ms;
+}
+
+/* Those that older servers made do not say it before they have begun. */
+static int64_t start_of(const struct tt_view *view)
+{
+    int64_t start_ms = time_of(view, "status.startTime");
+    return start_ms > 0 ? start_ms : time_of(view, "metadata.creationTimestamp");
+}
+
+/* .sync gives payloads as texts, .sync:2 as values. */
+static struct tt_json_in payload(const struct play *play, yyjson_mut_val *task, yyjson_val *value)
+{
+    return value != NULL && tt_str_eq_c(tt_json_mut_get_str(task, "sync"), ".sync")
+               ? tt_json_in_text(play_json(play, value))
+               : tt_json_in_copy(value);
+}
+
+/* The title of the other state machine. */
+static struct tt_str machine_title(yyjson_mut_val *task, const struct tt_view *view)
+{
+    struct tt_str machine = tt_json_mut_get_str(task, "machine");
+    return machine.len > 0 ? machine : tt_view_str(view, "spec.stateMachine");
+}
+
+/* What StartExecution answers. */
+static struct tt_str receipt(const struct play *play, yyjson_mut_val *task,
+                             const struct tt_view *view)
+{
+    return kept(play,
+                TT_JSON_BUILD(play->object.doc, "{ExecutionArn: %, StartDate: %}",
+                              TT_IN(tt_execution_arn(play->pass->arena, machine_title(task, view),
+                                                     tt_workflow_title(view->root))),
+                              TT_IN(start_of(view))));
+}
+
+/* As DescribeExecution tells it, which is what Step Functions gives. */
+static struct tt_str describe(const struct play *play, yyjson_mut_val *task,
+                              const struct tt_view *view)
+{
+    yyjson_mut_doc *doc = play->object.doc;
+    struct tt_arena *arena = play->pass->arena;
+    struct tt_str title = tt_workflow_title(view->root), machine = machine_title(task, view);
+    struct tt_str arn = tt_execution_arn(arena, machine, title);
+    yyjson_val *output = tt_json_get(view->root, "status.output");
+    yyjson_mut_val *out = TT_JSON_BUILD(
+        doc,
+        "{ExecutionArn: %, StartDate: %, Name: %, StateMachineArn: %, StateMachineVersionArn: %?, "
+        "StateMachineAliasArn: %?, Status: %, StopDate: %, "
+        "Input: %?, InputDetails: {Included: true}, Output: %?, Error: %?, Cause: %?}",
+        TT_IN(arn), TT_IN(start_of(view)), TT_IN(tt_workflow_execution_name(title)),
+        TT_IN(tt_workflow_arn(arena, "stateMachine", machine)),
+        TT_IN(tt_workflow_version_arn(arena, machine, tt_view_i64(view, "spec.version", 0))),
+        TT_IN(tt_workflow_alias_arn(arena, machine, tt_view_str(view, "spec.alias"))),
+        TT_IN(tt_workflow_status(view->root)), TT_IN(time_of(view, "status.completionTime")),
+        payload(play, task, tt_json_get(view->root, "spec.input")), payload(play, task, output),
+        TT_IN(tt_view_str(view, "status.error")), TT_IN(tt_view_str(view, "status.cause")));
+    bool is_good =
+        output == NULL || tt_json_put(doc, out, TT_STR("OutputDetails"),
+                                      TT_JSON_BUILD(doc, "{Included: %}", TT_IN((bool)true)));
+    return kept(play, is_good ? out : NULL);
+}
+
+static bool submit(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+                   struct tt_asl_signal *signal)
+{
+    signal->kind = TT_ASL_TASK_SUBMITTED;
+    signal->output = receipt(play, task, view);
+    return tt_json_member(task, TT_STR("submitted")) == NULL &&
+           tt_json_put(play->object.doc, task, TT_STR("submitted"),
+                       yyjson_mut_true(play->object.doc));
+}
+
+static bool hear_machine(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+                         struct tt_asl_signal *signal)
+{
+    struct tt_str kind, name, uid, phase = tt_view_str(view, "status.phase");
+    if (!is_ours(task, view) || !tt_view_controller(view, &kind, &name, &uid) ||
+        !tt_str_eq(uid, tt_view_uid(&play->view))) {
+        return fail(signal, TT_STR("StepFunctions.ExecutionAlreadyExistsException"),
+                    TT_STR("there is an execution of that name"));
+    }
+    bool is_waited_for = tt_json_mut_get_str(task, "sync").len > 0;
+    if (begin(play, task, signal) || (is_waited_for && submit(play, task, view, signal))) {
+        return true; /* it may have ended already: that is heard next */
+    }
+    if (is_waited_for && (phase.len == 0 || tt_str_eq_c(phase, "Running"))) {
+        return false;
+    }
+    if (is_waited_for && !tt_str_eq_c(phase, "Succeeded")) {
+        return fail(signal, TT_STR("States.TaskFailed"), describe(play, task, view));
+    }
+    signal->kind = TT_ASL_TASK_SUCCEEDED;
+    signal->output = is_waited_for ? describe(play, task, view) : receipt(play, task, view);
+    return true;
+}
+
+bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+               struct tt_asl_signal *signal)
+{
+    if (doer_is_ourselves(task)) {
+        return object_task_hear(play, task, view, signal);
+    }
+    if (tt_json_member(task, TT_STR("refused")) != NULL) {
+        return fail(signal, TT_STR("StepFunctions.ExecutionLimitExceeded"),
+                    TT_STR("there are too many executions within executions of the outermost one"));
+    }
+    if (tt_json_member(task, TT_STR("machineMissing")) != NULL) {
+        struct tt_arena *arena = play->pass->arena;
+        struct tt_str arn =
+            tt_workflow_arn(arena, "stateMachine", tt_json_mut_get_str(task, "machine"));
+        const char *cause =
+            tt_arena_printf(arena, "State Machine Does Not Exist: '%.*s'", TT_STR_ARG(arn));
+        return fail(signal, TT_STR("StepFunctions.StateMachineDoesNotExistException"),
+                    tt_str_c(cause != NULL ? cause : ""));
+    }
+    if (view->item == NULL) {
+        return fail(signal, TT_STR("States.TaskFailed"),
+                    TT_STR("what stands for the task was deleted before it was done"));
+    }
+    if (remembered(task) != MACHINE && !is_ours(task, view)) {
+        return fail(signal, TT_STR("States.TaskFailed"),
+                    TT_STR("another object has the name of what stands for the task"));
+    }
+    switch (remembered(task)) {
+    case PERSON:
+        return hear_person(play, view, signal);
+    case MACHINE:
+        return hear_machine(play, task, view, signal);
+    default:
+        return hear_worker(play, task, view, signal);
+    }
+}
+
+/* ---- when nobody waits any more ---- */
+
+int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+                 struct tt_err *err)
+{
+    struct tt_object object;
+    struct tt_str uid, name, kind;
+    if (doer_is_ourselves(task) || !is_ours(task, view)) {
+        return TT_OK; /* the object stays as it is */
+    }
+    if (remembered(task) != MACHINE) {
+        return tt_pass_delete(play->pass, view, -1, err);
+    }
+    bool is_ours =
+        tt_view_controller(view, &kind, &name, &uid) && tt_str_eq(uid, tt_view_uid(&play->view));
+    bool has_ended = tt_view_str(view, "status.completionTime").len > 0;
+    if (!is_ours || has_ended || tt_json_mut_get_str(task, "sync").len == 0) {
+        return TT_OK; /* it is a record, or goes on by itself */
+    }
+    int r = tt_pass_edit(play->pass, view, &object, err);
+    if (r == TT_OK &&
+        !tt_json_set(object.doc, object.root, "spec.stop", yyjson_mut_true(object.doc))) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "no room to stop an execution");
+    }
+    return r == TT_OK ? tt_pass_update(play->pass, view, &object, TT_PART_MAIN, err) : r;
+}

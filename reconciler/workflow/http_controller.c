@@ -1,0 +1,327 @@
+/* HTTP tasks: the worker of Tasks whose resource is `http:invoke`, or a function that has an
+ * endpoint (kind Function).
+ *
+ *   new Task → taken, and the request wanted as an effect (engine/effect.h)
+ *   answered → the Task's status says how it went
+ * A finalizer keeps the Task until its effect is forgotten. The request carries a key that stays
+ * the same for every try of it; whether one that got no answer was carried out is the target's to
+ * know, and Retry's to decide.
+ *
+ * Tasks of functions without an endpoint are for workers. Those that nobody has taken are
+ * remembered, so that an endpoint that comes later takes them. */
+#include "lib/json/build.h"
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/index.h"
+#include "reconciler/workflow/function.h"
+#include "reconciler/workflow/step.h"
+#include "reconciler/workflow/workflow.h"
+
+enum {
+    TIMEOUT_MS_MAX = 60 * 1000,
+    FUNCTION_MS_MAX = 15 * 60 * 1000, /* as long as Lambda lets them run */
+    CAUSE_SIZE_MAX = 4096,
+    TEXT_SIZE_MAX = 120 << 10, /* within the request it may be twice as large */
+    IDLE_MAX = 1000000,        /* tasks of a namespace's functions that nobody has taken */
+};
+#define RESOURCE  "arn:aws:states:::http:invoke"
+#define FINALIZER WORKFLOW_GROUP "/request"
+#define CALL      "call"
+#define TOO_LARGE "States.DataLimitExceeded"
+#define ANY       "default" /* the Function of all that have none of their own */
+
+struct http_controller {
+    struct tt_controller base; /* what the engine holds */
+    struct tt_index *idle;     /* namespace → tasks of functions that nobody has taken */
+};
+
+struct http_plan {
+    struct tt_pass *pass;          /* borrowed */
+    struct tt_view view;           /* the Task */
+    struct tt_object object;       /* its copy */
+    struct function_task function; /* its name "": an HTTP task */
+    struct tt_effect_row call;     /* the request */
+};
+
+static bool is_function(const struct http_plan *plan)
+{
+    return plan->function.name.len > 0;
+}
+
+static int no_room(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a task");
+}
+
+/* ---- asking ---- */
+
+/* Its execution ends it in time. A deadline is told in whole seconds, which may be too early by
+ * nearly one: with that added, nothing is cut off that has time left. */
+static uint32_t timeout_of(const struct http_plan *plan)
+{
+    uint64_t most_ms = is_function(plan) ? FUNCTION_MS_MAX : TIMEOUT_MS_MAX;
+    uint64_t deadline_ms = 0, now_ms = plan->pass->now_ms;
+    bool has_one = tt_time_parse(tt_view_str(&plan->view, "spec.deadline"), &deadline_ms);
+    deadline_ms += 1000;
+    uint64_t left_ms = has_one && deadline_ms > now_ms ? deadline_ms - now_ms : most_ms;
+    return (uint32_t)(left_ms < most_ms ? left_ms : most_ms);
+}
+
+/* Its item is NULL: there is none. */
+static int find_endpoint(const struct http_plan *plan, struct tt_view *ret, struct tt_err *err)
+{
+    const char *const names[] = {plan->function.object, ANY};
+    int r = TT_OK;
+    ret->item = NULL;
+    for (size_t i = 0; i < 2 && r == TT_OK && ret->item == NULL; i++) {
+        const struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP),
+                                          .resource = TT_STR("functions"),
+                                          .ns = plan->view.ref.ns,
+                                          .name = tt_str_c(names[i])};
+        r = tt_pass_get(plan->pass, &ref, ret, err);
+    }
+    return r;
+}
+
+static yyjson_mut_val *fail(const struct http_plan *plan, const char *error, struct tt_str cause)
+{
+    return TT_JSON_BUILD(plan->object.doc, "{phase: %, error: %, cause: %}", TT_IN("Failed"),
+                         TT_IN(error), TT_IN(cause));
+}
+
+/* Planned again, it would be as large as now. */
+static int refuse(struct http_plan *plan, struct tt_err *err)
+{
+    yyjson_mut_val *status = fail(plan, TOO_LARGE, TT_STR("the request is larger than allowed"));
+    return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
+               ? tt_pass_replace(plan->pass, &plan->view, &plan->object, err)
+               : no_room(err);
+}
+
+/* The effector sends a text as it is, and functions get JSON: a text is written as that, which
+ * servers from before know, too. True: it would grow too large, and the effector has to do it. */
+static bool leaves_text(const struct http_plan *plan, yyjson_mut_val *input)
+{
+    yyjson_mut_val *body = tt_json_member(input, TT_STR("RequestBody"));
+    TT_AUTO_BUF struct tt_buf text;
+    if (!is_function(plan) || !yyjson_mut_is_str(body)) {
+        return false;
+    }
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_json_mut_write(&text, body);
+    return !tt_buf_ok(&text) ||
+           !tt_json_set_str(plan->object.doc, input, "RequestBody", tt_buf_view(&text));
+}
+
+static int begin(struct http_plan *plan, yyjson_mut_val *input, struct tt_str scope,
+                 struct tt_err *err)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    bool is_left = leaves_text(plan, input);
+    const struct tt_effect effect = {
+        .name = CALL,
+        .class = is_function(plan) ? "function" : "http",
+        .request =
+            TT_JSON_BUILD(doc, "{namespace: %, scope: %?, isJson: %?, input: %}",
+                          TT_IN(plan->view.ref.ns), TT_IN(scope), TT_IN(is_left), TT_IN(input)),
+        .timeout_ms = timeout_of(plan)};
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = effect.request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, &why)
+                                   : TT_ETOOLARGE;
+    if (r == TT_ETOOLARGE) {
+        return refuse(plan, err);
+    }
+    if (r != TT_OK) {
+        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
+    }
+    return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER)) &&
+                   tt_json_set_str(doc, plan->object.root, "status.phase", TT_STR("Running"))
+               ? tt_pass_replace(plan->pass, &plan->view, &plan->object, err)
+               : no_room(err);
+}
+
+static int take(struct http_plan *plan, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    struct tt_view endpoint;
+    if (!is_function(plan)) {
+        yyjson_val *input = tt_json_get(plan->view.root, "spec.input");
+        return begin(plan, yyjson_val_mut_copy(doc, input), TT_STR(""), err);
+    }
+    int r = find_endpoint(plan, &endpoint, err);
+    if (r != TT_OK || endpoint.item == NULL) {
+        return r;
+    }
+    struct tt_str region = tt_view_str(&endpoint, "spec.region");
+    const char *scope = region.len > 0 ? tt_arena_printf(plan->pass->arena, "aws:amz:%.*s:lambda",
+                                                         TT_STR_ARG(region))
+                                       : "";
+    return scope != NULL
+               ? begin(plan, function_request(doc, &plan->function, &plan->view, &endpoint),
+                       tt_str_c(scope), err)
+               : no_room(err);
+}
+
+/* ---- hearing ---- */
+
+/* The names are those of Step Functions. */
+static yyjson_mut_val *status_of(const struct http_plan *plan)
+{
+    yyjson_mut_doc *doc = plan->object.doc;
+    struct tt_arena *arena = plan->pass->arena;
+    int64_t code = tt_json_get_i64(plan->call.result, "StatusCode", 0);
+    TT_AUTO_BUF struct tt_buf body;
+    if (plan->call.code != TT_OK) {
+        const char *error = plan->call.code == TT_EFORBIDDEN  ? "States.Permissions"
+                            : plan->call.code == TT_ETIMEOUT  ? "States.Timeout"
+                            : plan->call.code == TT_ETOOLARGE ? TOO_LARGE
+                            : is_function(plan)               ? "Lambda.SdkClientException"
+                                                              : "States.Http.Socket";
+        return fail(plan, error, plan->call.message);
+    }
+    if (is_function(plan)) {
+        return function_status(doc, &plan->function, plan->call.result);
+    }
+    if (code < 400) {
+        return TT_JSON_BUILD(doc, "{phase: %, output: %}", TT_IN("Succeeded"),
+                             TT_IN(plan->call.result));
+    }
+    tt_buf_init(&body, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_json_write(&body, yyjson_obj_get(plan->call.result, "ResponseBody"));
+    const char *error = tt_arena_printf(arena, "States.Http.StatusCode.%lld", (long long)code);
+    return fail(plan, error != NULL ? error : "States.Http.Socket",
+                tt_utf8_head(tt_buf_view(&body), CAUSE_SIZE_MAX));
+}
+
+/* Its status is told, or nobody waits for it: it needs us no more. */
+static int let_go(struct http_plan *plan, struct tt_err *err)
+{
+    bool is_removed;
+    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
+    int r = tt_effect_forget(plan->pass, &plan->view, CALL, err);
+    if (r != TT_OK || !is_removed) {
+        return r;
+    }
+    return tt_view_is_deleting(&plan->view)
+               ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
+               : tt_pass_replace(plan->pass, &plan->view, &plan->object, err);
+}
+
+static int plan_task(struct http_plan *plan, struct tt_err *err)
+{
+    struct tt_str phase = tt_view_str(&plan->view, "status.phase");
+    if (tt_view_is_deleting(&plan->view)) {
+        return let_go(plan, err);
+    }
+    if (plan->call.state == TT_EFFECT_OPEN) {
+        return TT_OK; /* its end wakes this key */
+    }
+    if (plan->call.state == TT_EFFECT_NONE) {
+        return phase.len == 0 ? take(plan, err) : TT_OK;
+    }
+    if (!tt_str_eq_c(phase, "Running")) {
+        return let_go(plan, err); /* somebody has answered by its token meanwhile */
+    }
+    yyjson_mut_val *status = status_of(plan);
+    return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
+               ? let_go(plan, err)
+               : no_room(err);
+}
+
+static int http_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err)
+{
+    struct http_plan plan = {.pass = pass};
+    struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP), .resource = TT_STR("tasks")};
+    (void)self;
+    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(pass, &ref, &plan.view, err);
+    if (r != TT_OK || plan.view.item == NULL) {
+        return r;
+    }
+    plan.function = function_task_of(&plan.view);
+    if (!is_function(&plan) && !tt_str_eq_c(tt_view_str(&plan.view, "spec.resource"), RESOURCE)) {
+        return TT_OK;
+    }
+    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    r = r == TT_OK ? tt_effect_get(pass, &plan.view, CALL, &plan.call, err) : r;
+    return r == TT_OK ? plan_task(&plan, err) : r;
+}
+
+/* ---- what wakes it ---- */
+
+static struct http_controller *self_of(struct tt_controller *base)
+{
+    return TT_CONTAINER_OF(base, struct http_controller, base);
+}
+
+struct waker {
+    struct tt_observer *observer; /* borrowed */
+    struct tt_str ns;             /* of the tasks */
+};
+
+static void wake(void *ctx, struct tt_str task)
+{
+    const struct waker *waker = ctx;
+    tt_observe_object(waker->observer, waker->ns, task);
+}
+
+/* Most Tasks are for others: their text is enough to see that. */
+static void observe_task(const struct http_controller *self, const struct tt_change *change,
+                         struct tt_observer *observer)
+{
+    const struct tt_item *item = change->item != NULL ? change->item : change->prev;
+    struct tt_view task;
+    if (!(tt_observe_mentions(observer, item, "\"" RESOURCE "\"") ||
+          tt_observe_mentions(observer, item, "lambda:")) ||
+        !tt_observe_view(observer, item, &task)) {
+        return;
+    }
+    bool is_idle = change->item != NULL && function_task_of(&task).name.len > 0 &&
+                   tt_view_str(&task, "status.phase").len == 0;
+    (is_idle ? tt_index_add : tt_index_remove)(self->idle, task.ref.ns, task.ref.name);
+    if (change->item != NULL) {
+        tt_observe_object(observer, task.ref.ns, task.ref.name);
+    }
+}
+
+static void http_observe(struct tt_controller *base, const struct tt_change *change,
+                         const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    if (!tt_str_eq_c(ref->group, WORKFLOW_GROUP)) {
+        return;
+    }
+    if (tt_str_eq_c(ref->resource, "tasks")) {
+        observe_task(self_of(base), change, observer);
+    } else if (tt_str_eq_c(ref->resource, "functions") && change->item != NULL) {
+        struct waker waker = {observer, ref->ns};
+        tt_index_each(self_of(base)->idle, ref->ns, wake, &waker);
+    }
+}
+
+static void http_reset(struct tt_controller *base)
+{
+    tt_index_free(self_of(base)->idle);
+    self_of(base)->idle = tt_index_new("tasks of functions", IDLE_MAX);
+}
+
+static void http_free(struct tt_controller *base)
+{
+    tt_index_free(self_of(base)->idle);
+    tt_free(self_of(base));
+}
+
+struct tt_controller *tt_http_task_controller_new(void)
+{
+    struct http_controller *self = TT_NEW(struct http_controller);
+    self->base.name = "http-task";
+    self->base.component = "workflow-controller";
+    self->base.reset = http_reset;
+    self->base.observe = http_observe;
+    self->base.plan = http_plan;
+    self->base.free = http_free;
+    http_reset(&self->base);
+    return &self->base;
+}

@@ -1,0 +1,131 @@
+/* StateMachines, and versions of them, as they were when executions began with them: rows that all
+ * these executions share (model/execution/journal.h). One goes when nobody needs it:
+ *
+ *   the object has changed since, or is gone, and no execution of that revision has a row
+ *
+ * That cannot be wrong by the time it is committed: who begins compares the object, whose
+ * revision never comes back, so that an old one gets no further execution.
+ *
+ * A key is one of these objects, whose rows are looked at when it changes and when an execution of
+ * it ends; a new leader looks at all of them once. */
+#include "reconciler/workflow/step.h"
+#include "reconciler/workflow/workflow.h"
+
+#define ALL         "machines"
+#define TABLE_START "t/" TT_MACHINE_TABLE "/"
+
+/* "<namespace>.<name>.<revision>"; names may have dots. */
+static bool split(struct tt_str id, struct tt_object_ref *ret_ref, struct tt_str *ret_revision)
+{
+    struct tt_str ns, rest = id;
+    size_t end = id.len;
+    while (end > 0 && id.ptr[end - 1] != '.') {
+        end--;
+    }
+    if (!tt_str_cut(&rest, '.', &ns) || end <= ns.len + 1) {
+        return false;
+    }
+    *ret_revision = tt_str_skip(id, end);
+    *ret_ref = (struct tt_object_ref){.group = TT_STR(WORKFLOW_GROUP),
+                                      .ns = ns,
+                                      .name = tt_str(rest.ptr, end - 1 - (ns.len + 1))};
+    return true;
+}
+
+static const char *const resources[] = {"statemachines", "statemachineversions"};
+
+/* A StateMachine and a version of another may have the same name, but never the same revision. */
+static bool is_current(const struct tt_pass *pass, const struct tt_object_ref *ref,
+                       struct tt_str revision)
+{
+    uint64_t number = 0;
+    bool is_found = false;
+    for (size_t i = 0; i < 2 && !is_found; i++) {
+        TT_AUTO_BUF struct tt_buf key;
+        struct tt_object_ref one = *ref;
+        one.resource = tt_str_c(resources[i]);
+        tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+        const struct tt_item *item = tt_key_object(&key, &one, NULL) == TT_OK
+                                         ? tt_version_get(pass->version, tt_buf_view(&key))
+                                         : NULL;
+        is_found = item != NULL && tt_str_to_u64(revision, &number) && item->mod_revision == number;
+    }
+    return is_found;
+}
+
+static bool is_used(const struct tt_pass *pass, struct tt_str revision)
+{
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(&from, "t/" TT_EXECUTION_TABLE "/%.*s.", TT_STR_ARG(revision));
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    return tt_version_count_range(pass->version, tt_buf_view(&from), tt_buf_view(&to)) > 0;
+}
+
+/* Where the rows of a key lie; those of machines whose names go on with a dot lie there as well. */
+static void find_rows(struct tt_str key, struct tt_buf *ret_from, struct tt_buf *ret_to)
+{
+    struct tt_str ns, name;
+    tt_buf_init(ret_from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(ret_to, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_c(ret_from, TABLE_START);
+    if (tt_object_key_split(key, &ns, &name)) {
+        tt_buf_printf(ret_from, "%.*s.%.*s.", TT_STR_ARG(ns), TT_STR_ARG(name));
+    }
+    tt_key_prefix_end(tt_buf_view(ret_from), ret_to);
+}
+
+static int machine_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                        struct tt_err *err)
+{
+    TT_AUTO(tt_scan) scan = NULL;
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    find_rows(key, &from, &to);
+    int r = tt_scan_new(pass->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    (void)self;
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        struct tt_str id = tt_str_skip(item->key, sizeof TABLE_START - 1), revision;
+        struct tt_object_ref ref;
+        if (split(id, &ref, &revision) && !is_current(pass, &ref, revision) &&
+            !is_used(pass, revision)) {
+            r = tt_pass_remove_row(pass, TT_STR(TT_MACHINE_TABLE), id, err);
+        }
+    }
+    return r;
+}
+
+/* An object that is not what it was, or an execution that may have been the last. One that
+ * ends with its creation had no row. */
+static void machine_observe(struct tt_controller *self, const struct tt_change *change,
+                            const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    (void)self;
+    if (change->prev == NULL || !tt_str_eq_c(ref->group, WORKFLOW_GROUP)) {
+        return;
+    }
+    bool is_execution = tt_str_eq_c(ref->resource, "executions");
+    if (tt_str_eq_c(ref->resource, resources[0]) || tt_str_eq_c(ref->resource, resources[1])) {
+        tt_observe_object(observer, ref->ns, ref->name);
+    } else if (is_execution &&
+               (change->item == NULL ||
+                tt_observe_text(observer, change->item, TT_STR("status"), TT_STR("completionTime"))
+                        .len > 0)) {
+        tt_observe_object(
+            observer, ref->ns,
+            tt_observe_text(observer, change->prev, TT_STR("spec"), TT_STR("stateMachine")));
+    }
+}
+
+struct tt_controller *tt_machine_controller_new(void)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    controller->name = "machine";
+    controller->component = "workflow-controller";
+    controller->always_key = ALL;
+    controller->observe = machine_observe;
+    controller->plan = machine_plan;
+    return controller;
+}

@@ -1,0 +1,49 @@
+/* The whole file, since it holds two authorities while one replaces the other; nothing but
+ * certificates, whatever else may lie in it. */
+#include "server/ca.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "reconciler/core/core.h"
+
+#define BEGIN TT_STR("-----BEGIN CERTIFICATE-----")
+#define END   TT_STR("-----END CERTIFICATE-----")
+
+struct tt_cell *server_authority_new(void)
+{
+    return tt_cell_new(sizeof(struct tt_authority_text));
+}
+
+static void keep_certificates(struct tt_str text, struct tt_authority_text *ret)
+{
+    ptrdiff_t begin;
+    while ((begin = tt_str_find_str(text, BEGIN)) >= 0) {
+        struct tt_str from = tt_str_skip(text, (size_t)begin);
+        ptrdiff_t end = tt_str_find_str(from, END);
+        size_t size = end < 0 ? 0 : (size_t)end + END.len;
+        if (size == 0 || ret->size + size + 1 > sizeof ret->text) {
+            return;
+        }
+        memcpy(ret->text + ret->size, from.ptr, size);
+        ret->size += size;
+        ret->text[ret->size++] = '\n';
+        text = tt_str_skip(from, size);
+    }
+}
+
+void server_authority_read(struct tt_cell *cell, const char *path)
+{
+    TT_AUTO_FREE struct tt_authority_text *now = TT_NEW(struct tt_authority_text);
+    TT_AUTO_BUF struct tt_buf text = {0};
+    struct tt_err err;
+    tt_err_init(&err);
+    if (tt_file_read(path, sizeof now->text, &text, &err) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "server", "the authority's certificates cannot be told to namespaces",
+               TT_F_ERR(&err));
+        return;
+    }
+    keep_certificates(tt_buf_view(&text), now);
+    if (now->size > 0) {
+        tt_cell_write(cell, now);
+    }
+}

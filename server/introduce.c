@@ -1,0 +1,68 @@
+/* Happy path: no leader for WAIT_MS_MIN → the question, on the pool → the members go to the
+ * replica, which hears them from then on. Failure: nobody answers, or the answer is of another
+ * cluster or knows this server by another id (it was removed and added anew): nothing changes. */
+#include "server/introduce.h"
+
+#include "base/intmath.h"
+#include "base/log.h"
+
+enum { WAIT_MS_MIN = 3000, WAIT_MS_MAX = 60000, ASK_MS = 2000 /* a stop waits for it */ };
+
+static void run(struct tt_work *work)
+{
+    struct server_introduction *introduction =
+        TT_CONTAINER_OF(work, struct server_introduction, work);
+    struct tt_err err;
+    tt_err_init(&err);
+    introduction->answer.member_count = 0;
+    if (join_ask(introduction->options, ASK_MS, &introduction->answer, &err) != TT_OK) {
+        introduction->answer.member_count = 0;
+        TT_LOG(TT_LOG_INFO, "server", "no leader, and nobody to ask for the members",
+               TT_F_ERR(&err));
+    }
+}
+
+static void done(struct tt_work *work)
+{
+    struct server_introduction *introduction =
+        TT_CONTAINER_OF(work, struct server_introduction, work);
+    const struct join_answer *answer = &introduction->answer;
+    struct tt_cluster *cluster = tt_replica_cluster(introduction->replica);
+    struct tt_cluster_status status;
+    introduction->out = false;
+    cluster->status(cluster, &status);
+    if (answer->member_count > 0 && answer->member_id == status.self_id &&
+        strcmp(answer->cluster_id, status.cluster_id) == 0) {
+        tt_replica_introduce(introduction->replica, answer->config_index, answer->members,
+                             answer->member_count);
+    }
+}
+
+void server_introduction_init(struct server_introduction *introduction,
+                              const struct server_options *options, struct tt_pool *pool,
+                              struct tt_replica *replica, struct tt_mailbox *reply)
+{
+    *introduction =
+        (struct server_introduction){.options = options, .pool = pool, .replica = replica};
+    introduction->work = (struct tt_work){.work = run, .done = done, .reply = reply};
+}
+
+void server_introduction_look(struct server_introduction *introduction,
+                              const struct tt_cluster_status *status, uint64_t now_ms)
+{
+    if (status->leader_id != 0 || status->state == TT_STATE_REMOVED ||
+        introduction->options->join == NULL) {
+        introduction->due_ms = 0;
+        return;
+    }
+    if (introduction->due_ms == 0) {
+        introduction->wait_ms = WAIT_MS_MIN;
+        introduction->due_ms = now_ms + WAIT_MS_MIN;
+    }
+    if (introduction->out || now_ms < introduction->due_ms) {
+        return;
+    }
+    introduction->due_ms = now_ms + introduction->wait_ms;
+    introduction->wait_ms = tt_u64_min(2 * introduction->wait_ms, WAIT_MS_MAX);
+    introduction->out = tt_pool_submit(introduction->pool, &introduction->work) == TT_OK;
+}

@@ -1,0 +1,159 @@
+/* tuttid: the one daemon. `tuttid server` runs a server of the cluster, `tuttid agent` a node,
+ * `tuttid site` the link to another cluster. */
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#ifdef TT_MIMALLOC
+#include <mimalloc.h>
+#endif
+
+#include "base/large.h"
+#include "base/log.h"
+#include "lib/tls/seal.h"
+#include "reconciler/provider/guard.h"
+#include "server/offline.h"
+#include "server/reclaim.h"
+#include "server/server.h"
+
+enum { EXIT_USAGE = 2, FREED_KEPT_MS = 1000, PATH_SIZE = 4096 };
+
+/* Memory that was freed a moment ago is about to be taken again; given back to the kernel and
+ * fetched once more it costs a page fault per page, on a virtual machine with one of the host's.
+ * Only a start frees what nobody takes again: it gives all back at once, with 0. */
+static void keep_freed_memory(long for_ms)
+{
+#ifndef TT_MIMALLOC
+    (void)for_ms;
+#elif MI_MALLOC_VERSION >= 210
+    mi_option_set(mi_option_purge_delay, for_ms);
+#else
+    mi_option_set(mi_option_decommit_delay, for_ms);
+#endif
+}
+
+/* Sanitizers look after the heap only. */
+static void share_large_blocks(void)
+{
+#ifdef TT_MIMALLOC
+    tt_large_start();
+#endif
+}
+
+/* Gives the exit code. */
+static int print(FILE *out, void (*write)(struct tt_buf *buf))
+{
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, 64 << 10);
+    write(&buf);
+    (void)fwrite(buf.ptr, 1, buf.len, out);
+    return 0;
+}
+
+static void usage(struct tt_buf *buf)
+{
+    tt_buf_c(buf, "tuttid runs the parts of a tutti cluster.\n\n"
+                  "  tuttid server …   a server: raft member, API, reconcilers\n"
+                  "  tuttid agent …    a node: runs the pods bound to it\n"
+                  "  tuttid site …     a site: links this cluster with another one\n"
+                  "  tuttid restore …  a new cluster's first server from a backup\n"
+                  "  tuttid recover …  after a lost majority: one server goes on alone\n"
+                  "  tuttid version    prints the version\n\n"
+                  "Each takes --help. Clusters are made and looked at with tuttictl.\n");
+}
+
+static int report(const char *what, const struct tt_err *err)
+{
+    char text[2048];
+    (void)tt_err_format(err, text, sizeof text);
+    (void)fprintf(stderr, "tuttid %s: %s\n", what, text);
+    return tt_err_exit_code(err->code);
+}
+
+static int run_server(int argc, char **argv)
+{
+    struct server_options options = {.name = NULL};
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = server_options_parse(argc, argv, &options, &err);
+    if (r != TT_OK || options.help) {
+        server_options_fini(&options);
+        return r != TT_OK ? report("server", &err) : print(stdout, server_options_help);
+    }
+    tt_log_setup(STDERR_FILENO, options.level, options.name);
+    share_large_blocks();
+    struct server *server = NULL;
+    r = tt_process_harden(&err);
+    if (r == TT_OK) {
+        r = server_new(&options, &server, &err);
+    }
+    keep_freed_memory(FREED_KEPT_MS);
+    server_shed();
+    if (r == TT_OK) {
+        r = server_run(server, &err);
+    }
+    server_free(server);
+    server_options_fini(&options);
+    if (r != TT_OK) {
+        TT_LOG(TT_LOG_ERROR, "server", "the server cannot run", TT_F_ERR(&err));
+        return report("server", &err);
+    }
+    return 0;
+}
+
+/* Nodes and links do without a server's libraries, which are a third of their memory: another
+ * program, beside this one, takes this process over. */
+static int run_node(char **argv)
+{
+    static const char name[] = "tutti-node";
+    char path[PATH_SIZE];
+    struct tt_err err;
+    tt_err_init(&err);
+    ssize_t size = readlink("/proc/self/exe", path, sizeof path - sizeof name);
+    path[size > 0 ? size : 0] = '\0';
+    char *slash = strrchr(path, '/');
+    memcpy(slash != NULL ? slash + 1 : path, name, sizeof name);
+    (void)execv(path, argv);
+    (void)TT_FAIL_ERRNO(&err, errno, "run %s", path);
+    return report(argv[1], &err);
+}
+
+static int run_offline(const char *what, int (*run)(int, char **, struct tt_err *), int argc,
+                       char **argv)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_log_setup(STDERR_FILENO, TT_LOG_WARN, what);
+    return run(argc, argv, &err) != TT_OK ? report(what, &err) : 0;
+}
+
+int main(int argc, char **argv)
+{
+    struct tt_str command = tt_str_c(argc > 1 ? argv[1] : "help");
+    if (tt_str_eq(command, TT_STR("guard"))) {
+        return tt_guard_run(argc - 2, argv + 2); /* started by servers, not by people */
+    }
+    keep_freed_memory(0);
+    if (tt_str_eq(command, TT_STR("server"))) {
+        return run_server(argc - 2, argv + 2);
+    }
+    if (tt_str_eq(command, TT_STR("agent")) || tt_str_eq(command, TT_STR("site"))) {
+        return run_node(argv);
+    }
+    if (tt_str_eq(command, TT_STR("restore"))) {
+        return run_offline("restore", offline_restore, argc - 2, argv + 2);
+    }
+    if (tt_str_eq(command, TT_STR("recover"))) {
+        return run_offline("recover", offline_recover, argc - 2, argv + 2);
+    }
+    if (tt_str_eq(command, TT_STR("version")) || tt_str_eq(command, TT_STR("--version"))) {
+        (void)printf("tuttid %s\n", TT_VERSION_TEXT);
+        return 0;
+    }
+    if (tt_str_eq(command, TT_STR("help")) || tt_str_eq(command, TT_STR("--help"))) {
+        return print(stdout, usage);
+    }
+    (void)fprintf(stderr, "tuttid: unknown command \"%s\"\n\n", argv[1]);
+    (void)print(stderr, usage);
+    return EXIT_USAGE;
+}

@@ -1,0 +1,112 @@
+/* One pool item per dead version; it frees itself, nobody waits for it. */
+#include "server/reclaim.h"
+
+#include <link.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/cold.h"
+#include "base/large.h"
+#include "base/mem.h"
+#include "model/execution/journal.h"
+
+enum { SHARE_PERCENT = 15, TRIM_MS = 60000 };
+/* Twice what the log wants before it refuses growth; base/cold.c leaves room for snapshots, too. */
+#define DISK_SPARE (UINT64_C(512) << 20)
+
+struct reclaim_work {
+    struct tt_work work;     /* in the pool; NULL done: it frees itself */
+    struct tt_version *dead; /* taken */
+    struct tt_pace *pace;    /* the reclaimer's; NULL: the thread has other things to do */
+};
+
+static void run(struct tt_work *work)
+{
+    struct reclaim_work *item = TT_CONTAINER_OF(work, struct reclaim_work, work);
+    tt_version_reclaim(item->dead, item->pace);
+    tt_free(item);
+}
+
+static void hand_over(struct tt_store_reclaimer *base, struct tt_version *dead)
+{
+    struct server_reclaimer *reclaimer = TT_CONTAINER_OF(base, struct server_reclaimer, base);
+    struct reclaim_work *item = TT_NEW(struct reclaim_work);
+    item->work.work = run;
+    item->dead = dead;
+    item->pace = reclaimer->pace;
+    if (tt_pool_submit(reclaimer->pool, &item->work) != TT_OK) {
+        item->pace = NULL;
+        run(&item->work); /* the pool is full: slow, but never more and more memory */
+    }
+}
+
+static bool is_cold(struct tt_str key, const struct tt_value *value)
+{
+    return tt_journal_is_cold(key, value->bytes);
+}
+
+void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *pool,
+                           const char *data_dir)
+{
+    reclaimer->pool = pool;
+    reclaimer->pace = tt_pace_new(SHARE_PERCENT);
+    const struct tt_cold_config cold = {
+        .dir = data_dir, .pool = pool, .pace = reclaimer->pace, .disk_spare = DISK_SPARE};
+    reclaimer->base = (struct tt_store_reclaimer){
+        .hand_over = hand_over, .cold = tt_cold_new(&cold), .is_cold = is_cold};
+}
+
+/* Snapshots, new leaders and lists read all cold values. */
+void server_reclaimer_tick(struct server_reclaimer *reclaimer)
+{
+    tt_large_tick();
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    if (now_ms >= reclaimer->trim_ms) {
+        reclaimer->trim_ms = now_ms + TRIM_MS;
+        tt_cold_trim(reclaimer->base.cold);
+    }
+}
+
+/* What is only read of a program or library is the same in its file: a page that somebody still
+ * needs comes back from there. */
+static int shed_object(struct dl_phdr_info *object, size_t size, void *ctx)
+{
+    (void)size, (void)ctx;
+    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    for (size_t i = 0; i < object->dlpi_phnum; i++) {
+        const ElfW(Phdr) *part = &object->dlpi_phdr[i];
+        if (part->p_type == PT_LOAD && (part->p_flags & PF_W) == 0) {
+            uintptr_t start = object->dlpi_addr + part->p_vaddr, from = start & ~(page - 1);
+            /* Where the kernel declines, they stay. */
+            (void)madvise((void *)from, start + part->p_memsz - from, MADV_DONTNEED);
+        }
+    }
+    return 0;
+}
+
+void server_shed(void)
+{
+    tt_large_give_back();
+    (void)dl_iterate_phdr(shed_object, NULL); /* what shed_object says: 0 */
+}
+
+void server_reclaimer_settle(struct server_reclaimer *reclaimer)
+{
+    if (!reclaimer->is_settled) {
+        reclaimer->is_settled = true;
+        server_shed();
+    }
+}
+
+void server_reclaimer_hurry(struct server_reclaimer *reclaimer)
+{
+    if (reclaimer->pace != NULL) {
+        tt_pace_cancel(reclaimer->pace);
+    }
+}
+
+void server_reclaimer_fini(struct server_reclaimer *reclaimer)
+{
+    tt_cold_free(reclaimer->base.cold);
+    tt_pace_free(reclaimer->pace);
+}

@@ -1,0 +1,64 @@
+/* A share is never so small that a thread could not serve: with very many threads or very few
+ * descriptors the totals are passed a little rather than nobody let in. */
+#include "server/share.h"
+
+#include <sys/resource.h>
+
+#include "api/routes/features.h"
+#include "base/intmath.h"
+#include "base/log.h"
+
+enum {
+    DESCRIPTORS_KEPT = 512,   /* for files, peers, clients of agents, and what is being closed */
+    TUNNELS_MAX = 1024,       /* to agents */
+    TUNNELS_MIN = 8,          /* of one thread */
+    TUNNELS_PART = 16,        /* of few descriptors they get one in so many */
+    CONNECTIONS_MAX = 16384,  /* of known clients */
+    CONNECTIONS_MIN = 16,     /* of one thread */
+    STRANGERS_MAX = 2048,     /* of all others */
+    STRANGERS_PART = 4,       /* of few descriptors they get one in so many */
+    BODY_BYTES_MAX = 256,     /* MiB */
+    RESPONSE_BYTES_MAX = 512, /* MiB */
+    BYTES_MIN = 16,           /* MiB, of one thread */
+};
+
+uint64_t server_descriptors(void)
+{
+    struct rlimit limit = {0};
+    int r = getrlimit(RLIMIT_NOFILE, &limit);
+    TT_ASSERT(r == 0);
+    struct rlimit wanted = {limit.rlim_max, limit.rlim_max};
+    if (limit.rlim_cur < limit.rlim_max && setrlimit(RLIMIT_NOFILE, &wanted) == 0) {
+        limit = wanted;
+    }
+    if (limit.rlim_cur < DESCRIPTORS_KEPT + TUNNELS_MAX + STRANGERS_MAX + CONNECTIONS_MAX) {
+        TT_LOG(TT_LOG_WARN, "server",
+               "few file descriptors: fewer clients are let in (raise LimitNOFILE or ulimit -n)",
+               TT_F_U64("descriptors", limit.rlim_cur));
+    }
+    return limit.rlim_cur;
+}
+
+static size_t part_of(uint64_t mebibytes, uint64_t threads)
+{
+    return (size_t)tt_u64_max(mebibytes / threads, BYTES_MIN) << 20;
+}
+
+struct server_share server_share(uint64_t descriptors, uint64_t threads)
+{
+    TT_ASSERT(threads > 0);
+    uint64_t tunnels = tt_u64_min(TUNNELS_MAX, descriptors / TUNNELS_PART);
+    uint64_t kept = DESCRIPTORS_KEPT + tunnels;
+    uint64_t room = descriptors > kept ? descriptors - kept : 0;
+    uint64_t strangers = tt_u64_min(STRANGERS_MAX, room / STRANGERS_PART);
+    uint64_t known = tt_u64_min(CONNECTIONS_MAX, room - strangers);
+    return (struct server_share){
+        .http = {.connections_max = (uint32_t)tt_u64_max(known / threads, CONNECTIONS_MIN),
+                 .strangers_max = (uint32_t)tt_u64_max(strangers / threads, CONNECTIONS_MIN),
+                 .body_bytes_max = part_of(BODY_BYTES_MAX, threads),
+                 .large_path = TT_API_TERRAFORM_PATH,
+                 .large_body_size_max = TT_API_TERRAFORM_SIZE_MAX,
+                 .response_bytes_max = part_of(RESPONSE_BYTES_MAX, threads)},
+        .tunnels_max = (uint32_t)tt_u64_max(tunnels / threads, TUNNELS_MIN),
+    };
+}

@@ -1,0 +1,313 @@
+/* What a container is told: variables, arguments with names replaced, its resources; and that no
+ * pod can make the agent work on them without end. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "agent/pod/env.h"
+#include "agent/pod/expand.h"
+#include "base/buf.h"
+
+enum { POD_MAX = 16 << 20, CPU_S_MAX = 2 /* of any refusal; without budgets it takes minutes */ };
+
+struct fixture {
+    struct tt_arena *arena;            /* of all results */
+    struct tt_buf json;                /* of the pod */
+    struct pod *pod;                   /* made by resolve */
+    yyjson_val *map;                   /* every ConfigMap but "n"; NULL: there is none */
+    yyjson_val *other_map;             /* the ConfigMap "n" */
+    struct rt_container_config config; /* result */
+    struct tt_err err;                 /* why it failed */
+    bool has_services;                 /* of the node's pods */
+    struct tt_str services;            /* lines that the node tells of them */
+};
+
+static int setup(void **state)
+{
+    struct fixture *f = tt_xcalloc(1, sizeof *f);
+    f->arena = tt_arena_new(64 << 10, 256 << 20);
+    tt_buf_init(&f->json, POD_MAX);
+    *state = f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    pod_unref(f->pod);
+    tt_buf_fini(&f->json);
+    tt_arena_free(f->arena);
+    tt_free(f);
+    return 0;
+}
+
+static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns,
+                          struct tt_str name, yyjson_val **ret_object)
+{
+    const struct fixture *f = ctx;
+    (void)ns;
+    *ret_object = tt_str_eq_c(name, "n") ? f->other_map : f->map;
+    return f->map == NULL || kind == POD_SECRET ? REF_ABSENT : REF_PRESENT;
+}
+
+/* container: the members of the pod's only container, JSON. */
+static int resolve(struct fixture *f, const char *container)
+{
+    struct tt_buf json;
+    tt_buf_init(&json, POD_MAX);
+    tt_buf_printf(&json,
+                  "{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"p\"},"
+                  "\"spec\":{\"containers\":[{\"name\":\"c\",%s}]}}",
+                  container);
+    assert_true(tt_buf_ok(&json));
+    pod_unref(f->pod);
+    f->pod = NULL;
+    tt_err_init(&f->err);
+    assert_int_equal(pod_new(tt_buf_view(&json), &f->pod, NULL), TT_OK);
+    tt_buf_fini(&json);
+    const struct env_context context = {.pod = f->pod,
+                                        .refs = {get, f},
+                                        .node_name = "n1",
+                                        .host_ip = "10.0.0.1",
+                                        .pod_ip = "",
+                                        .node_size = {4000, INT64_C(8) << 30},
+                                        .has_services = f->has_services,
+                                        .services = f->services};
+    f->config = (struct rt_container_config){.pod = f->pod};
+    return env_resolve(&context, f->arena, &f->config, &f->err);
+}
+
+static void repeat(struct tt_buf *buf, const char *text, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_c(buf, text);
+    }
+}
+
+static void a_pod_is_told_where_the_api_is(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(resolve(f, "\"args\":[]"), TT_OK);
+    assert_int_equal(f->config.env_count, 0); /* no service is reached from there */
+    f->has_services = true;
+    assert_int_equal(resolve(f, "\"args\":[\"$(KUBERNETES_SERVICE_PORT)\"]"), TT_OK);
+    assert_int_equal(f->config.env_count, 2);
+    assert_string_equal(f->config.env[0].name, "KUBERNETES_SERVICE_HOST");
+    assert_string_equal(f->config.env[0].value, "10.96.0.1");
+    assert_string_equal(f->config.args[0], "443");
+}
+
+static void services_are_told_before_all_else(void **state)
+{
+    struct fixture *f = *state;
+    f->services = TT_STR("WEB_SERVICE_HOST=10.96.1.2\nWEB_PORT=tcp://10.96.1.2:80\n");
+    assert_int_equal(resolve(f, "\"env\":[{\"name\":\"WEB_PORT\",\"value\":\"own\"},"
+                                "{\"name\":\"URL\",\"value\":\"http://$(WEB_SERVICE_HOST)\"}]"),
+                     TT_OK);
+    assert_int_equal(f->config.env_count, 3);
+    assert_string_equal(f->config.env[0].name, "WEB_SERVICE_HOST");
+    assert_string_equal(f->config.env[1].value, "own");
+    assert_string_equal(f->config.env[2].value, "http://10.96.1.2");
+}
+
+static void names_are_replaced_by_values(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const cases[][2] = {
+        {"$(A)-$(B)", "3-2"}, {"$$(A)", "$(A)"},        {"$(C)", "$(C)"}, {"$", "$"},
+        {"$(A", "$(A"},       {"cost: $5", "cost: $5"}, {"$$$(A)", "$3"}, {"", ""},
+        {"$($(A)", "$($(A)"}, {"a$(B)$(x", "a2$(x"},    {"$()", "$()"}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        tt_buf_reset(&f->json);
+        tt_buf_printf(&f->json,
+                      "\"env\":[{\"name\":\"A\",\"value\":\"1\"},{\"name\":\"B\",\"value\":\"2\"},"
+                      "{\"name\":\"A\",\"value\":\"3\"}],\"args\":[\"%s\"]",
+                      cases[i][0]);
+        assert_int_equal(resolve(f, f->json.ptr), TT_OK);
+        assert_int_equal(f->config.arg_count, 1);
+        assert_string_equal(f->config.args[0], cases[i][1]);
+        assert_int_equal(f->config.env_count, 2);
+        assert_string_equal(f->config.env[0].name, "B");
+        assert_string_equal(f->config.env[1].value, "3");
+    }
+}
+
+static void resources_are_whole_numbers_of_the_divisor(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *reference;
+        const char *wanted; /* NULL: refused */
+    } cases[] = {
+        {"\"resource\":\"limits.memory\"", "67108864"},
+        {"\"resource\":\"limits.memory\",\"divisor\":\"1Mi\"", "64"},
+        {"\"resource\":\"limits.memory\",\"divisor\":\"1G\"", "1"},
+        {"\"resource\":\"limits.cpu\",\"divisor\":\"1m\"", "500"},
+        {"\"resource\":\"limits.cpu\"", "1"},
+        {"\"resource\":\"limits.cpu\",\"divisor\":\"0\"", "1"},
+        {"\"resource\":\"requests.memory\"", "0"},
+        {"\"resource\":\"limits.cpu\",\"containerName\":\"c\",\"divisor\":\"1m\"", "500"},
+        {"\"resource\":\"limits.cpu\",\"containerName\":\"x\"", NULL},
+        {"\"resource\":\"cpu\"", NULL},
+        {"\"resource\":\"limits.cpu\",\"divisor\":\"-1\"", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        tt_buf_reset(&f->json);
+        tt_buf_printf(&f->json,
+                      "\"resources\":{\"limits\":{\"memory\":\"64Mi\",\"cpu\":\"500m\"}},\"env\":[{"
+                      "\"name\":\"A\",\"valueFrom\":{\"resourceFieldRef\":{%s}}}]",
+                      cases[i].reference);
+        int r = resolve(f, f->json.ptr);
+        assert_int_equal(r, cases[i].wanted != NULL ? TT_OK : TT_EBADREQUEST);
+        if (cases[i].wanted != NULL) {
+            assert_string_equal(f->config.env[0].value, cases[i].wanted);
+        }
+    }
+}
+
+static void a_container_without_a_limit_is_told_the_node(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(
+        resolve(f, "\"env\":[{\"name\":\"A\",\"valueFrom\":{\"resourceFieldRef\":{\"resource\":"
+                   "\"limits.memory\",\"divisor\":\"1Gi\"}}},{\"name\":\"B\",\"valueFrom\":{"
+                   "\"resourceFieldRef\":{\"resource\":\"limits.cpu\"}}}]"),
+        TT_OK);
+    assert_string_equal(f->config.env[0].value, "8");
+    assert_string_equal(f->config.env[1].value, "4");
+}
+
+/* ---- what would take for ever ---- */
+
+static void assert_refused_soon(struct fixture *f, const char *why)
+{
+    clock_t began = clock();
+    int r = resolve(f, f->json.ptr);
+    char text[512];
+    assert_int_equal(r, TT_ETOOLARGE);
+    assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
+    (void)tt_err_format(&f->err, text, sizeof text);
+    assert_non_null(strstr(text, why));
+}
+
+static void values_that_grow_in_each_other_are_refused(void **state)
+{
+    struct fixture *f = *state;
+    tt_buf_c(&f->json, "\"env\":[{\"name\":\"a\",\"value\":\"");
+    repeat(&f->json, "x", 100);
+    tt_buf_c(&f->json, "\"},{\"name\":\"b\",\"value\":\"");
+    repeat(&f->json, "$(a)", 1200);
+    tt_buf_c(&f->json, "\"}],\"args\":[\"");
+    repeat(&f->json, "$(b)", 150000);
+    tt_buf_c(&f->json, "\"]");
+    assert_refused_soon(f, "with its $(NAMES) replaced");
+}
+
+static void many_long_arguments_are_refused_together(void **state)
+{
+    struct fixture *f = *state;
+    tt_buf_c(&f->json, "\"env\":[{\"name\":\"a\",\"value\":\"");
+    repeat(&f->json, "x", 100000);
+    tt_buf_c(&f->json, "\"}],\"args\":[\"\"");
+    repeat(&f->json, ",\"$(a)\"", 100000);
+    tt_buf_c(&f->json, "]");
+    assert_refused_soon(f, "2048 KiB together");
+}
+
+static void names_that_nobody_closes_are_read_once(void **state)
+{
+    struct fixture *f = *state;
+    tt_buf_c(&f->json, "\"args\":[\"\"");
+    for (int i = 0; i < 15; i++) {
+        tt_buf_c(&f->json, ",\"");
+        repeat(&f->json, "$(", 60000);
+        tt_buf_c(&f->json, "\"");
+    }
+    tt_buf_c(&f->json, "]");
+    clock_t began = clock();
+    assert_int_equal(resolve(f, f->json.ptr), TT_OK);
+    assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
+    assert_int_equal(strlen(f->config.args[1]), 120000);
+}
+
+/* A map of 100,000 members, looked into 4,095 times; "n" is another one as long. */
+static void ask_long_maps(struct fixture *f, const char *second)
+{
+    yyjson_doc *doc[2] = {NULL, NULL};
+    for (int i = 0; i < 2; i++) {
+        tt_buf_reset(&f->json);
+        tt_buf_c(&f->json, "{\"data\":{\"last\":\"\"");
+        for (int k = 0; k < 100000; k++) {
+            tt_buf_printf(&f->json, ",\"%d\":\"\"", k);
+        }
+        tt_buf_c(&f->json, "}}");
+        assert_int_equal(tt_json_read(f->arena, tt_buf_view(&f->json), &doc[i], NULL), TT_OK);
+    }
+    f->map = yyjson_doc_get_root(doc[0]);
+    f->other_map = yyjson_doc_get_root(doc[1]);
+    tt_buf_reset(&f->json);
+    tt_buf_c(&f->json, "\"env\":[{\"name\":\"A\"}");
+    for (int i = 0; i < EXPAND_VARIABLES_MAX - 1; i++) {
+        tt_buf_printf(&f->json,
+                      ",{\"name\":\"B\",\"valueFrom\":{\"configMapKeyRef\":{\"name\":\"%s\","
+                      "\"key\":\"99999\"}}}",
+                      i % 2 == 0 ? "m" : second);
+    }
+    tt_buf_c(&f->json, "]");
+}
+
+static void many_keys_of_a_long_map_are_found_soon(void **state)
+{
+    struct fixture *f = *state;
+    ask_long_maps(f, "m");
+    clock_t began = clock();
+    assert_int_equal(resolve(f, f->json.ptr), TT_OK);
+    assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
+}
+
+static void going_to_and_fro_between_long_maps_is_refused(void **state)
+{
+    struct fixture *f = *state;
+    ask_long_maps(f, "n");
+    assert_refused_soon(f, "too much work");
+}
+
+static void too_many_objects_are_refused_with_a_reason(void **state)
+{
+    struct fixture *f = *state;
+    tt_buf_c(&f->json, "\"envFrom\":[{\"configMapRef\":{\"name\":\"a\",\"optional\":true}}");
+    for (int i = 0; i < 20000; i++) {
+        tt_buf_printf(&f->json, ",{\"configMapRef\":{\"name\":\"a%d\",\"optional\":true}}", i);
+    }
+    tt_buf_c(&f->json, "]");
+    assert_int_equal(resolve(f, f->json.ptr), TT_OK); /* this fixture knows that they are absent */
+    assert_int_equal(f->pod->object_count, POD_OBJECTS_MAX);
+    assert_true(f->pod->has_more_objects);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_pod_is_told_where_the_api_is, setup, teardown),
+        cmocka_unit_test_setup_teardown(services_are_told_before_all_else, setup, teardown),
+        cmocka_unit_test_setup_teardown(names_are_replaced_by_values, setup, teardown),
+        cmocka_unit_test_setup_teardown(resources_are_whole_numbers_of_the_divisor, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_container_without_a_limit_is_told_the_node, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(values_that_grow_in_each_other_are_refused, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(many_long_arguments_are_refused_together, setup, teardown),
+        cmocka_unit_test_setup_teardown(names_that_nobody_closes_are_read_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(many_keys_of_a_long_map_are_found_soon, setup, teardown),
+        cmocka_unit_test_setup_teardown(going_to_and_fro_between_long_maps_is_refused, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(too_many_objects_are_refused_with_a_reason, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

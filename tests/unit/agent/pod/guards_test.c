@@ -1,0 +1,199 @@
+/* What a pod relies on holds, or it does not start and is told why. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/pod/guards.h"
+#include "base/file.h"
+
+struct fixture {
+    char root[64]; /* the agent's data directory */
+    struct tt_arena *arena;
+    struct tt_err err;
+};
+
+static int setup(void **state)
+{
+    struct fixture *f = tt_xcalloc(1, sizeof *f);
+    char path[128];
+    (void)snprintf(f->root, sizeof f->root, "/tmp/tutti-guards-XXXXXX");
+    assert_non_null(mkdtemp(f->root));
+    (void)snprintf(path, sizeof path, "%s/seccomp/team", f->root);
+    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
+    (void)snprintf(path, sizeof path, "%s/seccomp/team/web.json", f->root);
+    assert_int_equal(tt_file_write_atomic(path, TT_STR("{}"), 0600, NULL), TT_OK);
+    f->arena = tt_arena_new(4096, 1 << 20);
+    *state = f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    TT_IGNORE(tt_dir_remove_tree(f->root, NULL));
+    tt_arena_free(f->arena);
+    tt_free(f);
+    return 0;
+}
+
+/* spec: more members of the pod's spec; context: the container's securityContext. */
+static struct pod *pod_of(const char *spec, const char *context)
+{
+    char json[1024];
+    struct pod *pod = NULL;
+    int size =
+        snprintf(json, sizeof json,
+                 "{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"p\"},\"spec\":{"
+                 "%s\"containers\":[{\"name\":\"c\",\"securityContext\":{%s}}]}}",
+                 spec, context);
+    assert_int_equal(pod_new(tt_str(json, (size_t)size), &pod, NULL), TT_OK);
+    return pod;
+}
+
+static void assert_said(struct fixture *f, int r, const char *why)
+{
+    char text[512] = "";
+    assert_int_equal(r, why == NULL ? TT_OK : TT_EBADREQUEST);
+    if (why != NULL) {
+        (void)tt_err_format(&f->err, text, sizeof text);
+        if (strstr(text, why) == NULL) {
+            fail_msg("\"%s\" is not in \"%s\"", why, text);
+        }
+    }
+}
+
+static void nobody_is_root_who_said_not_to_be(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *spec, *context;
+        struct rt_image image;
+        const char *why; /* NULL: it may start */
+    } cases[] = {
+        {"", "", {"i", 0, ""}, NULL},
+        {"", "\"runAsNonRoot\":false", {"i", 0, ""}, NULL},
+        {"", "\"runAsNonRoot\":true", {"i", 1000, ""}, NULL},
+        {"", "\"runAsNonRoot\":true", {"i", 0, ""}, "image will run as root"},
+        {"", "\"runAsNonRoot\":true", {"i", 0, "www"}, "non-numeric user (www)"},
+        {"", "\"runAsNonRoot\":true,\"runAsUser\":7", {"i", 0, ""}, NULL},
+        {"", "\"runAsNonRoot\":true,\"runAsUser\":0", {"i", 7, ""}, "breaks non-root policy"},
+        {"\"securityContext\":{\"runAsNonRoot\":true},", "", {"i", 0, ""}, "as root"},
+        {"\"securityContext\":{\"runAsNonRoot\":true,\"runAsUser\":7},", "", {"i", 0, ""}, NULL},
+        {"\"securityContext\":{\"runAsNonRoot\":true},",
+         "\"runAsNonRoot\":false",
+         {"i", 0, ""},
+         NULL},
+        {"\"securityContext\":{\"runAsUser\":7},",
+         "\"runAsNonRoot\":true,\"runAsUser\":0",
+         {"i", 7, ""},
+         "breaks non-root policy"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct guards guards = {.root = f->root};
+        struct pod *pod = pod_of(cases[i].spec, cases[i].context);
+        struct rt_container_config config = {.pod = pod};
+        tt_err_init(&f->err);
+        int r = guards_container(&guards, &cases[i].image, &config, f->arena, &f->err);
+        assert_said(f, r, cases[i].why);
+        pod_unref(pod);
+    }
+}
+
+/* Also where the node has no SELinux. */
+static void a_label_that_bounds_no_rights_is_no_obstacle(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const labels[] = {"\"level\":\"s0:c0,c1\"", "\"type\":\"spc_t\""};
+    for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
+        const struct guards guards = {.root = f->root};
+        const struct rt_image image = {.id = "i"};
+        char context[128];
+        (void)snprintf(context, sizeof context, "\"seLinuxOptions\":{%s}", labels[i]);
+        struct pod *pod = pod_of("", context);
+        struct rt_container_config config = {.pod = pod};
+        assert_said(f, guards_container(&guards, &image, &config, f->arena, &f->err), NULL);
+        pod_unref(pod);
+    }
+}
+
+static void profiles_come_from_their_directory_only(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const cases[][2] = {
+        {"team/web.json", NULL},      {"absent.json", "this node has no"},
+        {"../agent.key", "no path"},  {"/etc/passwd", "no path"},
+        {"team/../../x", "no path"},  {"", "no path"},
+        {"team//web.json", "no path"}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct guards guards = {.root = f->root};
+        const struct rt_image image = {.id = "i"};
+        char context[256];
+        char wanted[128];
+        (void)snprintf(context, sizeof context,
+                       "\"seccompProfile\":{\"type\":\"Localhost\",\"localhostProfile\":\"%s\"}",
+                       cases[i][0]);
+        (void)snprintf(wanted, sizeof wanted, "%s/seccomp/%s", f->root, cases[i][0]);
+        struct pod *pod = pod_of("", context);
+        struct rt_container_config config = {.pod = pod};
+        tt_err_init(&f->err);
+        assert_said(f, guards_container(&guards, &image, &config, f->arena, &f->err), cases[i][1]);
+        if (cases[i][1] == NULL) {
+            assert_string_equal(config.seccomp_profile, wanted);
+        } else {
+            assert_null(config.seccomp_profile);
+        }
+        pod_unref(pod);
+    }
+}
+
+static void a_pod_gets_no_more_of_the_node_than_it_may(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *spec, *sysctl;
+        const char *why; /* NULL: it may start */
+    } cases[] = {
+        {"", "kernel.shm_rmid_forced", NULL},
+        {"", "net.ipv4.tcp_syncookies", NULL},
+        {"", "kernel.msgmax", NULL}, /* by the operator's pattern */
+        {"", "net.core.somaxconn", NULL},
+        {"", "net.core.somaxconn2", "--allowed-unsafe-sysctls"},
+        {"", "kernel.sem", "--allowed-unsafe-sysctls"},
+        {"", "vm.swappiness", "the node's"},
+        {"", "kernel/shm_rmid_forced", "dots"},
+        {"\"hostNetwork\":true,", "net.ipv4.tcp_syncookies", "hostNetwork"},
+        {"\"hostNetwork\":true,", "kernel.shm_rmid_forced", NULL},
+        {"\"hostIPC\":true,", "kernel.shm_rmid_forced", "hostIPC"},
+        {"\"hostUsers\":false,", "kernel.shm_rmid_forced", "no user namespaces"},
+        {"\"hostUsers\":true,", "kernel.shm_rmid_forced", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct guards guards = {.root = f->root,
+                                      .unsafe_sysctls = "kernel.msg*,net.core.somaxconn"};
+        char spec[512];
+        (void)snprintf(spec, sizeof spec,
+                       "%s\"securityContext\":{\"sysctls\":[{\"name\":\"%s\",\"value\":\"1\"}]},",
+                       cases[i].spec, cases[i].sysctl);
+        struct pod *pod = pod_of(spec, "");
+        tt_err_init(&f->err);
+        assert_said(f, guards_pod(&guards, pod, &f->err), cases[i].why);
+        pod_unref(pod);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(nobody_is_root_who_said_not_to_be, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_label_that_bounds_no_rights_is_no_obstacle, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(profiles_come_from_their_directory_only, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pod_gets_no_more_of_the_node_than_it_may, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

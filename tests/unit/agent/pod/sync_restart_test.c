@@ -1,0 +1,135 @@
+/* An agent is killed and started again: what its containers had reached is known. */
+#include "tests/unit/agent/pod/sync_world.h"
+
+#include <stdio.h>
+
+#include "agent/pod/milestones.h"
+
+enum { QUIET_POLLS = 40 }; /* time for a check that is due at once */
+
+static void want_pod_with(struct test *test, const char *members)
+{
+    char json[768];
+    int size =
+        snprintf(json, sizeof json,
+                 "{\"metadata\":{\"name\":\"p\",\"namespace\":\"d\",\"uid\":\"u1\"},\"spec\":{"
+                 "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\",%s}]}}",
+                 members);
+    sync_pod_changed(test->sync, tt_str(json, (size_t)size));
+    sync_pods_complete(test->sync);
+}
+
+/* As kill -9 leaves it: what it had asked for goes on, and nobody hears the answers. */
+static void replace_agent(struct test *test)
+{
+    sync_close(test->sync, sync_world_ignore, NULL);
+    test->sync = new_sync(test);
+    test->polls = 0;
+}
+
+static const char hook[] = "\"lifecycle\":{\"postStart\":{\"exec\":{\"command\":[\"a\"]}}}";
+
+static void cut_short(struct test *test)
+{
+    if (test->phase == 0) {
+        test->sim.execs_hang = true;
+        want_pod_with(test, hook);
+        test->phase = 1;
+    } else if (test->phase == 1 && test->sim.hanging_count == 1) {
+        replace_agent(test);
+        test->sim.execs_hang = false;
+        want_pod_with(test, hook);
+        test->phase = 2;
+    } else if (test->phase == 2 && test->sim.execs == 2) {
+        test->phase = 3;
+    } else if (test->phase == 3 && ++test->polls == QUIET_POLLS) {
+        replace_agent(test);
+        want_pod_with(test, hook);
+        test->phase = 4;
+    } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) {
+        assert_int_equal(test->sim.execs, 2); /* it ended well: not again */
+        assert_non_null(running(test, "u1"));
+        assert_int_equal(test->sim.starts, 1);
+        sim_end_hanging(&test->sim); /* so that the first agent's memory can go */
+        test->polls = 0;
+        test->phase = 5;
+    } else if (test->phase == 5 && ++test->polls == QUIET_POLLS) {
+        sync_world_end(test);
+    }
+}
+
+static void a_start_hook_that_was_cut_short_runs_again(void **state)
+{
+    (void)state;
+    sync_world_run(cut_short);
+}
+
+static const char checks[] =
+    "\"startupProbe\":{\"exec\":{\"command\":[\"a\"]},\"failureThreshold\":1}";
+
+static void started(struct test *test)
+{
+    if (test->phase == 0) {
+        want_pod_with(test, checks);
+        test->phase = 1;
+    } else if (test->phase == 1 && test->sim.execs == 1 && ++test->polls == QUIET_POLLS) {
+        test->sim.exec_code = 1; /* what it checks is true once: another look would end it */
+        replace_agent(test);
+        want_pod_with(test, checks);
+        test->phase = 2;
+    } else if (test->phase == 2 && ++test->polls == QUIET_POLLS) {
+        assert_int_equal(test->sim.execs, 1);
+        assert_non_null(running(test, "u1"));
+        sync_world_end(test);
+    }
+}
+
+static void a_container_that_has_started_is_not_asked_again(void **state)
+{
+    (void)state;
+    sync_world_run(started);
+}
+
+static void unreadable(struct test *test)
+{
+    if (test->phase == 0) {
+        want_pod(test, "u1", "");
+        want_pod(test, "u2", "");
+        sync_pods_complete(test->sync);
+        test->phase = 1;
+    } else if (test->phase == 1 && running(test, "u1") && running(test, "u2") &&
+               ++test->polls == QUIET_POLLS) { /* the steps that started them have ended */
+        test->polls = 0;
+        replace_agent(test);
+        want_pod(test, "u2", "");
+        sync_pod_changed(test->sync, TT_STR("{\"metadata\":{\"uid\":\"u1\"},\"spec\":{}}"));
+        sync_pods_complete(test->sync);
+        test->phase = 2;
+    } else if (test->phase == 2 && ++test->polls == QUIET_POLLS) {
+        assert_non_null(running(test, "u1"));
+        sync_pod_deleted(test->sync, TT_STR("u2")); /* this is no doubt */
+        test->phase = 3;
+    } else if (test->phase == 3 && running(test, "u2") == NULL) {
+        test->polls = 0;
+        test->phase = 4;
+    } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) { /* its folder is gone, too */
+        assert_non_null(running(test, "u1"));
+        sync_world_end(test);
+    }
+}
+
+static void a_pod_that_cannot_be_read_goes_on(void **state)
+{
+    (void)state;
+    sync_world_run(unreadable);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_start_hook_that_was_cut_short_runs_again),
+        cmocka_unit_test(a_container_that_has_started_is_not_asked_again),
+        cmocka_unit_test(a_pod_that_cannot_be_read_goes_on),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

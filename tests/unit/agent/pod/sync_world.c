@@ -1,0 +1,359 @@
+#include "tests/unit/agent/pod/sync_world.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+
+/* ---- the simulated runtime ---- */
+
+struct sim_thing *sim_find(struct sim *sim, const char *id)
+{
+    for (size_t i = 0; i < sim->count; i++) {
+        if (strcmp(sim->things[i].id, id) == 0) {
+            return &sim->things[i];
+        }
+    }
+    return NULL;
+}
+
+static struct sim_thing *sim_add(struct sim *sim, const struct pod *pod, const char *sandbox,
+                                 const char *name, uint32_t attempt)
+{
+    assert_true(sim->count < THINGS_MAX);
+    for (size_t i = 0; i < sim->count; i++) {
+        const struct sim_thing *other = &sim->things[i];
+        sim->collisions += strcmp(other->uid, pod->uid) == 0 && strcmp(other->name, name) == 0 &&
+                                   (other->sandbox[0] == '\0') == (sandbox[0] == '\0') &&
+                                   other->attempt == attempt
+                               ? 1
+                               : 0;
+    }
+    struct sim_thing *thing = &sim->things[sim->count++];
+    *thing = (struct sim_thing){.attempt = attempt, .is_up = true};
+    (void)snprintf(thing->id, sizeof thing->id, "id%u", sim->next_id++);
+    (void)snprintf(thing->sandbox, sizeof thing->sandbox, "%s", sandbox);
+    (void)snprintf(thing->uid, sizeof thing->uid, "%s", pod->uid);
+    (void)snprintf(thing->name, sizeof thing->name, "%s", name);
+    return thing;
+}
+
+static void sim_remove(struct sim *sim, const char *id)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < sim->count; i++) {
+        if (strcmp(sim->things[i].id, id) != 0 && strcmp(sim->things[i].sandbox, id) != 0) {
+            sim->things[kept++] = sim->things[i];
+        }
+    }
+    sim->count = kept;
+}
+
+void sim_exit(struct sim_thing *thing, int32_t exit_code)
+{
+    thing->is_up = false;
+    thing->exit_code = exit_code;
+    thing->finished_ms = tt_clock_wall_ms(tt_clock_real());
+}
+
+static struct rt_snapshot *sim_picture(const struct sim *sim)
+{
+    struct rt_snapshot *snapshot = rt_snapshot_new(THINGS_MAX, THINGS_MAX, NULL);
+    for (size_t i = 0; i < sim->count; i++) {
+        const struct sim_thing *thing = &sim->things[i];
+        struct tt_arena *arena = snapshot->arena;
+        const char *id = tt_arena_printf(arena, "%s", thing->id);
+        const char *uid = tt_arena_printf(arena, "%s", thing->uid);
+        if (thing->sandbox[0] == '\0') {
+            snapshot->sandboxes[snapshot->sandbox_count++] =
+                (struct rt_sandbox){.id = id,
+                                    .pod_uid = uid,
+                                    .attempt = thing->attempt,
+                                    .ready = thing->is_up,
+                                    .ip = ""};
+            continue;
+        }
+        snapshot->containers[snapshot->container_count++] =
+            (struct rt_container){.id = id,
+                                  .sandbox_id = tt_arena_printf(arena, "%s", thing->sandbox),
+                                  .pod_uid = uid,
+                                  .name = tt_arena_printf(arena, "%s", thing->name),
+                                  .attempt = thing->attempt,
+                                  .state = thing->is_up ? RT_RUNNING : RT_EXITED,
+                                  .started_ms = 1,
+                                  .finished_ms = (int64_t)thing->finished_ms,
+                                  .exit_code = thing->exit_code,
+                                  .backoff_ms = thing->backoff_ms,
+                                  .reason = "",
+                                  .message = "",
+                                  .image_ref = ""};
+    }
+    /* Containers began a moment before they ended: nobody earns a reset of the back-off. */
+    for (size_t i = 0; i < snapshot->container_count; i++) {
+        snapshot->containers[i].started_ms = snapshot->containers[i].finished_ms;
+    }
+    rt_snapshot_seal(snapshot);
+    return snapshot;
+}
+
+static void refuse(struct rt_call *call, const char *why)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    (void)TT_FAIL(&err, TT_EIO, "%s", why);
+    call->done(call, &err);
+}
+
+static void keep_env(struct sim *sim, const struct rt_container_config *container)
+{
+    (void)snprintf(sim->env, sizeof sim->env, "%s",
+                   container->env_count > 0 ? container->env[0].value : "");
+}
+
+/* False: it is not answered yet. */
+static bool sim_exec(struct sim *sim, const struct sim_thing *thing, struct rt_call *call)
+{
+    if (thing == NULL || !thing->is_up) {
+        fail_msg("a command for %s, which does not run", call->id);
+        return false;
+    }
+    sim->execs++;
+    call->exit_code = sim->exec_code;
+    if (sim->execs_hang) {
+        assert_true(sim->hanging_count < QUEUE_MAX);
+        sim->hanging[sim->hanging_count++] = call;
+    }
+    return !sim->execs_hang;
+}
+
+static void sim_run(struct sim *sim, struct rt_call *call)
+{
+    const char *id = call->id != NULL ? call->id : "";
+    struct sim_thing *thing = sim_find(sim, id);
+    switch (call->verb) {
+    case RT_SESSION: /* nothing of sync asks for one */
+        refuse(call, "no client would come");
+        return;
+    case RT_RECOVER:
+        sim->ahead_ms += sim->list_ms;
+        if (sim->is_gone) {
+            refuse(call, "the client was closed");
+            return;
+        }
+        call->snapshot = sim_picture(sim);
+        break;
+    case RT_PREPARE:
+        (void)sim_add(sim, call->pod, "", "", call->attempt);
+        (void)snprintf(sim->handler, sizeof sim->handler, "%s", call->handler);
+        break;
+    case RT_START:
+        thing = sim_add(sim, call->container->pod, call->container->sandbox_id,
+                        call->container->pod->containers[call->container->index].name,
+                        call->container->attempt);
+        thing->backoff_ms = call->container->backoff_ms;
+        keep_env(sim, call->container);
+        (void)snprintf(call->new_id, sizeof call->new_id, "%s", thing->id);
+        sim->starts++;
+        break;
+    case RT_STOP:
+        sim->execs_at_stop = sim->execs;
+        __attribute__((fallthrough));
+    case RT_STOP_SANDBOX:
+        if (thing != NULL) {
+            sim_exit(thing, 137);
+        }
+        break;
+    case RT_REMOVE_CONTAINER:
+    case RT_REMOVE_SANDBOX:
+        sim->removals++;
+        if (sim->refusals > 0) {
+            sim->refusals--;
+            refuse(call, "in starting state, can't be removed");
+            return;
+        }
+        sim_remove(sim, id);
+        break;
+    case RT_EXEC:
+        if (!sim_exec(sim, thing, call)) {
+            return;
+        }
+        break;
+    case RT_IMAGE:
+    case RT_REOPEN_LOG:
+        break;
+    }
+    call->done(call, NULL);
+}
+
+void sim_end_hanging(struct sim *sim)
+{
+    sim->execs_hang = false;
+    while (sim->hanging_count > 0) {
+        refuse(sim->hanging[--sim->hanging_count], "killed");
+    }
+}
+
+static void sim_fired(struct tt_timer *timer)
+{
+    struct sim *sim = TT_CONTAINER_OF(timer, struct sim, timer);
+    struct rt_call *calls[QUEUE_MAX];
+    size_t count = sim->queued;
+    memcpy(calls, sim->queue, count * sizeof *calls);
+    sim->queued = 0;
+    for (size_t i = 0; i < count; i++) {
+        sim_run(sim, calls[i]);
+    }
+}
+
+static int sim_start(struct rt_driver *driver, struct rt_call *call, struct tt_err *err)
+{
+    struct sim *sim = TT_CONTAINER_OF(driver, struct sim, base);
+    (void)err;
+    assert_true(sim->queued < QUEUE_MAX);
+    sim->queue[sim->queued++] = call;
+    tt_timer_start(&sim->timer, 1, 0);
+    return TT_OK;
+}
+
+static uint64_t sim_monotonic_ns(void *ctx)
+{
+    const struct sim *sim = ctx;
+    return tt_clock_ns(tt_clock_real()) + sim->ahead_ms * 1000000u;
+}
+
+static uint64_t sim_wall_ms(void *ctx)
+{
+    (void)ctx;
+    return tt_clock_wall_ms(tt_clock_real());
+}
+
+static const struct rt_driver_ops sim_ops = {.start = sim_start};
+
+/* ---- the frame ---- */
+
+static enum ref_state find_ref(void *ctx, enum pod_object_kind kind, struct tt_str ns,
+                               struct tt_str name, yyjson_val **ret_object)
+{
+    struct test *test = ctx;
+    (void)ns;
+    if (kind != POD_RUNTIME_CLASS || !tt_str_eq_c(name, "boxed")) {
+        return REF_ABSENT;
+    }
+    *ret_object = yyjson_doc_get_root(test->class);
+    return REF_PRESENT;
+}
+
+struct sync *new_sync(struct test *test)
+{
+    const struct sync_config config = {.loop = test->loop,
+                                       .driver = &test->sim.base,
+                                       .source = {.get = find_ref, .ctx = test},
+                                       .clock = &test->sim.clock,
+                                       .root = test->root,
+                                       .node_name = "n1",
+                                       .host_ip = HOST,
+                                       .limits = {4000, INT64_C(1) << 30, 16}};
+    return sync_new(&config);
+}
+
+void sync_world_ignore(void *ctx)
+{
+    (void)ctx;
+}
+
+void sync_world_end(struct test *test)
+{
+    tt_loop_stop(test->loop);
+}
+
+static void poll_fired(struct tt_timer *timer)
+{
+    struct test *test = TT_CONTAINER_OF(timer, struct test, poll);
+    test->step(test);
+}
+
+static void watchdog_fired(struct tt_timer *timer)
+{
+    struct test *test = TT_CONTAINER_OF(timer, struct test, watchdog);
+    test->failed = true;
+    sync_world_end(test);
+}
+
+static void on_start(void *ctx)
+{
+    struct test *test = ctx;
+    test->sim.base.ops = &sim_ops;
+    test->sim.clock = (struct tt_clock){sim_monotonic_ns, sim_wall_ms, &test->sim};
+    tt_timer_init(&test->sim.timer, test->loop, sim_fired);
+    tt_timer_init(&test->poll, test->loop, poll_fired);
+    tt_timer_init(&test->watchdog, test->loop, watchdog_fired);
+    tt_timer_start(&test->poll, POLL_MS, POLL_MS);
+    tt_timer_start(&test->watchdog, WATCHDOG_MS, 0);
+    test->sync = new_sync(test);
+}
+
+static void sim_closed(void *ctx)
+{
+    struct test *test = ctx;
+    tt_timer_close(&test->sim.timer, NULL);
+}
+
+static void on_stop(void *ctx)
+{
+    struct test *test = ctx;
+    tt_timer_close(&test->poll, NULL);
+    tt_timer_close(&test->watchdog, NULL);
+    sim_end_hanging(&test->sim);
+    sync_close(test->sync, sim_closed, test); /* what runs is still answered */
+}
+
+void sync_world_run(void (*step)(struct test *test))
+{
+    struct test *test = TT_NEW(struct test);
+    struct tt_err err;
+    (void)snprintf(test->root, sizeof test->root, "/tmp/tutti-sync-XXXXXX");
+    assert_non_null(mkdtemp(test->root));
+    test->step = step;
+    test->arena = tt_arena_new(1024, 1 << 16);
+    assert_int_equal(
+        tt_json_read(test->arena, TT_STR("{\"handler\":\"kata\"}"), &test->class, NULL), TT_OK);
+    const struct tt_loop_config config = {
+        .name = "test", .mailbox_max = 8, .on_start = on_start, .on_stop = on_stop, .ctx = test};
+    test->loop = tt_loop_new(&config, &err);
+    assert_non_null(test->loop);
+    tt_loop_run_here(test->loop);
+    bool failed = test->failed;
+    int phase = test->phase;
+    unsigned collisions = test->sim.collisions;
+    tt_loop_free(test->loop);
+    tt_arena_free(test->arena);
+    assert_int_equal(tt_dir_remove_tree(test->root, &err), TT_OK);
+    tt_free(test);
+    if (failed) {
+        fail_msg("still in phase %d after %d ms", phase, WATCHDOG_MS);
+    }
+    assert_int_equal(collisions, 0);
+}
+
+void want_pod(struct test *test, const char *uid, const char *extra)
+{
+    char json[512];
+    int size = snprintf(json, sizeof json,
+                        "{\"metadata\":{\"name\":\"p-%s\",\"namespace\":\"d\",\"uid\":\"%s\"%s},"
+                        "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\","
+                        "\"resources\":{\"requests\":{\"cpu\":\"1500m\"}}}]}}",
+                        uid, uid, extra);
+    sync_pod_changed(test->sync, tt_str(json, (size_t)size));
+}
+
+struct sim_thing *running(struct test *test, const char *uid)
+{
+    for (size_t i = 0; i < test->sim.count; i++) {
+        struct sim_thing *thing = &test->sim.things[i];
+        if (thing->sandbox[0] != '\0' && thing->is_up && strcmp(thing->uid, uid) == 0) {
+            return thing;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,179 @@
+/* The life of a pod's token on its node: asked for, used, renewed, and gone with the pod. */
+#include "agent/pod/tokens.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+struct fixture {
+    uint64_t now_ms;
+    struct tt_clock clock;
+    struct tokens *tokens;
+    struct pod *pod;
+    struct request last; /* that was sent; done and ctx count */
+    char body[1024];
+    unsigned sent, changes;
+};
+static struct fixture *now; /* send has no context of its own */
+
+static uint64_t clock_ns(void *ctx)
+{
+    return ((struct fixture *)ctx)->now_ms * 1000000;
+}
+
+static int send_it(struct tt_api_client *client, const struct request *request, struct tt_err *err)
+{
+    (void)client;
+    (void)err;
+    assert_true(request->body.len < sizeof now->body);
+    memcpy(now->body, request->body.ptr, request->body.len);
+    now->body[request->body.len] = '\0';
+    now->last = *request;
+    now->sent++;
+    return TT_OK;
+}
+
+static void changed(void *ctx, struct tt_str pod_uid)
+{
+    assert_true(pod_uid.len > 0);
+    ((struct fixture *)ctx)->changes++;
+}
+
+static int setup(void **state)
+{
+    static const char json[] =
+        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"uid\":\"u-1\"},\"spec\":{"
+        "\"serviceAccountName\":\"web\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}";
+    struct fixture *f = TT_NEW(struct fixture);
+    f->now_ms = 1000;
+    f->clock = (struct tt_clock){.monotonic_ns = clock_ns, .ctx = f};
+    const struct tokens_config config = {
+        .send = send_it, .clock = &f->clock, .changed = changed, .ctx = f};
+    f->tokens = tokens_new(&config);
+    assert_int_equal(pod_new(tt_str_c(json), &f->pod, NULL), TT_OK);
+    now = f;
+    *state = f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    tokens_free(f->tokens);
+    pod_unref(f->pod);
+    tt_free(f);
+    return 0;
+}
+
+static int get(struct fixture *f, struct tt_str *ret_token)
+{
+    const struct token_wish wish = {.pod = f->pod, .audience = TT_STR("vault"), .life_s = 1000};
+    const struct token_source source = tokens_source(f->tokens);
+    return source.get(source.ctx, &wish, ret_token, NULL);
+}
+
+static void answer(struct fixture *f, const char *token)
+{
+    char text[256];
+    (void)snprintf(text, sizeof text,
+                   "{\"spec\":{\"expirationSeconds\":1000},\"status\":{\"token\":\"%s\"}}", token);
+    f->last.done(f->last.ctx, 201, tt_str_c(text), NULL);
+}
+
+static void refuse(struct fixture *f, int status, int code)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(TT_FAIL(&err, code, "no"), code);
+    f->last.done(f->last.ctx, status, TT_STR(""), &err);
+}
+
+static void a_token_is_asked_for_once_and_bound_to_its_pod(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_str token;
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    assert_int_equal(f->sent, 1);
+    assert_true(tt_str_eq_c(f->last.name, "web") && tt_str_eq_c(f->last.namespace, "shop"));
+    assert_string_equal(f->body, "{\"spec\":{\"audiences\":[\"vault\"],\"expirationSeconds\":1000,"
+                                 "\"boundObjectRef\":{\"kind\":\"Pod\",\"apiVersion\":\"v1\","
+                                 "\"name\":\"p\",\"uid\":\"u-1\"}}}");
+    answer(f, "one");
+    assert_int_equal(f->changes, 1);
+    assert_int_equal(get(f, &token), TT_OK);
+    assert_true(tt_str_eq_c(token, "one"));
+}
+
+static void a_token_is_renewed_when_four_fifths_are_over(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_str token;
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    answer(f, "one");
+    f->now_ms += 799999;
+    tokens_tick(f->tokens);
+    assert_int_equal(f->sent, 1);
+    f->now_ms += 1;
+    tokens_tick(f->tokens);
+    tokens_tick(f->tokens);
+    assert_int_equal(f->sent, 2);
+    refuse(f, 0, TT_EUNAVAILABLE); /* the servers are away: the one at hand serves on */
+    assert_int_equal(get(f, &token), TT_OK);
+    assert_true(tt_str_eq_c(token, "one"));
+    f->now_ms += 5000;
+    tokens_tick(f->tokens);
+    answer(f, "two");
+    assert_int_equal(get(f, &token), TT_OK);
+    assert_true(tt_str_eq_c(token, "two"));
+}
+
+static void a_refusal_is_told_and_an_absence_waited_for(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_str token;
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    refuse(f, 503, TT_EUNAVAILABLE);
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    f->now_ms += 5000;
+    tokens_tick(f->tokens);
+    refuse(f, 404, TT_ENOTFOUND);
+    assert_int_equal(get(f, &token), TT_ENOTFOUND);
+    f->now_ms += 5000;
+    tokens_tick(f->tokens);
+    answer(f, "late");
+    assert_int_equal(get(f, &token), TT_OK);
+}
+
+static void a_token_goes_with_its_pod(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_str token;
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    tokens_drop(f->tokens, TT_STR("u-1")); /* while it is asked for */
+    answer(f, "nobody's");
+    assert_int_equal(f->changes, 0);
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    answer(f, "one");
+    tokens_drop(f->tokens, TT_STR("u")); /* another pod's */
+    assert_int_equal(get(f, &token), TT_OK);
+    tokens_drop(f->tokens, TT_STR("u-1"));
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    answer(f, "two");
+}
+
+int main(void)
+{
+#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(a_token_is_asked_for_once_and_bound_to_its_pod),
+        TEST(a_token_is_renewed_when_four_fifths_are_over),
+        TEST(a_refusal_is_told_and_an_absence_waited_for),
+        TEST(a_token_goes_with_its_pod),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

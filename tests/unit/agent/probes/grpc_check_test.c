@@ -1,0 +1,155 @@
+/* The health check of gRPC servers, against one that answers from a script, byte by byte. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <netinet/in.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "agent/probes/grpc_check.h"
+
+#define SERVICE "shop"
+
+/* Frames of HTTP/2: settings, ":status: 200", a message {1: STATUS}, "grpc-status: 0". */
+#define SETTINGS "\0\0\0\x04\0\0\0\0\0"
+#define HEADERS  "\0\0\x01\x01\x04\0\0\0\x01\x88"
+#define MESSAGE  "\0\0\x07\0\0\0\0\0\x01\0\0\0\0\x02\x08"
+#define TRAILERS "\0\0\x0f\x01\x05\0\0\0\x01\0\x0bgrpc-status\x01"
+
+struct test {
+    struct tt_loop *loop;
+    struct grpc_check check;
+    int listener;
+    uint16_t port;
+    struct tt_str answer; /* after the settings, once the request is there; none: silence */
+    pthread_t thread;
+    bool is_done;
+    bool ok;
+    char message[128];
+};
+
+static bool contains(const char *bytes, size_t size, const char *text)
+{
+    return tt_str_find_str(tt_str(bytes, size), tt_str_c(text)) >= 0;
+}
+
+static void *serve(void *ctx)
+{
+    struct test *test = ctx;
+    char request[4096];
+    size_t size = 0;
+    ssize_t count = 0;
+    int fd = accept(test->listener, NULL, NULL);
+    assert_int_equal(write(fd, SETTINGS, sizeof SETTINGS - 1), sizeof SETTINGS - 1);
+    bool is_answered = false;
+    while ((count = read(fd, request + size, sizeof request - size)) > 0) {
+        size += (size_t)count;
+        if (!is_answered && test->answer.len > 0 && contains(request, size, SERVICE)) {
+            is_answered = true;
+            assert_int_equal(write(fd, test->answer.ptr, test->answer.len), test->answer.len);
+        }
+    }
+    (void)close(fd);
+    return NULL;
+}
+
+static void listen_here(struct test *test)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof address;
+    test->listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(bind(test->listener, (struct sockaddr *)&address, size), 0);
+    assert_int_equal(getsockname(test->listener, (struct sockaddr *)&address, &size), 0);
+    assert_int_equal(listen(test->listener, 1), 0);
+    test->port = ntohs(address.sin_port);
+}
+
+static void checked(struct grpc_check *check, bool ok, const char *message)
+{
+    struct test *test = check->ctx;
+    test->is_done = true;
+    test->ok = ok;
+    (void)snprintf(test->message, sizeof test->message, "%s", message);
+    tt_loop_stop(test->loop);
+}
+
+static void on_start(void *ctx)
+{
+    struct test *test = ctx;
+    test->check = (struct grpc_check){.host = "127.0.0.1",
+                                      .port = test->port,
+                                      .service = SERVICE,
+                                      .timeout_ms = test->answer.len > 0 ? 20000 : 100,
+                                      .done = checked,
+                                      .ctx = test};
+    assert_int_equal(grpc_check_start(&test->check, test->loop, NULL), TT_OK);
+    assert_false(test->is_done);
+}
+
+static void run(struct test *test)
+{
+    const struct tt_loop_config config = {
+        .name = "test", .mailbox_max = 8, .on_start = on_start, .ctx = test};
+    test->loop = tt_loop_new(&config, NULL);
+    assert_non_null(test->loop);
+    tt_loop_run_here(test->loop);
+    tt_loop_free(test->loop);
+    assert_true(test->is_done);
+}
+
+static void ask(struct test *test)
+{
+    listen_here(test);
+    assert_int_equal(pthread_create(&test->thread, NULL, serve, test), 0);
+    run(test);
+    assert_int_equal(pthread_join(test->thread, NULL), 0);
+    (void)close(test->listener);
+}
+
+static void a_server_that_serves_is_well(void **state)
+{
+    (void)state;
+    struct test test = {.answer = TT_STR(HEADERS MESSAGE "\x01" TRAILERS "0")};
+    ask(&test);
+    assert_string_equal(test.message, test.ok ? test.message : "");
+    assert_true(test.ok);
+}
+
+static void one_that_says_it_does_not_is_not(void **state)
+{
+    (void)state;
+    struct test test = {.answer = TT_STR(HEADERS MESSAGE "\x02" TRAILERS "0")};
+    ask(&test);
+    assert_false(test.ok);
+    assert_string_equal(test.message, "service unhealthy (responded with status 2)");
+}
+
+static void nor_is_one_that_knows_no_such_service_or_says_nothing(void **state)
+{
+    (void)state;
+    struct test unknown = {.answer = TT_STR(HEADERS TRAILERS "5")};
+    struct test silent = {.answer = TT_STR_NONE};
+    struct test nobody = {.answer = TT_STR(HEADERS)};
+    ask(&unknown);
+    assert_false(unknown.ok);
+    ask(&silent);
+    assert_false(silent.ok);
+    listen_here(&nobody);
+    (void)close(nobody.listener);
+    run(&nobody);
+    assert_false(nobody.ok);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_server_that_serves_is_well),
+        cmocka_unit_test(one_that_says_it_does_not_is_not),
+        cmocka_unit_test(nor_is_one_that_knows_no_such_service_or_says_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

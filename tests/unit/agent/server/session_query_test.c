@@ -1,0 +1,70 @@
+/* What the query of a session asks for. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "agent/server/session_query.h"
+
+static int parse(void **state, enum rt_session_kind kind, const char *text,
+                 struct session_query *ret)
+{
+    *ret = (struct session_query){.session = {.kind = kind}};
+    tt_arena_reset(*state);
+    return session_query_parse(tt_str_c(text), *state, ret, NULL);
+}
+
+static void words_keep_their_order_and_are_decoded(void **state)
+{
+    struct session_query query;
+    assert_int_equal(parse(state, RT_SESSION_EXEC,
+                           "command=sh&command=-c&container=x&command=a%26b+c%3D1&stdout=true",
+                           &query),
+                     TT_OK);
+    assert_int_equal(query.command_count, 3);
+    assert_string_equal(query.command[0], "sh");
+    assert_string_equal(query.command[1], "-c");
+    assert_string_equal(query.command[2], "a&b c=1");
+    assert_true(query.session.wants_out && !query.session.wants_in);
+}
+
+static void a_terminal_has_one_output(void **state)
+{
+    struct session_query query;
+    assert_int_equal(parse(state, RT_SESSION_ATTACH, "stdin=1&stdout=1&stderr=1&tty=true", &query),
+                     TT_OK);
+    assert_true(query.session.has_tty && query.session.wants_out && !query.session.wants_errors);
+}
+
+static void what_makes_no_sense_is_refused(void **state)
+{
+    struct session_query query;
+    assert_int_equal(parse(state, RT_SESSION_EXEC, "stdout=true", &query), TT_EBADREQUEST);
+    assert_int_equal(parse(state, RT_SESSION_EXEC, "command=id", &query), TT_EBADREQUEST);
+    assert_int_equal(parse(state, RT_SESSION_EXEC, "command=%00&stdout=1", &query), TT_EBADREQUEST);
+    assert_int_equal(parse(state, RT_SESSION_ATTACH, "", &query), TT_EBADREQUEST);
+    assert_int_equal(parse(state, RT_SESSION_PORTS, "", &query), TT_OK);
+}
+
+static int setup(void **state)
+{
+    *state = tt_arena_new(1024, 64 << 10);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    tt_arena_free(*state);
+    return 0;
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(words_keep_their_order_and_are_decoded),
+        cmocka_unit_test(a_terminal_has_one_output),
+        cmocka_unit_test(what_makes_no_sense_is_refused),
+    };
+    return cmocka_run_group_tests(tests, setup, teardown);
+}

@@ -1,0 +1,287 @@
+/* Parts of volumes: found below them only, made when missing, and gone without a trace. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/pod/dns_config.h"
+#include "agent/volumes/mounts.h"
+#include "base/file.h"
+
+struct fixture {
+    char root[64]; /* the agent's data directory */
+    char host[96]; /* a directory of the node, mounted as the volume "h" */
+    struct tt_arena *arena;
+    struct pod *pod;
+    struct rt_container_config config;
+    struct mount_parts parts;
+    struct tt_err err;
+};
+
+static int setup(void **state)
+{
+    struct fixture *f = tt_xcalloc(1, sizeof *f);
+    (void)snprintf(f->root, sizeof f->root, "/tmp/tutti-mounts-XXXXXX");
+    assert_non_null(mkdtemp(f->root));
+    (void)snprintf(f->host, sizeof f->host, "%s/host", f->root);
+    assert_int_equal(tt_dir_make(f->host, 0755, NULL), TT_OK);
+    f->arena = tt_arena_new(64 << 10, 16 << 20);
+    *state = f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    TT_IGNORE(mounts_remove(f->root, "u", NULL));
+    TT_IGNORE(tt_dir_remove_tree(f->root, NULL));
+    pod_unref(f->pod);
+    tt_arena_free(f->arena);
+    tt_free(f);
+    return 0;
+}
+
+/* mount: more members of the container's only mount, of the volume "h". */
+static int plan(struct fixture *f, const char *mount, const char *spec)
+{
+    static const struct rt_env env[] = {{"POD", "p-1"}};
+    char json[1024];
+    int size =
+        snprintf(json, sizeof json,
+                 "{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"p\"},\"spec\":{"
+                 "%s\"volumes\":[{\"name\":\"h\",\"hostPath\":{\"path\":\"%s\"}}],"
+                 "\"containers\":[{\"name\":\"c\",\"volumeMounts\":[{\"name\":\"h\","
+                 "\"mountPath\":\"/m\"%s}]}]}}",
+                 spec, f->host, mount);
+    pod_unref(f->pod);
+    f->pod = NULL;
+    tt_err_init(&f->err);
+    assert_int_equal(pod_new(tt_str(json, (size_t)size), &f->pod, NULL), TT_OK);
+    const struct env_context context = {.pod = f->pod, .host_ip = "10.0.0.1", .pod_ip = "10.1.0.7"};
+    f->config = (struct rt_container_config){.pod = f->pod, .env = env, .env_count = 1};
+    return mounts_plan(f->root, &context, f->arena, &f->config, &f->parts, &f->err);
+}
+
+static void assert_same_file(const char *a, const char *b)
+{
+    struct stat x;
+    struct stat y;
+    assert_int_equal(stat(a, &x), 0);
+    assert_int_equal(stat(b, &y), 0);
+    assert_int_equal(x.st_ino, y.st_ino);
+}
+
+static void a_part_is_made_bound_and_left_when_the_pod_goes(void **state)
+{
+    struct fixture *f = *state;
+    char path[160];
+    char parts[160];
+    if (geteuid() != 0 || mount(f->host, f->host, NULL, MS_BIND, NULL) != 0) {
+        print_message("skipped: mounting needs root\n");
+        skip();
+    }
+    assert_int_equal(umount2(f->host, MNT_DETACH), 0);
+    assert_int_equal(plan(f, ",\"subPathExpr\":\"logs/$(POD)/x\"", ""), TT_OK);
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK);
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK); /* of the next instance */
+    (void)snprintf(path, sizeof path, "%s/logs/p-1/x", f->host);
+    assert_same_file(path, f->config.mounts[0].host_path);
+    (void)snprintf(path, sizeof path, "%s/logs/p-1/x/kept", f->host);
+    assert_int_equal(tt_file_write_atomic(path, TT_STR("data"), 0600, NULL), TT_OK);
+    assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
+    assert_true(tt_path_exists(path));
+    (void)snprintf(parts, sizeof parts, "%s/pods/u/parts", f->root);
+    assert_int_equal(rmdir(parts), 0); /* nothing is in it */
+    assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
+}
+
+/* A volume of the node with a disk mounted in it, shared as systemd has it. */
+static void what_is_mounted_below_a_part_stays_mounted(void **state)
+{
+    struct fixture *f = *state;
+    char disk[160];
+    char kept[192];
+    if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
+        print_message("skipped: no mount namespace of the test's own\n");
+        skip();
+    }
+    (void)snprintf(disk, sizeof disk, "%s/part/disk", f->host);
+    (void)snprintf(kept, sizeof kept, "%s/kept", disk);
+    assert_int_equal(tt_dir_make(disk, 0755, NULL), TT_OK);
+    assert_int_equal(mount(f->root, f->root, NULL, MS_BIND, NULL), 0);
+    assert_int_equal(mount(NULL, f->root, NULL, MS_SHARED, NULL), 0);
+    assert_int_equal(mount("tmpfs", disk, "tmpfs", 0, NULL), 0);
+    assert_int_equal(tt_file_write_atomic(kept, TT_STR("data"), 0600, NULL), TT_OK);
+    assert_int_equal(plan(f, ",\"subPath\":\"part\"", ""), TT_OK);
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK);
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK); /* of the next instance */
+    assert_true(tt_path_exists(kept));
+    assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
+    assert_true(tt_path_exists(kept));
+    assert_int_equal(umount2(f->root, MNT_DETACH), 0);
+}
+
+static void no_link_leads_out_of_a_volume(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const targets[] = {"/", "/etc", "..", "../..", "/proc/self/root"};
+    for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
+        char link[160];
+        char text[512];
+        (void)snprintf(link, sizeof link, "%s/out", f->host);
+        (void)unlink(link);
+        assert_int_equal(symlink(targets[i], link), 0);
+        assert_int_equal(plan(f, ",\"subPath\":\"out/etc\"", ""), TT_OK);
+        assert_int_equal(mounts_apply(&f->parts, &f->err), TT_EBADREQUEST);
+        (void)tt_err_format(&f->err, text, sizeof text);
+        assert_non_null(strstr(text, "leads out of its volume"));
+    }
+}
+
+struct swapper {
+    pthread_t thread;
+    char part[160]; /* that the agent makes */
+    char link[160]; /* out of the volume */
+    atomic_bool ends;
+};
+
+/* What a container of the pod may do at any moment: puts a link where a directory was just made. */
+static void *swap(void *ctx)
+{
+    struct swapper *swapper = ctx;
+    while (!atomic_load(&swapper->ends)) {
+        (void)renameat2(AT_FDCWD, swapper->part, AT_FDCWD, swapper->link, RENAME_EXCHANGE);
+    }
+    return NULL;
+}
+
+static void a_link_put_in_place_of_a_new_part_is_not_followed(void **state)
+{
+    enum { ROUNDS = 500 }; /* it took 20 to 300 */
+    struct fixture *f = *state;
+    struct swapper swapper = {.ends = false};
+    struct stat st = {.st_mode = 0};
+    char kept[160];
+    (void)snprintf(kept, sizeof kept, "%s/kept", f->root);
+    (void)snprintf(swapper.part, sizeof swapper.part, "%s/part", f->host);
+    (void)snprintf(swapper.link, sizeof swapper.link, "%s/link", f->host);
+    assert_int_equal(tt_file_write_atomic(kept, TT_STR("x"), 0600, NULL), TT_OK);
+    assert_int_equal(plan(f, ",\"subPath\":\"part\"", ""), TT_OK);
+    for (int i = 0; i < ROUNDS; i++) {
+        TT_IGNORE(tt_dir_remove_tree(swapper.link, NULL));
+        assert_int_equal(symlink(kept, swapper.link), 0);
+        atomic_store(&swapper.ends, false);
+        assert_int_equal(pthread_create(&swapper.thread, NULL, swap, &swapper), 0);
+        TT_IGNORE(mounts_apply(&f->parts, &f->err)); /* a link is refused, or it came too late */
+        atomic_store(&swapper.ends, true);
+        assert_int_equal(pthread_join(swapper.thread, NULL), 0);
+        TT_IGNORE(mounts_remove(f->root, "u", NULL));
+        TT_IGNORE(tt_dir_remove_tree(swapper.part, NULL));
+        assert_int_equal(stat(kept, &st), 0);
+        assert_int_equal(st.st_mode & 0777, 0600);
+    }
+}
+
+static void odd_mounts_are_refused_before_anything_is_touched(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const odd[] = {",\"subPath\":\"a/../../x\"",
+                                      ",\"subPath\":\"/x\"",
+                                      ",\"subPath\":\"a/../../x\"",
+                                      ",\"subPathExpr\":\"$(NONE)\"",
+                                      ",\"mountPropagation\":\"Bidirectional\"",
+                                      ",\"recursiveReadOnly\":\"Enabled\""};
+    for (size_t i = 0; i < sizeof odd / sizeof odd[0]; i++) {
+        assert_int_equal(plan(f, odd[i], ""), TT_EBADREQUEST);
+    }
+}
+
+static void host_aliases_stand_behind_the_pods_own_name(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_buf text;
+    assert_int_equal(plan(f, "",
+                          "\"hostAliases\":[{\"ip\":\"10.9.9.9\",\"hostnames\":[\"db\","
+                          "\"db.example\"]}],"),
+                     TT_OK);
+    assert_string_equal(f->config.mounts[2].container_path, "/etc/hosts");
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK);
+    assert_int_equal(tt_file_read(f->config.mounts[2].host_path, 4096, &text, NULL), TT_OK);
+    assert_non_null(strstr(text.ptr, "10.1.0.7\tp\n"));
+    assert_non_null(strstr(text.ptr, "10.9.9.9\tdb\tdb.example\n"));
+    tt_buf_fini(&text);
+}
+
+static void a_pod_finds_its_own_names_in_its_hosts_file(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_buf text;
+    assert_int_equal(plan(f, "", "\"hostname\":\"db-0\",\"subdomain\":\"db\","), TT_OK);
+    assert_int_equal(f->config.mount_count, 3);
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK);
+    assert_int_equal(tt_file_read(f->config.mounts[2].host_path, 4096, &text, NULL), TT_OK);
+    assert_non_null(strstr(text.ptr, "10.1.0.7\tdb-0.db.d.svc.cluster.local\tdb-0\n"));
+    tt_buf_fini(&text);
+    assert_int_equal(plan(f, "", "\"hostNetwork\":true,"), TT_OK);
+    assert_int_equal(f->config.mount_count, 2); /* the node's file is the right one */
+}
+
+static void a_pods_resolver_adds_to_the_nodes_or_stands_alone(void **state)
+{
+    struct fixture *f = *state;
+    char path[160];
+    (void)snprintf(path, sizeof path, "%s/resolv.conf", f->root);
+    assert_int_equal(
+        tt_file_write_atomic(path, TT_STR("# x\nnameserver 1.1.1.1\nsearch a b\n"), 0600, NULL),
+        TT_OK);
+    assert_int_equal(plan(f, "", ""), TT_OK);
+    assert_null(dns_config(f->arena, f->pod, NULL, path));
+    const char *more = "\"dnsConfig\":{\"nameservers\":[\"9.9.9.9\"],\"options\":[{\"name\":"
+                       "\"ndots\",\"value\":\"3\"},{\"name\":\"rotate\"}]},";
+    assert_int_equal(plan(f, "", more), TT_OK);
+    const Tutti__Cri__DNSConfig *dns = dns_config(f->arena, f->pod, NULL, path);
+    assert_int_equal(dns->n_servers, 2);
+    assert_string_equal(dns->servers[1], "9.9.9.9");
+    assert_int_equal(dns->n_searches, 2);
+    assert_string_equal(dns->options[0], "ndots:3");
+    assert_string_equal(dns->options[1], "rotate");
+    assert_int_equal(plan(f, "",
+                          "\"dnsPolicy\":\"None\",\"dnsConfig\":{\"nameservers\":["
+                          "\"9.9.9.9\"]},"),
+                     TT_OK);
+    dns = dns_config(f->arena, f->pod, NULL, path);
+    assert_int_equal(dns->n_servers, 1);
+    assert_int_equal(dns->n_searches, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_part_is_made_bound_and_left_when_the_pod_goes, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_is_mounted_below_a_part_stays_mounted, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(no_link_leads_out_of_a_volume, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_link_put_in_place_of_a_new_part_is_not_followed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(odd_mounts_are_refused_before_anything_is_touched, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(host_aliases_stand_behind_the_pods_own_name, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_pod_finds_its_own_names_in_its_hosts_file, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_pods_resolver_adds_to_the_nodes_or_stands_alone, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,295 @@
+/* A plan leaves out the resources that an edit leaves alone (model/stack/edit.h). Whatever the edit,
+ * it tells of the Stack what it would with all of them, and admission judges it as it judges the
+ * write. */
+#include "tests/support/random.h"
+
+#include "api/admission/hooks.h"
+#include "model/stack/plan_output.h"
+#include "tests/support/default_rbac.h"
+
+enum { RUNS = 1500, RESOURCES_MAX = 8, NAMES = 10, TEXT_MAX = 1 << 16 };
+#define KEY "o/infra.tutti.dev/stacks/shop/s"
+
+/* What stands beside a resource's name and object; the first ones are valid. */
+static const char *const options[] = {"",
+                                      ",\"deletionPolicy\":\"Delete\"",
+                                      ",\"deletionPolicy\":\"Retain\"",
+                                      ",\"protect\":true",
+                                      ",\"protect\":false",
+                                      ",\"dependsOn\":[]",
+                                      ",\"adopt\":null",
+                                      ",\"dependsOn\":[\"r0\"]",
+                                      ",\"deletionPolicy\":\"Later\"",
+                                      ",\"protekt\":true"};
+#define MAP(more)   "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"" more "}"
+#define STACK       "\"apiVersion\":\"" TT_STACK_VERSION "\",\"kind\":\"Stack\""
+#define INNER(more) "{" STACK ",\"spec\":{\"resources\":[" more "]}}"
+static const char *const objects[] = {
+    MAP(",\"data\":{\"a\":\"1\"}"),
+    MAP(",\"data\":{\"a\":\"1\",\"b\":\"2\"}"),
+    MAP(",\"data\":{\"b\":\"2\",\"a\":\"1\"}"),
+    MAP(",\"data\":null"),
+    INNER(""),
+    INNER("{\"name\":\"in\",\"protect\":true,\"object\":" MAP("") "}"),
+    MAP(",\"data\":{\"a\":\"${r0.data.a}\"}"), /* at first, r0 is a ConfigMap */
+    MAP(",\"data\":{\"a\":\"${parameters.p}\"}"),
+    MAP(",\"dada\":{}"),
+    "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}", /* not eve's to make */
+};
+static const char *const heads[] = {"\"parameters\":{\"p\":\"1\"},",
+                                    "\"parameters\":{\"p\":\"2\"},\"driftLimit\":3,",
+                                    "\"parameters\":{\"p\":[]},", "\"driftLimit\":0,", ""};
+enum { GOOD_OPTIONS = 7, GOOD_OBJECTS = 8, GOOD_HEADS = 2 };
+#define COUNT(list) (sizeof(list) / sizeof(list)[0])
+
+struct resource {
+    uint64_t name, option, object; /* a number; indexes of options and objects */
+};
+struct wish {
+    struct resource resources[RESOURCES_MAX + 3]; /* as listed; an edit adds at most three */
+    size_t count;                                 /* of resources */
+    uint64_t head;                                /* of heads */
+};
+struct play {
+    struct tt_rng rng;             /* of all runs */
+    struct store_fixture store;    /* of one */
+    struct tt_arena *arena;        /* owned; of one */
+    struct tt_admission admission; /* of eve */
+    unsigned pared_count;          /* runs in which resources were left out */
+    unsigned refused_count;        /* of those, that admission refused */
+};
+
+static struct wish any_wish(struct tt_rng *rng)
+{
+    struct wish wish = {.count = tt_rng_below(rng, RESOURCES_MAX + 1),
+                        .head = tt_rng_below(rng, GOOD_HEADS)};
+    for (size_t i = 0; i < wish.count; i++) {
+        wish.resources[i] =
+            (struct resource){i, tt_rng_below(rng, GOOD_OPTIONS), tt_rng_below(rng, GOOD_OBJECTS)};
+    }
+    wish.resources[0].object = 0;
+    return wish;
+}
+
+static void edit(struct tt_rng *rng, struct wish *wish)
+{
+    struct resource *all = wish->resources;
+    size_t at = tt_rng_below(rng, wish->count + 1), behind = wish->count - at;
+    const struct resource was = all[at];
+    uint64_t how = behind > 0 ? tt_rng_below(rng, 6) : tt_rng_below(rng, 2);
+    if (how == 0) {
+        wish->head = tt_rng_below(rng, COUNT(heads));
+    } else if (how == 1) {
+        memmove(&all[at + 1], &all[at], behind * sizeof *all);
+        all[at] = (struct resource){.name = tt_rng_below(rng, NAMES)};
+        wish->count++;
+    } else if (how == 2) {
+        memmove(&all[at], &all[at + 1], (behind - 1) * sizeof *all);
+        wish->count--;
+    } else if (how == 3) {
+        all[at] = all[0];
+        all[0] = was;
+    } else if (how == 4) {
+        all[at].option = tt_rng_below(rng, COUNT(options));
+    } else {
+        all[at].object = tt_rng_below(rng, COUNT(objects));
+    }
+}
+
+static struct tt_part part_of(const struct play *play, const struct wish *wish)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&text, TEXT_MAX);
+    tt_buf_printf(&text, "{" STACK ",\"metadata\":{\"name\":\"s\"},\"spec\":{%s\"resources\":[",
+                  heads[wish->head]);
+    for (size_t i = 0; i < wish->count; i++) {
+        const struct resource *resource = &wish->resources[i];
+        tt_buf_printf(&text, "%s{\"name\":\"r%u\"%s,\"object\":%s}", i > 0 ? "," : "",
+                      (unsigned)resource->name, options[resource->option],
+                      objects[resource->object]);
+    }
+    tt_buf_c(&text, "]}}");
+    assert_int_equal(tt_json_read(play->arena, tt_buf_view(&text), &doc, NULL), TT_OK);
+    return (struct tt_part){
+        .object = yyjson_doc_get_root(doc),
+        .kind = tt_kinds_kind(play->admission.kinds, TT_STR(TT_STACK_VERSION), TT_STR("Stack")),
+        .ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), TT_STR("shop"), TT_STR("s")}};
+}
+
+static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
+                    struct tt_str *ret_text)
+{
+    (void)ctx;
+    (void)arena;
+    *ret_text = item->value.bytes;
+    return true;
+}
+
+static struct tt_stack_world world_of(const struct play *play)
+{
+    static const struct tt_graph nothing;
+    return (struct tt_stack_world){.version = play->admission.version,
+                                   .arena = play->arena,
+                                   .graph = &nothing,
+                                   .text = text_of};
+}
+
+/* The stack is applied; its controller has made all, and has not yet seen what is to stay. */
+static void bring_up(struct play *play, const struct wish *wish)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    const struct tt_object_create params = {.ns = TT_STR("shop"),
+                                            .uid = "00000000-0000-0000-0000-000000000000",
+                                            .name_suffix = "xxxxx"};
+    const struct tt_stack_world world = world_of(play);
+    const struct tt_part part = part_of(play, wish);
+    struct tt_issues issues;
+    struct tt_step step;
+    uint32_t splice;
+    tt_buf_init(&text, TEXT_MAX);
+    tt_issues_init(&issues, play->arena);
+    assert_int_equal(tt_step_find(&world, &part, &step, NULL), TT_OK);
+    assert_int_equal(tt_object_adopt(&step.wanted, TT_FIELDS_STRICT, &issues, NULL), TT_OK);
+    assert_int_equal(tt_object_prepare_create(&step.wanted, &params, NULL), TT_OK);
+    assert_int_equal(tt_object_encode(&step.wanted, &text, &splice, NULL), TT_OK);
+    (void)store_fixture_put(&play->store, KEY, text.ptr);
+    for (unsigned i = 0; i < wish->count; i++) {
+        const struct tt_txn_op row = {
+            .kind = TT_OP_PUT,
+            .key = tt_str_c(tt_arena_printf(play->arena, "t/" TT_STACK_TABLE "/shop.s.r%u", i)),
+            .value = {.codec = TT_CODEC_JSON,
+                      .bytes = tt_str_c(tt_arena_printf(
+                          play->arena,
+                          "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\","
+                          "\"namespace\":\"shop\",\"name\":\"r%u\"}",
+                          i))}};
+        (void)store_fixture_op(&play->store, &row);
+    }
+}
+
+/* The Stack's own line: the first of a plan. In the arena. */
+static const char *first_line(const struct play *play, yyjson_mut_val *changes)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TEXT_MAX);
+    tt_json_mut_write(&text, yyjson_mut_arr_get_first(changes));
+    return tt_arena_strndup(play->arena, text.ptr, text.len);
+}
+
+/* As the write goes: the whole is merged, validated and admitted. */
+static const char *line_of_whole(struct play *play, const struct tt_part *part)
+{
+    const struct tt_stack_world world = world_of(play);
+    const struct tt_plan_source source = {.kinds = play->admission.kinds, .is_whole = true};
+    struct tt_lines lines = {
+        .source = &source, .doc = tt_json_new(play->arena), .scratch = play->arena};
+    struct tt_step step;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    lines.changes = yyjson_mut_arr(lines.doc);
+    assert_int_equal(tt_step_find(&world, part, &step, NULL), TT_OK);
+    if (step.kind == TT_STEP_UPDATE &&
+        admission_stack_update(&play->admission, &step.wanted, &step.old, &cause) != TT_OK) {
+        step.kind = TT_STEP_REFUSED;
+        step.why = tt_err_cause(&cause);
+    }
+    assert_int_equal(tt_lines_add_step(&lines, &world, &step, NULL), TT_OK);
+    if (step.kind == TT_STEP_UPDATE) { /* what was not checked again is fine */
+        assert_int_equal(admission_stack_create(&play->admission, &step.wanted, NULL), TT_OK);
+    }
+    return first_line(play, lines.changes);
+}
+
+static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
+{
+    struct play *play = ctx;
+    struct tt_object object = *write->object;
+    int r = admission_stack_edit(&play->admission, &object, write->old, write->edit, err);
+    bool is_pared = yyjson_mut_arr_size(tt_json_mut_get(object.root, "spec.resources")) <
+                    write->edit->graph->part_count;
+    play->pared_count += is_pared;
+    play->refused_count += is_pared && r != TT_OK;
+    return r;
+}
+
+static const char *line_of_plan(struct play *play, const struct tt_part *part)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    yyjson_mut_val *plan = NULL;
+    tt_buf_init(&text, TEXT_MAX);
+    tt_buf_char(&text, '[');
+    tt_json_write(&text, part->object);
+    tt_buf_char(&text, ']');
+    assert_int_equal(tt_json_read(play->arena, tt_buf_view(&text), &doc, NULL), TT_OK);
+    const struct tt_plan_source source = {.version = play->admission.version,
+                                          .kinds = play->admission.kinds,
+                                          .ns = TT_STR("shop"),
+                                          .objects = yyjson_doc_get_root(doc),
+                                          .is_whole = true,
+                                          .text = text_of,
+                                          .admit = admit,
+                                          .ctx = play};
+    assert_int_equal(tt_plan_make(&source, tt_json_new(play->arena), &plan, NULL), TT_OK);
+    return first_line(play, yyjson_mut_obj_get(plan, "changes"));
+}
+
+static void run(struct play *play, const struct tt_kinds *kinds)
+{
+    const struct tt_subject eve = {.kind = TT_SUBJECT_USER, .user = TT_STR("eve")};
+    store_fixture_init(&play->store);
+    (void)store_fixture_put(
+        &play->store, TT_RBAC_PREFIX "clusterroles//eve",
+        "{\"kind\":\"ClusterRole\",\"metadata\":{\"name\":\"eve\"},\"rules\":[{\"verbs\":[\"*\"],"
+        "\"apiGroups\":[\"*\"],\"resources\":[\"configmaps\",\"stacks\"]}]}");
+    (void)store_fixture_put(
+        &play->store, TT_RBAC_PREFIX "clusterrolebindings//eve",
+        "{\"kind\":\"ClusterRoleBinding\",\"metadata\":{\"name\":\"eve\"},\"roleRef\":{"
+        "\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":\"eve\"},"
+        "\"subjects\":[{\"kind\":\"User\",\"apiGroup\":\"rbac.authorization.k8s.io\","
+        "\"name\":\"eve\"}]}");
+    struct tt_rbac *rbac = rbac_of(&play->store);
+    struct tt_version *empty = tt_store_version(play->store.store);
+    struct wish wish = any_wish(&play->rng);
+    play->admission = (struct tt_admission){
+        .version = empty, .arena = play->arena, .subject = &eve, .rbac = rbac, .kinds = kinds};
+    bring_up(play, &wish);
+    play->admission.version = tt_store_version(play->store.store);
+    for (uint64_t left = tt_rng_below(&play->rng, 4); left > 0; left--) {
+        edit(&play->rng, &wish);
+    }
+    const struct tt_part part = part_of(play, &wish);
+    assert_string_equal(line_of_plan(play, &part), line_of_whole(play, &part));
+    tt_version_unref(play->admission.version);
+    tt_version_unref(empty);
+    tt_rbac_unref(rbac);
+    store_fixture_fini(&play->store);
+    tt_arena_reset(play->arena);
+}
+
+static void a_plan_tells_of_any_edit_what_the_whole_write_comes_to(void **state)
+{
+    struct play play = {.arena = tt_arena_new(1 << 16, 1 << 26)};
+    struct tt_registry *registry = NULL;
+    (void)state;
+    tt_rng_seed(&play.rng, test_seed("stack_edit"));
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    struct tt_kinds *kinds = tt_registry_get(registry);
+    for (unsigned i = 0; i < RUNS; i++) {
+        run(&play, kinds);
+    }
+    assert_true(play.pared_count > RUNS / 10);
+    assert_true(play.refused_count > 0);
+    tt_kinds_unref(kinds);
+    tt_registry_free(registry);
+    tt_arena_free(play.arena);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_plan_tells_of_any_edit_what_the_whole_write_comes_to),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,96 @@
+/* What a site would leave out is refused at home: silence costs everybody the link. */
+#include "api/client/site_request.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+static int check(const char *user, const char *path, const char *accept)
+{
+    return tt_site_question_check(tt_str_c(user), tt_str_c(path), tt_str_c(accept), NULL);
+}
+
+static void only_what_fits_a_request_is_asked(void **state)
+{
+    char longest[TT_SITE_USER_SIZE_MAX + 2];
+    (void)state;
+    memset(longest, 'a', sizeof longest);
+    longest[sizeof longest - 1] = '\0';
+    assert_int_equal(check("alice b", "/api/v1/pods?limit=1", ""), TT_OK);
+    assert_int_equal(check(longest + 1, "/api", "text/plain, */*"), TT_OK);
+    assert_int_equal(check(longest, "/api", ""), TT_EBADREQUEST);
+    assert_int_equal(check("", "/api", ""), TT_EBADREQUEST);
+    assert_int_equal(check("Zo\xc3\xab", "/api", ""), TT_EBADREQUEST);
+    assert_int_equal(check("alice", "api", ""), TT_EBADREQUEST);
+    assert_int_equal(check("alice", "/a b", ""), TT_EBADREQUEST);
+    assert_int_equal(check("alice", "/caf\xc3\xa9", ""), TT_EBADREQUEST);
+    assert_int_equal(check("alice", "/api", "text/html;\tq=1"), TT_EBADREQUEST);
+}
+
+static void a_change_is_made_with_a_known_method(void **state)
+{
+    (void)state;
+    const struct tt_str none = TT_STR("");
+    assert_int_equal(tt_site_change_check(TT_STR("DELETE"), none, none, NULL), TT_OK);
+    assert_int_equal(tt_site_change_check(TT_STR("PATCH"), TT_STR("application/json-patch+json"),
+                                          TT_STR("key 1"), NULL),
+                     TT_OK);
+    assert_int_equal(tt_site_change_check(TT_STR("patch"), none, none, NULL), TT_EBADREQUEST);
+    assert_int_equal(tt_site_change_check(none, none, none, NULL), TT_EBADREQUEST);
+    assert_int_equal(tt_site_change_check(TT_STR("PUT"), TT_STR("a\r\nb: c"), none, NULL),
+                     TT_EBADREQUEST);
+    assert_int_equal(tt_site_change_check(TT_STR("PUT"), none, TT_STR("a\nb"), NULL),
+                     TT_EBADREQUEST);
+}
+
+static void a_session_speaks_what_the_site_knows(void **state)
+{
+    (void)state;
+    assert_int_equal(tt_site_upgrade_check(TT_STR(""), NULL), TT_OK);
+    assert_int_equal(tt_site_upgrade_check(TT_STR("WebSocket"), NULL), TT_OK);
+    assert_int_equal(tt_site_upgrade_check(TT_STR("SPDY/3.1"), NULL), TT_OK);
+    assert_int_equal(tt_site_upgrade_check(TT_STR("h2c"), NULL), TT_EBADREQUEST);
+}
+
+static void only_a_sessions_own_headers_cross(void **state)
+{
+    (void)state;
+    static const char *const refused[] = {
+        "authorization: Bearer x\n",
+        "impersonate-user: root\n",
+        "sec-websocket-key: a\r\n",
+        "sec-websocket-key : a\n",
+    };
+    struct tt_http_header headers[TT_SITE_HANDSHAKE_MAX];
+    size_t count = 0;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1024);
+    const struct tt_http_header one = {TT_STR("sec-websocket-key"), TT_STR("a: b")};
+    for (size_t i = 0; i < TT_SITE_HANDSHAKE_MAX; i++) {
+        tt_site_handshake_write(&text, &one);
+    }
+    assert_int_equal(tt_site_handshake_read(tt_buf_view(&text), headers, &count, NULL), TT_OK);
+    assert_int_equal(count, TT_SITE_HANDSHAKE_MAX);
+    assert_true(tt_str_eq(headers[count - 1].value, one.value));
+    tt_site_handshake_write(&text, &one);
+    assert_int_equal(tt_site_handshake_read(tt_buf_view(&text), headers, &count, NULL),
+                     TT_EBADREQUEST);
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        assert_int_equal(tt_site_handshake_read(tt_str_c(refused[i]), headers, &count, NULL),
+                         TT_EBADREQUEST);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_change_is_made_with_a_known_method),
+        cmocka_unit_test(a_session_speaks_what_the_site_knows),
+        cmocka_unit_test(only_a_sessions_own_headers_cross),
+        cmocka_unit_test(only_what_fits_a_request_is_asked),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,113 @@
+/* What is read of Terraform's states, and that they come back as they were. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "api/routes/features.h"
+#include "api/routes/terraform/terraform_text.h"
+#include "base/buf.h"
+#include "base/rng.h"
+
+enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 64 << 20 };
+
+static int setup(void **state)
+{
+    *state = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    tt_arena_free(*state);
+    return 0;
+}
+
+static void the_head_counts_what_is_managed(void **state)
+{
+    struct terraform_head head;
+    struct tt_str text =
+        TT_STR("{\"version\":4,\"terraform_version\":\"1.11.4\",\"serial\":7,\"lineage\":\"l\","
+               "\"resources\":[{\"mode\":\"managed\",\"instances\":[{},{}]},"
+               "{\"mode\":\"data\",\"instances\":[{}]},{\"mode\":\"managed\"}]}");
+    assert_int_equal(terraform_head_read(*state, text, &head, NULL), TT_OK);
+    assert_int_equal(head.serial, 7);
+    assert_int_equal(head.resource_count, 2);
+    assert_true(tt_str_eq_c(head.lineage, "l"));
+    assert_true(tt_str_eq_c(head.version, "1.11.4"));
+}
+
+static void what_opentofu_has_encrypted_is_a_state(void **state)
+{
+    struct terraform_head head;
+    struct tt_str text =
+        TT_STR("{\"serial\":7,\"lineage\":\"l\",\"meta\":{\"key_provider.pbkdf2.mine\":\"e30=\"},"
+               "\"encrypted_data\":\"AAAA\",\"encryption_version\":\"v0\"}");
+    assert_int_equal(terraform_head_read(*state, text, &head, NULL), TT_OK);
+    assert_int_equal(head.serial, 7);
+    assert_int_equal(head.resource_count, -1);
+}
+
+static void what_is_no_state_is_refused(void **state)
+{
+    static const char *const texts[] = {
+        "", "[]", "{}", "{\"serial\":1}", "{\"version\":4", "{\"version\":4}x"};
+    struct terraform_head head;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        assert_int_equal(terraform_head_read(*state, tt_str_c(texts[i]), &head, NULL),
+                         TT_EBADREQUEST);
+    }
+}
+
+/* Lines that repeat, as resources do, up to the size that the API takes. */
+static void a_large_state_comes_back_as_it_was(void **state)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_str packed, back;
+    tt_buf_init(&text, TT_API_TERRAFORM_SIZE_MAX);
+    for (uint64_t i = 0; text.len < TT_API_TERRAFORM_SIZE_MAX - 100; i++) {
+        tt_buf_printf(&text, "{\"mode\":\"managed\",\"type\":\"server\",\"id\":\"%llu\"},\n",
+                      (unsigned long long)i);
+    }
+    assert_int_equal(terraform_pack(*state, tt_buf_view(&text), &packed, NULL), TT_OK);
+    assert_true(packed.len < TERRAFORM_PACKED_SIZE_MAX);
+    assert_int_equal(terraform_unpack(*state, packed, &back, NULL), TT_OK);
+    assert_true(tt_str_eq(back, tt_buf_view(&text)));
+}
+
+static void what_does_not_pack_is_refused(void **state)
+{
+    static char noise[2 << 20];
+    struct tt_rng rng;
+    struct tt_str packed;
+    tt_rng_seed(&rng, 1);
+    tt_rng_fill(&rng, noise, sizeof noise);
+    assert_int_equal(terraform_pack(*state, tt_str(noise, sizeof noise), &packed, NULL),
+                     TT_ETOOLARGE);
+}
+
+static void what_was_damaged_does_not_unpack(void **state)
+{
+    struct tt_str packed, back;
+    assert_int_equal(terraform_pack(*state, TT_STR("{\"version\":4,\"serial\":1}"), &packed, NULL),
+                     TT_OK);
+    assert_int_equal(terraform_unpack(*state, tt_str_skip(packed, 4), &back, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, tt_str_head(packed, 8), &back, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, TT_STR("no base64!"), &back, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, TT_STR(""), &back, NULL), TT_ECORRUPT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_head_counts_what_is_managed, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_opentofu_has_encrypted_is_a_state, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_is_no_state_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_large_state_comes_back_as_it_was, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_does_not_pack_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_was_damaged_does_not_unpack, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

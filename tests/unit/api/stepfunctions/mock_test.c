@@ -1,0 +1,82 @@
+/* What services of Amazon may answer, and what the notation of shapes says. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "api/stepfunctions/mock.h"
+#include "base/mem.h"
+
+struct wanted {
+    const char *resource, *answer;
+    const char *problem; /* NULL: it is good */
+    bool is_complete;
+};
+
+static void an_answer_must_fit_its_operation(void **state)
+{
+    static const struct wanted cases[] = {
+        {"events:putEvents", "{}", NULL, true},
+        {"events:putEvents", "[]", "Field 'result' must be an object", true},
+        {"events:putEvents", "{\"Else\": 1}", NULL, true},
+        {"events:putEvents", "{\"Entries\": {}}", "Field 'Entries' must be an array", true},
+        {"events:putEvents", "{\"Entries\": [{}, {\"EventId\": 1}]}",
+         "Field 'EventId' must be a string", false},
+        {"aws-sdk:kms:encrypt", "{\"CiphertextBlob\": \"\"}",
+         "Field 'CiphertextBlob' is smaller than the minimum length", false},
+        {"aws-sdk:s3:getObject", "{\"StorageClass\": \"STANDARD\"}", NULL, true},
+        {"aws-sdk:s3:getObject", "{\"StorageClass\": \"Papyrus\"}",
+         "Field 'StorageClass' is not an expected value", true},
+        {"aws-sdk:s3:getObject", "{\"DeleteMarker\": 0}", "Field 'DeleteMarker' must be a boolean",
+         true},
+        {"aws-sdk:s3:getObject", "{\"Metadata\": {\"a\": 0}}", "Field 'a' must be a string", true},
+        {"aws-sdk:lambda:getFunction", "{\"Configuration\": {\"MemorySize\": 10241}}",
+         "Field 'MemorySize' exceeds the maximum value", true},
+        {"lambda:invoke", "{\"Payload\": [1], \"StatusCode\": 200}", NULL, true},
+        {"states:startExecution", "{}", "Field 'ExecutionArn' is required", true},
+        {"states:startExecution", "{}", NULL, false},
+    };
+    struct tt_arena *arena = tt_arena_new(1 << 12, 1 << 20);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct wanted *wanted = &cases[i];
+        struct states_answer answer = {.is_complete = wanted->is_complete};
+        yyjson_mut_doc *doc = NULL;
+        const char *name = tt_arena_printf(arena, "arn:aws:states:::%s", wanted->resource);
+        const char *shape = states_answer_shape(tt_str_c(name));
+        assert_non_null(shape);
+        assert_int_equal(tt_json_parse(arena, tt_str_c(wanted->answer), TT_JSON_DUPLICATES_REFUSE,
+                                       NULL, &doc, NULL),
+                         TT_OK);
+        bool is_good = states_answer_check(&answer, shape, yyjson_mut_doc_get_root(doc));
+        assert_string_equal(is_good ? "" : answer.problem,
+                            wanted->problem != NULL ? wanted->problem : "");
+    }
+    tt_arena_free(arena);
+    (void)state;
+}
+
+/* A name that leads nowhere would let everything through. */
+static void every_shape_that_is_named_is_there(void **state)
+{
+    for (const struct states_shape *shape = states_shapes; shape->name != NULL; shape++) {
+        struct tt_str rest = tt_str_c(shape->text), part, name;
+        while (tt_str_cut(&rest, ' ', &part)) {
+            if (tt_str_cut(&part, '@', &name) && part.len > 0) {
+                assert_non_null(states_answer_shape(part));
+            }
+        }
+    }
+    assert_null(states_answer_shape(TT_STR("arn:aws:states:::nobody:knows")));
+    (void)state;
+}
+
+int main(void)
+{
+    const struct CMUnitTest cases[] = {
+        cmocka_unit_test(an_answer_must_fit_its_operation),
+        cmocka_unit_test(every_shape_that_is_named_is_there),
+    };
+    return cmocka_run_group_tests(cases, NULL, NULL);
+}

@@ -1,0 +1,144 @@
+/* The index of free Tasks, against what a look at all of them finds. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "api/stepfunctions/work.h"
+#include "base/rng.h"
+#include "tests/support/store_fixture.h"
+
+enum { NAMES = 40, STEPS = 2000, SEED = 20261223 };
+
+struct bench {
+    struct store_fixture fixture;
+    struct states_work *work;
+    struct tt_arena *scratch;
+    char phases[NAMES]; /* 0: there is none, 'f': free, 'r': taken */
+};
+
+static int setup(void **state)
+{
+    struct bench *b = TT_NEW(struct bench);
+    store_fixture_init(&b->fixture);
+    b->work = states_work_new();
+    b->scratch = tt_arena_new(1 << 16, 1 << 24);
+    *state = b;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct bench *b = *state;
+    states_work_free(b->work);
+    tt_arena_free(b->scratch);
+    store_fixture_fini(&b->fixture);
+    tt_free(b);
+    return 0;
+}
+
+/* Of two resources, in turn. */
+static void put(struct bench *b, unsigned name, char phase)
+{
+    char key[100], json[200];
+    (void)snprintf(key, sizeof key, "o/workflow.tutti.dev/tasks/shop/t%u", name);
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"t%u\"},\"spec\":{\"resource\":\"w%u\"}%s}", name,
+                   name % 2, phase == 'r' ? ",\"status\":{\"phase\":\"Running\"}" : "");
+    if (phase != 0) {
+        (void)store_fixture_put(&b->fixture, key, json);
+    } else if (b->phases[name] != 0) {
+        (void)store_fixture_delete(&b->fixture, key);
+    }
+    b->phases[name] = phase;
+}
+
+static void follow(struct bench *b)
+{
+    bool is_whole = false;
+    for (int i = 0; i < 100 && !is_whole; i++) {
+        struct tt_version *version = tt_store_version(b->fixture.store);
+        is_whole = states_work_follow(b->work, version, b->scratch);
+        tt_version_unref(version);
+    }
+    assert_true(is_whole);
+}
+
+/* Every choice is free and of that resource, and as many differ as there are. */
+static void assert_found(struct bench *b, unsigned resource)
+{
+    bool seen[NAMES] = {false};
+    char text[8];
+    unsigned wanted = 0, found = 0;
+    (void)snprintf(text, sizeof text, "w%u", resource);
+    for (unsigned i = resource; i < NAMES; i += 2) {
+        wanted += b->phases[i] == 'f';
+    }
+    for (size_t choices = 1; choices <= NAMES; choices++) {
+        struct tt_str name = states_work_find(b->work, TT_STR("shop"), tt_str_c(text), choices);
+        uint64_t number = 0;
+        assert_int_equal(name.len > 0, wanted > 0);
+        if (name.len > 0) {
+            assert_true(tt_str_to_u64(tt_str_skip(name, 1), &number) && number < NAMES);
+            assert_true(b->phases[number] == 'f' && number % 2 == resource);
+            found += !seen[number];
+            seen[number] = true;
+        }
+    }
+    assert_int_equal(found, wanted);
+}
+
+static void it_finds_what_a_look_at_all_would(void **state)
+{
+    struct bench *b = *state;
+    static const char phases[] = {0, 'f', 'r'};
+    struct tt_rng rng;
+    tt_rng_seed(&rng, SEED);
+    for (int i = 0; i < STEPS; i++) {
+        put(b, (unsigned)tt_rng_below(&rng, NAMES), phases[tt_rng_below(&rng, 3)]);
+        if (tt_rng_chance(&rng, 0.1)) {
+            follow(b);
+            assert_found(b, 0);
+            assert_found(b, 1);
+        }
+    }
+}
+
+/* The thread has other requests: it is not held up by all that happened since the last poll. */
+static void a_long_pause_is_caught_up_with_in_steps(void **state)
+{
+    enum { MANY = 10000 };
+    struct bench *b = *state;
+    follow(b);
+    for (unsigned i = 0; i < MANY; i++) {
+        put(b, i % NAMES, i / NAMES % 2 == 0 ? 'r' : 'f');
+    }
+    struct tt_version *version = tt_store_version(b->fixture.store);
+    assert_false(states_work_follow(b->work, version, b->scratch));
+    tt_version_unref(version);
+    follow(b);
+    assert_found(b, 0);
+    assert_found(b, 1);
+}
+
+static void others_have_tasks_of_their_own(void **state)
+{
+    struct bench *b = *state;
+    put(b, 0, 'f');
+    follow(b);
+    assert_int_equal(states_work_find(b->work, TT_STR("else"), TT_STR("w0"), 1).len, 0);
+    assert_int_equal(states_work_find(b->work, TT_STR("shop"), TT_STR("w"), 1).len, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest cases[] = {
+        cmocka_unit_test_setup_teardown(it_finds_what_a_look_at_all_would, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_long_pause_is_caught_up_with_in_steps, setup, teardown),
+        cmocka_unit_test_setup_teardown(others_have_tasks_of_their_own, setup, teardown),
+    };
+    return cmocka_run_group_tests(cases, NULL, NULL);
+}

@@ -1,0 +1,65 @@
+/* Schedules against times that were looked up in a calendar. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/clock.h"
+#include "base/cron.h"
+
+static int64_t seconds(const char *time)
+{
+    uint64_t ms = 0;
+    assert_true(tt_time_parse(tt_str_c(time), &ms));
+    return (int64_t)(ms / 1000);
+}
+
+static void the_next_and_the_last_time_are_found(void **state)
+{
+    static const struct {
+        const char *schedule, *at, *last, *next;
+    } cases[] = {
+        {"*/5 * * * *", "2026-01-01T00:07:30Z", "2026-01-01T00:05:00Z", "2026-01-01T00:10:00Z"},
+        {"* * * * *", "2026-01-01T00:07:00Z", "2026-01-01T00:07:00Z", "2026-01-01T00:08:00Z"},
+        {"0 0 29 2 *", "2026-06-01T00:00:00Z", "2024-02-29T00:00:00Z", "2028-02-29T00:00:00Z"},
+        {"30 8 * * mon-fri", "2026-01-02T09:00:00Z", "2026-01-02T08:30:00Z",
+         "2026-01-05T08:30:00Z"},
+        {"0 12 13 * 5", "2026-01-10T00:00:00Z", "2026-01-09T12:00:00Z", "2026-01-13T12:00:00Z"},
+        {"0 0 * * 7", "2026-01-05T00:00:00Z", "2026-01-04T00:00:00Z", "2026-01-11T00:00:00Z"},
+        {"@yearly", "2026-03-01T00:00:00Z", "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z"},
+        {"15,45 22-23/1 * dec *", "2026-01-01T00:00:00Z", "2025-12-31T23:45:00Z",
+         "2026-12-01T22:15:00Z"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct tt_cron cron;
+        assert_true(tt_cron_parse(tt_str_c(cases[i].schedule), &cron));
+        assert_int_equal(tt_cron_last(&cron, seconds(cases[i].at)), seconds(cases[i].last));
+        assert_int_equal(tt_cron_next(&cron, seconds(cases[i].at)), seconds(cases[i].next));
+    }
+}
+
+static void what_is_no_schedule_is_refused(void **state)
+{
+    static const char *const texts[] = {
+        "",           "* * * *",     "* * * * * *", "60 * * * *", "* 24 * * *", "* * 0 * *",
+        "* * * 13 *", "5-1 * * * *", "*/0 * * * *", "a * * * *",  "@sometimes", "1, * * * *"};
+    struct tt_cron cron;
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        assert_false(tt_cron_parse(tt_str_c(texts[i]), &cron));
+    }
+    assert_true(tt_cron_parse(TT_STR("0 0 31 2 *"), &cron)); /* never */
+    assert_int_equal(tt_cron_next(&cron, 0), INT64_MIN);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_next_and_the_last_time_are_found),
+        cmocka_unit_test(what_is_no_schedule_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

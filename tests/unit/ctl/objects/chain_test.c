@@ -1,0 +1,123 @@
+/* Why something is as it is: each why_*.json of tests/golden/ctl is a cluster, {"ask", "objects",
+ * "lists"}, and the chain for `ask` comes out as why_*.txt. */
+#include "ctl/objects/chain.h"
+
+#include "base/clock.h"
+#include "lib/json/json.h"
+#include "tests/support/golden.h"
+
+static int get(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_object,
+               struct tt_err *err)
+{
+    yyjson_val *object;
+    size_t i, n;
+    *ret_object = NULL;
+    yyjson_arr_foreach(yyjson_obj_get(ctx, "objects"), i, n, object)
+    {
+        if (tt_str_eq(tt_json_get_str(object, "kind"), id->kind) &&
+            tt_str_eq(tt_json_get_str(object, "metadata.name"), id->name)) {
+            *ret_object = object;
+        }
+    }
+    return tt_str_eq_c(id->name, "hidden") ? TT_FAIL(err, TT_EFORBIDDEN, "you may not see it")
+                                           : TT_OK;
+}
+
+static int list(void *ctx, struct tt_str path, yyjson_val **ret_items, struct tt_err *err)
+{
+    (void)err;
+    *ret_items = yyjson_obj_getn(yyjson_obj_get(ctx, "lists"), path.ptr, path.len);
+    return TT_OK;
+}
+
+static int explain(const char *name, struct tt_buf *text)
+{
+    struct tt_err err;
+    yyjson_doc *doc = golden_json("ctl", name);
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    struct ctl_chain_reader reader = {get, list, root, 0};
+    const struct ctl_object_id id = {TT_STR(""), tt_json_get_str(root, "ask.kind"),
+                                     tt_json_get_str(root, "ask.ns"),
+                                     tt_json_get_str(root, "ask.name")};
+    assert_true(tt_time_parse(TT_STR("2026-12-23T12:00:00Z"), &reader.now_ms));
+    tt_err_init(&err);
+    tt_buf_init(text, GOLDEN_SIZE_MAX);
+    int r = ctl_chain_write(&reader, &id, text, &err);
+    yyjson_doc_free(doc);
+    return r;
+}
+
+static void assert_golden(const char *name)
+{
+    struct tt_buf text;
+    assert_int_equal(explain(name, &text), TT_OK);
+    golden_assert("ctl", name, &text);
+    tt_buf_fini(&text);
+}
+
+static void a_stack_leads_to_the_pod_that_finds_no_room(void **state)
+{
+    (void)state;
+    assert_golden("why_stack");
+}
+
+static void what_is_not_there_yet_waits_for_what_its_stack_says(void **state)
+{
+    (void)state;
+    assert_golden("why_waiting");
+}
+
+static void a_container_that_ends_says_how(void **state)
+{
+    (void)state;
+    assert_golden("why_crash");
+}
+
+static void sets_and_jobs_lead_to_their_pods(void **state)
+{
+    (void)state;
+    assert_golden("why_statefulset");
+    assert_golden("why_job");
+}
+
+static void a_pool_leads_to_what_keeps_a_server_from_its_work(void **state)
+{
+    (void)state;
+    assert_golden("why_pool");
+    assert_golden("why_pool_name");
+}
+
+static void a_claim_without_a_volume_waits(void **state)
+{
+    (void)state;
+    assert_golden("why_claim");
+}
+
+static void what_may_not_be_seen_ends_the_chain(void **state)
+{
+    (void)state;
+    assert_golden("why_hidden");
+}
+
+static void what_nobody_makes_is_not_found(void **state)
+{
+    struct tt_buf text;
+    (void)state;
+    assert_int_equal(explain("why_nothing", &text), TT_ENOTFOUND);
+    tt_buf_fini(&text);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stack_leads_to_the_pod_that_finds_no_room),
+        cmocka_unit_test(what_is_not_there_yet_waits_for_what_its_stack_says),
+        cmocka_unit_test(a_container_that_ends_says_how),
+        cmocka_unit_test(sets_and_jobs_lead_to_their_pods),
+        cmocka_unit_test(a_pool_leads_to_what_keeps_a_server_from_its_work),
+        cmocka_unit_test(a_claim_without_a_volume_waits),
+        cmocka_unit_test(what_may_not_be_seen_ends_the_chain),
+        cmocka_unit_test(what_nobody_makes_is_not_found),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,38 @@
+/* Plans as people read them: each plan_*.json of tests/golden/ctl is an answer of the server, and
+ * comes out as plan_*.txt. */
+#include "ctl/stack/plan.h"
+
+#include "tests/support/golden.h"
+
+static void assert_golden(const char *name, int exit_code)
+{
+    struct tt_buf text;
+    yyjson_doc *doc = golden_json("ctl", name);
+    tt_buf_init(&text, GOLDEN_SIZE_MAX);
+    ctl_plan_show(yyjson_doc_get_root(doc), &text);
+    assert_int_equal(ctl_plan_exit_code(yyjson_doc_get_root(doc)), exit_code);
+    yyjson_doc_free(doc);
+    golden_assert("ctl", name, &text);
+    tt_buf_fini(&text);
+}
+
+static void counts_come_first_and_what_is_lost_last(void **state)
+{
+    (void)state;
+    assert_golden("plan_changes", CTL_IMPOSSIBLE); /* among others */
+}
+
+static void nothing_to_do_is_said_in_a_line(void **state)
+{
+    (void)state;
+    assert_golden("plan_nothing", 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(counts_come_first_and_what_is_lost_last),
+        cmocka_unit_test(nothing_to_do_is_said_in_a_line),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,202 @@
+/* Executions, definitions and verdicts recorded from Step Functions itself and from public suites.
+ *
+ * They lie in a folder of their own beside the sources, or where TT_ASL_CASES says; without it
+ * these tests are skipped. What is left out, and why, stands in `exceptions`. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "tests/unit/lib/asl/cases.h"
+
+static const struct {
+    const char *name; /* a part of the case's */
+    const char *why;
+} exceptions[] = {
+    {"test_wait_timestamppath[Z]", "its input was not recorded"},
+    {"test_parallel_state_lambda", "which branch had which result was not recorded"},
+    {"test_map_state_lambda", "what the functions gave was not recorded"},
+    {"test_lambda_service_invoke_sync_execution", "likewise"},
+    {"test_express_sync::TestExpressSync::test_retry", "likewise"},
+    {"valid-task-intrisic-function", "functions of CloudFormation are replaced before"},
+    {"invalid-cfn-definition-substitutions", "substitutions of CloudFormation are replaced before"},
+    {"test_illegal_activity_task", "a rule of express state machines"},
+    {"test_invalid_integration", "whoever runs executions knows which services there are"},
+    {"should validate ARNs by default", "other suites want other names taken"},
+};
+
+/* Of these only the types of events can be compared, or not even they. */
+static const struct {
+    const char *name; /* a part of the case's */
+    const char *why;
+    bool has_types;
+} odd_histories[] = {
+    {"test_lambda_invoke_with_retry_extended_input", "of a time without RedriveCount", true},
+    {"test_service_lambda_map_timeout", "which of the tasks was late first was chance", true},
+    {"test_partial_log_levels", "the events are those of a log that leaves some out", false},
+};
+
+static struct cases *open_cases(const char *file)
+{
+    char path[4096];
+    const char *folder = getenv("TT_ASL_CASES");
+    const char *const places[] = {"../shared/data/asl", "../../shared/data/asl"};
+    for (size_t i = 0; i < 2; i++) {
+        (void)snprintf(path, sizeof path, "%s/%s", folder != NULL ? folder : places[i], file);
+        struct cases *cases = cases_open(path);
+        if (cases != NULL) {
+            return cases;
+        }
+    }
+    return NULL;
+}
+
+struct histories {
+    struct cases *cases; /* of histories.jsonl */
+    yyjson_mut_val *now; /* the one read last; NULL: none yet */
+};
+
+static bool is_exception(yyjson_mut_val *the_case)
+{
+    struct tt_str name = tt_json_mut_get_str(the_case, "name");
+    for (size_t i = 0; i < sizeof exceptions / sizeof exceptions[0]; i++) {
+        if (tt_str_find_str(name, tt_str_c(exceptions[i].name)) >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Cases that need what is not there: JSONata, items in files of S3. */
+static bool is_out_of_reach(yyjson_mut_val *the_case)
+{
+    yyjson_mut_val *needs = tt_json_member(the_case, TT_STR("needs"));
+    return case_has(needs, "jsonata") || case_has(needs, "item-reader") ||
+           case_has(needs, "result-writer") ||
+           yyjson_mut_is_true(tt_json_member(the_case, TT_STR("disputed")));
+}
+
+/* Gives a case its history, if that was recorded: histories lie in the order of their cases. */
+static void add_history(struct histories *histories, struct tt_arena *arena, yyjson_mut_val *one)
+{
+    struct tt_arena *unused;
+    struct tt_str name = tt_json_mut_get_str(one, "name");
+    bool is_odd = tt_json_member(one, TT_STR("expected_event_types")) == NULL;
+    for (size_t i = 0; i < sizeof odd_histories / sizeof odd_histories[0]; i++) {
+        bool is_this = tt_str_find_str(name, tt_str_c(odd_histories[i].name)) >= 0;
+        is_odd = is_odd || is_this;
+        if (is_this && !odd_histories[i].has_types) {
+            (void)yyjson_mut_obj_remove_key(one, "expected_event_types");
+        }
+    }
+    if (is_odd) {
+        return;
+    }
+    while (!tt_str_eq(tt_json_mut_get_str(histories->now, "name"), name)) {
+        histories->now = cases_next(histories->cases, &unused);
+        assert_non_null(histories->now);
+    }
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *events = tt_json_member(histories->now, TT_STR("events"));
+    assert_true(tt_json_put(doc, one, TT_STR("history"), tt_json_copy(doc, events)));
+}
+
+static void run_all(const char *file, size_t least)
+{
+    struct cases *cases = open_cases(file);
+    struct histories histories = {.cases = open_cases("histories.jsonl")};
+    struct tt_arena *arena = NULL;
+    size_t good = 0, bad = 0, out = 0;
+    if (cases == NULL || histories.cases == NULL) {
+        skip();
+    }
+    for (yyjson_mut_val *one; (one = cases_next(cases, &arena)) != NULL;) {
+        if (is_out_of_reach(one) || is_exception(one)) {
+            out++;
+            continue;
+        }
+        add_history(&histories, arena, one);
+        struct tt_str trouble = case_run(arena, one);
+        good += trouble.len == 0;
+        bad += trouble.len > 0;
+        if (trouble.len > 0) {
+            print_error("%.*s\n  %.*s\n", TT_STR_ARG(tt_json_mut_get_str(one, "name")),
+                        TT_STR_ARG(tt_str_head(trouble, 1000)));
+        }
+    }
+    cases_close(cases);
+    cases_close(histories.cases);
+    print_message("%s: %zu as recorded, %zu different, %zu left out\n", file, good, bad, out);
+    assert_int_equal(bad, 0);
+    assert_true(good >= least);
+}
+
+static void recorded_executions_come_out_the_same(void **state)
+{
+    (void)state;
+    run_all("corpus.jsonl", 600);
+}
+
+static void recorded_executions_with_tasks_come_out_the_same(void **state)
+{
+    (void)state;
+    run_all("corpus_services.jsonl", 80);
+}
+
+/* Valid: no fault, or only such as are ours. */
+static void check_all(const char *file, bool is_valid)
+{
+    struct cases *cases = open_cases(file);
+    struct tt_arena *arena = NULL;
+    size_t bad = 0;
+    if (cases == NULL) {
+        skip();
+    }
+    for (yyjson_mut_val *one; (one = cases_next(cases, &arena)) != NULL;) {
+        struct tt_asl_faults faults = {.arena = arena};
+        TT_AUTO(tt_asl_machine) machine = NULL;
+        struct tt_str text = tt_json_mut_get_str(one, "definition_text");
+        size_t own = 0;
+        if (is_exception(one) || tt_str_find_str(text, TT_STR("JSONata")) >= 0) {
+            continue;
+        }
+        int r = tt_asl_machine_new(text, &faults, &machine, NULL);
+        assert_int_equal(r == TT_OK, faults.count == 0);
+        for (size_t i = 0; i < faults.count; i++) {
+            own += faults.items[i].is_unsupported;
+            assert_true(faults.items[i].line > 0);
+        }
+        if ((faults.count == own) != is_valid) {
+            bad++;
+            print_error("%.*s\n", TT_STR_ARG(tt_json_mut_get_str(one, "name")));
+        }
+    }
+    cases_close(cases);
+    assert_int_equal(bad, 0);
+}
+
+static void good_definitions_are_taken(void **state)
+{
+    (void)state;
+    check_all("valid.jsonl", true);
+}
+
+static void bad_definitions_are_refused(void **state)
+{
+    (void)state;
+    check_all("invalid.jsonl", false);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(recorded_executions_come_out_the_same),
+        cmocka_unit_test(recorded_executions_with_tasks_come_out_the_same),
+        cmocka_unit_test(good_definitions_are_taken),
+        cmocka_unit_test(bad_definitions_are_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,282 @@
+/* Expressions and what becomes of them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "lib/cel/cel.h"
+
+#define OBJECT                                                                                     \
+    "{\"metadata\":{\"name\":\"web\",\"labels\":{\"app\":\"web\",\"example.com/team\":\"a\"}},"    \
+    "\"spec\":{\"replicas\":3,\"ratio\":0.5,\"containers\":[{\"name\":\"a\",\"image\":\"x/a:1\"}," \
+    "{\"name\":\"b\",\"image\":\"x/b:2\",\"ports\":[80,443]}]}}"
+
+enum { WORK = 10000, MEMORY = 1 << 20 };
+
+struct fixture {
+    struct tt_arena *arena;
+    struct tt_cel_value values[2];
+    uint64_t work;
+    struct tt_err err;
+};
+
+static const struct tt_str names[] = {{"object", 6}, {"variables", 9}};
+static const struct tt_cel_names given = {names, 2};
+
+static int setup(void **state)
+{
+    static struct fixture f;
+    yyjson_mut_doc *doc = NULL;
+    f.arena = tt_arena_new(64 << 10, MEMORY);
+    assert_int_equal(
+        tt_json_parse(f.arena, TT_STR(OBJECT), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), TT_OK);
+    f.values[0] = tt_cel_json(yyjson_mut_doc_get_root(doc));
+    f.values[1] = (struct tt_cel_value){.type = TT_CEL_FAILED, .text = TT_STR("it is broken")};
+    *state = &f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    tt_arena_free(f->arena);
+    return 0;
+}
+
+static int eval(struct fixture *f, const char *text, struct tt_cel_value *ret)
+{
+    struct tt_cel *cel = NULL;
+    const struct tt_cel_run run = {f->arena, f->values, &f->work};
+    f->work = WORK;
+    tt_err_init(&f->err);
+    int r = tt_cel_compile(f->arena, tt_str_c(text), &given, &cel, &f->err);
+    return r ? r : tt_cel_eval(cel, &run, ret, &f->err);
+}
+
+static void what_is_true(void **state)
+{
+    static const char *const texts[] = {
+        "object.metadata.name != 'skip-me'",
+        "object.spec.replicas > 1 && object.spec.replicas <= 3",
+        "object.spec.replicas % 2 == 1",
+        "object.spec.replicas == 3.0 && object.spec.replicas == 3u",
+        "object.spec.ratio < 1",
+        "1 + 2 * 3 - 4 / 2 == 5",
+        "-object.spec.replicas == -3",
+        "-9223372036854775808 < 0",
+        "0x10 == 16 && 1.5e1 == 15.0",
+        "has(object.spec) && !has(object.status)",
+        "'app' in object.metadata.labels",
+        "object.metadata.labels['example.com/team'] == \"a\"",
+        "2 in [1, 2, 3] && !(4 in [1, 2, 3])",
+        "[1, 2, 1].indexOf(1) == 0 && [1, 2, 1].lastIndexOf(1) == 2 && [1].indexOf(2) == -1",
+        "object.spec.containers.all(c, c.image.startsWith('x/'))",
+        "object.spec.containers.exists(c, has(c.ports) && 443 in c.ports)",
+        "object.spec.containers.exists_one(c, c.name == 'a')",
+        "object.spec.containers.map(c, c.name) == ['a', 'b']",
+        "object.spec.containers.map(c, c.name == 'b', c.image).size() == 1",
+        "object.spec.containers.filter(c, c.name != 'a')[0].name == 'b'",
+        "object.metadata.labels.all(k, object.metadata.labels[k] != '')",
+        "{'a': 1, 'b': [2]} == {'b': [2], 'a': 1}",
+        "(object.spec.replicas > 5 ? 'many' : 'few') == 'few'",
+        "object.?spec.?paused.orValue(false) == false",
+        "object.?spec.replicas.hasValue()",
+        "[1, 2][?5].orValue(7) == 7",
+        "object.?spec.replicas.optMap(n, n + 1).value() == 4",
+        "!object.?status.optFlatMap(s, s.?phase).hasValue()",
+        "optional.of(1).or(optional.none()).value() == 1",
+        /* What decides is enough, whatever is wrong with the rest. */
+        "object.nothing == 1 || true",
+        "!(variables.a && false)",
+        "[0, 1].exists(i, 1 / i == 1)",
+        "type(1) == int && type('') != int",
+        "int('12') == 12 && string(12) == '12' && double('1.5') == 1.5 && uint(2) == 2u",
+        "'hello'.matches('^h.*o$') && matches('abc', 'b')",
+        "'A-b'.lowerAscii() == 'a-b' && 'A-b'.upperAscii() == 'A-B'",
+        "'a,b,c'.split(',') == ['a', 'b', 'c'] && 'a,b,c'.split(',', 2) == ['a', 'b,c']",
+        "['', 'a', 'b'].join('-') == '-a-b' && ['a', 'b'].join() == 'ab'",
+        "'aXbX'.replace('X', '') == 'ab' && 'aXbX'.replace('X', 'yy', 1) == 'ayybX'",
+        "'h\\u00e9llo'.size() == 5 && 'h\\u00e9llo'.substring(1, 3) == '\\u00e9l'",
+        "'abcb'.indexOf('b') == 1 && 'abcb'.lastIndexOf('b') == 3 && 'a'.indexOf('z') == -1",
+        "'abc'.charAt(1) == 'b' && ' a '.trim() == 'a' && 'abc'.contains('bc')",
+        "[3, 1, 2].max() == 3 && [3, 1, 2].min() == 1 && [1, 2].sum() == 3 && ![2, 1].isSorted()",
+        "r'\\d' == '\\\\d' && '''it's''' == \"it's\" // a remark",
+        "b'abc'.size() == 3 && null == null && [] != {}",
+        "string(0.1) == '0.1' && string(2.0) == '2' && string(0.00005) == '5e-05'",
+        "string(1000000.0) == '1e+06' && string(-123.25) == '-123.25' && string(0.0) == '0'",
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        struct tt_cel_value value = {.type = TT_CEL_NULL};
+        int r = eval(*state, texts[i], &value);
+        if (r != TT_OK || value.type != TT_CEL_BOOL || !value.truth) {
+            fail_msg("%s: %s", texts[i],
+                     r ? tt_err_cause(&((struct fixture *)*state)->err) : "false");
+        }
+    }
+}
+
+static void refusals(struct fixture *f, const char *const (*cases)[2], size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct tt_cel_value value = {.type = TT_CEL_NULL};
+        int r = eval(f, cases[i][0], &value);
+        if (r == TT_OK || strstr(tt_err_cause(&f->err), cases[i][1]) == NULL) {
+            fail_msg("%s: %s", cases[i][0], r ? tt_err_cause(&f->err) : "no error");
+        }
+    }
+}
+
+static void what_is_no_expression_is_refused(void **state)
+{
+    static const char *const cases[][2] = {
+        {"... [] bad expression", "<input>:1:1: Syntax error: unexpected input"},
+        {"", "unexpected end"},
+        {"1 +", "<input>:1:4: Syntax error: unexpected end"},
+        {"1\n2", "<input>:2:1: Syntax error: unexpected input '2'"},
+        {"subject == 1", "undeclared reference to 'subject'"},
+        {"timestamp('x') == 1", "undeclared reference to 'timestamp'"},
+        {"[1].all(i, j == 1)", "undeclared reference to 'j'"},
+        {"size(1, 2)", "found no matching overload for 'size'"},
+        {"has(object)", "invalid argument to has()"},
+        {"'abc", "a string has no end"},
+        {"'\\q'", "unknown escape"},
+        {"9223372036854775808", "invalid int literal"},
+        {"12ab", "invalid number"},
+        {"object # b", "token recognition error"},
+    };
+    refusals(*state, cases, sizeof cases / sizeof cases[0]);
+}
+
+static void what_cannot_be_worked_out_fails(void **state)
+{
+    static const char *const cases[][2] = {
+        {"object.spec.nothing > 1", "no such key: nothing"},
+        {"object.spec.replicas > '1'", "no such overload"},
+        {"'replicas: ' + object.spec.replicas", "no such overload"},
+        {"object.spec.containers[2]", "index out of bounds: 2"},
+        {"object.nothing == 1 || false", "no such key: nothing"},
+        {"variables.a", "it is broken"},
+        {"9223372036854775807 + 1", "integer overflow"},
+        {"1 / 0", "division by zero"},
+        {"'a' && true", "no such overload"},
+        {"optional.none().value()", "dereference"},
+        {"(-object.spec.replicas).startsWith('a')", "no such overload"},
+    };
+    refusals(*state, cases, sizeof cases / sizeof cases[0]);
+}
+
+#define NINE "[1,2,3,4,5,6,7,8,9]"
+
+static void nothing_takes_longer_than_allowed(void **state)
+{
+    static const char *const cases[][2] = {
+        {NINE ".all(a, " NINE ".all(b, " NINE ".all(c, " NINE ".all(d, a + b + c + d > 0))))",
+         "cost limit exceeded"},
+        {"[1].map(a, 'xxxxxxxxxxxxxxxx'.replace('x', 'xxxxxxxxxxxxxxxx').replace('x', "
+         "'xxxxxxxxxxxxxxxx').replace('x', 'xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx'))",
+         "cost limit exceeded"},
+    };
+    struct fixture *f = *state;
+    char deep[1024];
+    struct tt_cel_value value;
+    refusals(f, cases, sizeof cases / sizeof cases[0]);
+    memset(deep, '(', sizeof deep - 1);
+    deep[sizeof deep - 1] = '\0';
+    assert_int_equal(eval(f, deep, &value), TT_EINVALID);
+    assert_non_null(strstr(tt_err_cause(&f->err), "recursion limit"));
+}
+
+static void the_type_of_a_value_may_be_known(void **state)
+{
+    static const struct {
+        const char *text;
+        enum tt_cel_type type;
+        bool may_be;
+    } cases[] = {{"1", TT_CEL_BOOL, false},
+                 {"object.a == 1", TT_CEL_BOOL, true},
+                 {"object.a", TT_CEL_BOOL, true},
+                 {"size('')", TT_CEL_BOOL, false},
+                 {"'a' in object", TT_CEL_STRING, false},
+                 {"'a' + 'b'", TT_CEL_STRING, true}};
+    struct fixture *f = *state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct tt_cel *cel = NULL;
+        assert_int_equal(tt_cel_compile(f->arena, tt_str_c(cases[i].text), &given, &cel, NULL),
+                         TT_OK);
+        assert_int_equal(tt_cel_may_be(cel, cases[i].type), cases[i].may_be);
+    }
+}
+
+/* Those that Kubernetes has are told from those that nobody has. */
+static void a_function_may_be_elsewhere(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *text;
+        int code; /* of compiling it */
+    } cases[] = {
+        {"duration('1h') == 1", TT_ENOTFOUND},
+        {"sets.contains([1], [1])", TT_ENOTFOUND},
+        {"bytes('a') == b'a'", TT_ENOTFOUND},
+        {"optional.ofNonZeroValue('').hasValue()", TT_ENOTFOUND},
+        {"'abca'.indexOf('a', 1) == 3 && 'abca'.lastIndexOf('a', 2) == 0", TT_ENOTFOUND},
+        {"[2, 1].sort() == [1, 2]", TT_ENOTFOUND},
+        {"[2, 1].sortBy(i, -i) == [2, 1]", TT_ENOTFOUND},
+        {"{'a': 1}.all(k, v, k == 'a' && v == 1)", TT_ENOTFOUND},
+        {"{'a': 1}.transformList(k, v, v) == [1]", TT_ENOTFOUND},
+        {"[?optional.none()].size() == 0", TT_ENOTFOUND},
+        {"duratoin('1h') == 1", TT_EINVALID},
+        {"optional.ofNothing('')", TT_EINVALID},
+        {"'abca'.indexOf('a', 1, 2) == 3", TT_EINVALID},
+        {"[1].filter(i, i, true)", TT_EINVALID},
+    };
+    struct tt_cel_value value;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        if (eval(f, cases[i].text, &value) != cases[i].code) {
+            fail_msg("%s: %s", cases[i].text, tt_err_cause(&f->err));
+        }
+    }
+}
+
+static bool write_path(void *ctx, const struct tt_str *names_of_path, size_t count)
+{
+    struct tt_buf *buf = ctx;
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_char(buf, '.');
+        tt_buf_str(buf, names_of_path[i]);
+    }
+    tt_buf_char(buf, ' ');
+    return true;
+}
+
+static void the_fields_that_it_names_are_known(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_cel *cel = NULL;
+    TT_AUTO_BUF struct tt_buf paths;
+    tt_buf_init(&paths, 1024);
+    assert_int_equal(
+        tt_cel_compile(f->arena,
+                       TT_STR("has(object.a.b) && object.?c.x__dash__y.orValue(1) == 1 "
+                              "&& variables.d && object.e.all(object, object.f)"),
+                       &given, &cel, NULL),
+        TT_OK);
+    assert_true(tt_cel_each_path(cel, 0, write_path, &paths));
+    assert_string_equal(paths.ptr, ".a.b .c.x-y .e ");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_is_true),
+        cmocka_unit_test(what_is_no_expression_is_refused),
+        cmocka_unit_test(what_cannot_be_worked_out_fails),
+        cmocka_unit_test(nothing_takes_longer_than_allowed),
+        cmocka_unit_test(a_function_may_be_elsewhere),
+        cmocka_unit_test(the_fields_that_it_names_are_known),
+        cmocka_unit_test(the_type_of_a_value_may_be_known),
+    };
+    return cmocka_run_group_tests(tests, setup, teardown);
+}

@@ -1,0 +1,427 @@
+/* Requests to a real web server that behaves well or badly (web_server.py), over TLS. */
+#include "lib/curl/client.h"
+
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+
+#include "lib/tls/address.h"
+#include "tests/unit/lib/tls/fixture.h"
+
+enum { CALLS_MAX = 3, TEXT_SIZE = 4096, SOON_MS = 300, ROOM = 1 << 20 };
+
+struct world {
+    struct fixture tls;
+    struct tt_buf ca;             /* PEM */
+    pid_t server;                 /* web_server.py */
+    int server_input;             /* it ends when this is closed */
+    unsigned port, plain_port;    /* of it */
+    struct tt_web_client *client; /* under test */
+    struct tt_web_call *call;     /* the last one */
+    bool is_done;                 /* the last one is over; what follows is its end */
+    int code;
+    uint32_t status;
+    char body[TEXT_SIZE], message[TEXT_SIZE], location[TEXT_SIZE];
+};
+
+static void start_server(struct world *world)
+{
+    int in[2], out[2];
+    char line[64] = "";
+    posix_spawn_file_actions_t actions;
+    assert_int_equal(pipe2(in, O_CLOEXEC), 0);
+    assert_int_equal(pipe2(out, O_CLOEXEC), 0);
+    assert_int_equal(posix_spawn_file_actions_init(&actions), 0);
+    assert_int_equal(posix_spawn_file_actions_adddup2(&actions, in[0], STDIN_FILENO), 0);
+    assert_int_equal(posix_spawn_file_actions_adddup2(&actions, out[1], STDOUT_FILENO), 0);
+    char program[] = "python3", script[] = "tests/unit/lib/curl/web_server.py";
+    char *argv[] = {program, script, world->tls.dir, NULL};
+    assert_int_equal(posix_spawnp(&world->server, program, &actions, NULL, argv, environ), 0);
+    (void)posix_spawn_file_actions_destroy(&actions);
+    (void)close(in[0]);
+    (void)close(out[1]);
+    world->server_input = in[1];
+    assert_true(read(out[0], line, sizeof line - 1) > 0);
+    (void)close(out[0]);
+    char *rest = NULL;
+    world->port = (unsigned)strtoul(line, &rest, 10);
+    world->plain_port = (unsigned)strtoul(rest, NULL, 10);
+}
+
+static int setup(void **state)
+{
+    const struct tt_web_limits limits = {.calls_max = CALLS_MAX, .answers_size_max = ROOM};
+    struct world *world = TT_NEW(struct world);
+    char path[FIXTURE_PATH_SIZE];
+    (void)signal(SIGPIPE, SIG_IGN); /* the loop runs on this thread */
+    fixture_up(&world->tls);
+    assert_int_equal(
+        tt_file_read(fixture_path(&world->tls, "ca.crt", path), 1 << 16, &world->ca, NULL), 0);
+    start_server(world);
+    world->client = tt_web_client_new(world->tls.loop, &limits);
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct world *world = *state;
+    tt_web_client_close(world->client);
+    (void)close(world->server_input);
+    assert_int_equal(waitpid(world->server, NULL, 0), world->server);
+    fixture_down(&world->tls);
+    tt_buf_fini(&world->ca);
+    tt_free(world);
+    return 0;
+}
+
+static void done(void *ctx, const struct tt_web_end *end)
+{
+    struct world *world = ctx;
+    assert_false(world->is_done);
+    world->is_done = true;
+    world->code = end->code;
+    world->status = end->status;
+    (void)snprintf(world->body, TEXT_SIZE, "%.*s", TT_STR_ARG(end->body));
+    (void)snprintf(world->message, TEXT_SIZE, "%s", end->message != NULL ? end->message : "");
+    (void)snprintf(world->location, TEXT_SIZE, "%.*s", TT_STR_ARG(tt_web_header(end, "location")));
+}
+
+static bool is_done(void *ctx)
+{
+    return ((struct world *)ctx)->is_done;
+}
+
+static int start(struct world *world, struct tt_web_request *request, const char *path)
+{
+    char url[512];
+    struct tt_err err;
+    tt_err_init(&err);
+    (void)snprintf(url, sizeof url, "https://127.0.0.1:%u%s", world->port, path);
+    request->url = request->url.len > 0 ? request->url : tt_str_c(url);
+    request->method = request->method.len > 0 ? request->method : TT_STR("POST");
+    request->ca_pem = tt_buf_view(&world->ca);
+    request->timeout_ms = request->timeout_ms > 0 ? request->timeout_ms : FIXTURE_TURN_MS_MAX;
+    request->done = done;
+    request->ctx = world;
+    world->is_done = false;
+    int r = tt_web_start(world->client, request, &world->call, &err);
+    assert_false(world->is_done); /* never within start */
+    return r;
+}
+
+static int call(struct world *world, struct tt_web_request request, const char *path)
+{
+    assert_int_equal(start(world, &request, path), 0);
+    assert_true(fixture_turn_until(&world->tls, is_done, world));
+    return world->code;
+}
+
+static bool says(const struct world *world, const char *text)
+{
+    return strstr(world->body, text) != NULL;
+}
+
+#define GET(...) ((struct tt_web_request){.method = TT_STR("GET"), __VA_ARGS__})
+
+static void a_request_arrives_whole_and_its_answer_too(void **state)
+{
+    struct world *world = *state;
+    const struct tt_web_header headers[] = {{TT_STR("X-One"), TT_STR("a b")},
+                                            {TT_STR("Content-Type"), TT_STR("text/plain")},
+                                            {TT_STR("X-Empty"), TT_STR("")}};
+    struct tt_web_request request = {
+        .headers = headers, .header_count = 3, .body = TT_STR("hello"), .token = TT_STR("token-1")};
+    assert_int_equal(call(world, request, "/echo"), TT_OK);
+    assert_int_equal(world->status, 200);
+    assert_true(says(world, "\"method\": \"POST\""));
+    assert_true(says(world, "\"x-one\": \"a b\""));
+    assert_true(says(world, "\"x-empty\": \"\""));
+    assert_true(says(world, "\"content-type\": \"text/plain\""));
+    assert_true(says(world, "\"idempotency-key\": \"token-1\""));
+    assert_true(says(world, "\"body\": \"hello\""));
+    assert_int_equal(call(world, (struct tt_web_request){.method = TT_STR("DELETE")}, "/echo"), 0);
+    assert_true(says(world, "\"method\": \"DELETE\""));
+    assert_int_equal(call(world, (struct tt_web_request){.method = TT_STR("HEAD")}, "/echo"), 0);
+    assert_int_equal(world->status, 200);
+}
+
+static void a_refusal_is_an_answer(void **state)
+{
+    struct world *world = *state;
+    assert_int_equal(call(world, (struct tt_web_request){.timeout_ms = 0}, "/refuse"), TT_OK);
+    assert_int_equal(world->status, 403);
+    assert_true(says(world, "no"));
+}
+
+static void credentials_arrive_in_their_form(void **state)
+{
+    struct world *world = *state;
+    struct tt_web_request bearer = GET(.auth = TT_WEB_AUTH_BEARER, .secret = TT_STR("abc"));
+    struct tt_web_request basic =
+        GET(.auth = TT_WEB_AUTH_BASIC, .user = TT_STR("alice"), .secret = TT_STR("a:b"));
+    struct tt_web_request signature = {.auth = TT_WEB_AUTH_SIGV4,
+                                       .user = TT_STR("AKIA"),
+                                       .secret = TT_STR("secret/key"),
+                                       .scope = TT_STR("aws:amz:eu-central-1:ec2"),
+                                       .token = TT_STR("t"),
+                                       .body = TT_STR("Action=Run")};
+    assert_int_equal(call(world, bearer, "/echo"), TT_OK);
+    assert_true(says(world, "\"authorization\": \"Bearer abc\""));
+    assert_int_equal(call(world, basic, "/echo"), TT_OK);
+    assert_true(says(world, "\"authorization\": \"Basic YWxpY2U6YTpi\""));
+    assert_int_equal(call(world, signature, "/signed?a=b"), TT_OK);
+    assert_int_equal(world->status, 200);
+    signature.secret = TT_STR("another");
+    assert_int_equal(call(world, signature, "/signed?a=b"), TT_OK);
+    assert_int_equal(world->status, 401);
+}
+
+static void a_client_certificate_is_shown(void **state)
+{
+    struct world *world = *state;
+    char path[FIXTURE_PATH_SIZE];
+    TT_AUTO_BUF struct tt_buf cert;
+    TT_AUTO_BUF struct tt_buf key;
+    assert_int_equal(
+        tt_file_read(fixture_path(&world->tls, "user.crt", path), 1 << 16, &cert, NULL), 0);
+    assert_int_equal(tt_file_read(fixture_path(&world->tls, "user.key", path), 1 << 16, &key, NULL),
+                     0);
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
+    assert_true(says(world, "\"has_certificate\": false"));
+    struct tt_web_request request =
+        GET(.cert_pem = tt_buf_view(&cert), .key_pem = tt_buf_view(&key));
+    assert_int_equal(call(world, request, "/echo"), TT_OK);
+    assert_true(says(world, "\"has_certificate\": true"));
+}
+
+/* What the caller may conclude: nobody knows, or it did not happen. */
+static void what_may_have_happened_is_told_from_what_has_not(void **state)
+{
+    struct world *world = *state;
+    struct tt_web_request late = {.timeout_ms = SOON_MS};
+    while (call(world, late, "/hang") == TT_EUNAVAILABLE && late.timeout_ms < FIXTURE_TURN_MS_MAX) {
+        late.timeout_ms *= 2; /* a busy machine had not even sent it */
+    }
+    assert_int_equal(world->code, TT_ETIMEOUT);
+    assert_int_equal(call(world, GET(.timeout_ms = SOON_MS), "/hang"), TT_EUNAVAILABLE);
+    struct tt_web_request nobody = {.url = TT_STR("https://127.0.0.1:1/")};
+    assert_int_equal(call(world, nobody, ""), TT_EUNAVAILABLE);
+    assert_true(strstr(world->message, "127.0.0.1 port 1") != NULL);
+    assert_int_equal(call(world, (struct tt_web_request){.timeout_ms = 0}, "/nonsense"),
+                     TT_ETIMEOUT);
+}
+
+static void an_answer_that_was_lost_is_asked_for_with_the_same_token(void **state)
+{
+    struct world *world = *state;
+    struct tt_web_request request = {.token = TT_STR("once")};
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK); /* a kept connection */
+    assert_int_equal(call(world, request, "/lost"), TT_ETIMEOUT);
+    assert_int_equal(call(world, request, "/lost"), TT_OK);
+    assert_true(says(world, "\"times\": 2")); /* not sent again behind our back */
+}
+
+static void answers_have_a_largest_size(void **state)
+{
+    struct world *world = *state;
+    assert_int_equal(call(world, GET(.answer_size_max = 1 << 20), "/big"), TT_OK);
+    assert_int_equal(call(world, GET(.answer_size_max = (1 << 20) - 1), "/big"), TT_ETOOLARGE);
+    assert_int_equal(call(world, (struct tt_web_request){.timeout_ms = 0}, "/big"), TT_ETIMEOUT);
+    assert_string_equal(world->message, "the answer is larger than allowed");
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/headers"), TT_ETOOLARGE);
+}
+
+static void redirects_are_followed_on_request_and_on_the_same_host_only(void **state)
+{
+    struct world *world = *state;
+    char elsewhere[64];
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/to?/echo"), TT_OK);
+    assert_int_equal(world->status, 302);
+    assert_string_equal(world->location, "/echo");
+    assert_int_equal(call(world, GET(.redirects_max = 2), "/to?/to?/echo"), TT_OK);
+    assert_int_equal(world->status, 200);
+    assert_int_equal(call(world, GET(.redirects_max = 2), "/to?/to?/to?/echo"), TT_OK);
+    assert_int_equal(world->status, 302);
+    (void)snprintf(elsewhere, sizeof elsewhere, "/to?https://localhost:%u/echo", world->port);
+    assert_int_equal(call(world, GET(.redirects_max = 2), elsewhere), TT_OK);
+    assert_int_equal(world->status, 302);
+    struct tt_web_request write = {.redirects_max = 2};
+    assert_int_equal(call(world, write, "/to?/echo"), TT_OK);
+    assert_int_equal(world->status, 302);
+}
+
+static void only_trusted_servers_are_talked_to(void **state)
+{
+    struct world *world = *state;
+    struct tt_web_request request = {.ca_pem = TT_STR_NONE};
+    char url[64];
+    struct tt_pki_ca *ca = NULL;
+    struct tt_buf own = world->ca;
+    assert_int_equal(tt_pki_ca_new("other", tt_clock_wall_ms(tt_clock_real()), 0, &ca, NULL), 0);
+    assert_int_equal(tt_pki_ca_cert_pem(ca, &world->ca, NULL), 0);
+    assert_int_equal(call(world, request, "/echo"), TT_ETLS); /* of another authority */
+    tt_buf_fini(&world->ca);
+    tt_pki_ca_free(ca);
+    world->ca = (struct tt_buf){.ptr = NULL};
+    assert_int_equal(call(world, request, "/echo"), TT_ETLS); /* the system's do not know it */
+    world->ca = own;
+    (void)snprintf(url, sizeof url, "https://127.0.0.2:%u/echo", world->port);
+    request.url = tt_str_c(url); /* the server listens on 127.0.0.1 only */
+    assert_int_equal(call(world, request, ""), TT_EUNAVAILABLE);
+}
+
+static void plain_http_is_for_those_who_ask_for_it(void **state)
+{
+    struct world *world = *state;
+    char url[64];
+    (void)snprintf(url, sizeof url, "http://localhost:%u/echo", world->plain_port);
+    struct tt_web_request request = GET(.url = tt_str_c(url));
+    assert_int_equal(start(world, &request, ""), TT_EFORBIDDEN);
+    request.allows_plain = true;
+    assert_int_equal(setenv("http_proxy", "http://127.0.0.1:1", 1), 0); /* not for us */
+    assert_int_equal(call(world, request, ""), TT_OK);
+    assert_int_equal(unsetenv("http_proxy"), 0);
+}
+
+static void what_a_machine_tells_itself_is_never_asked(void **state)
+{
+    struct world *world = *state;
+    static const char *const urls[] = {
+        "http://169.254.169.254/latest", "http://[fe80::1]/",           "http://2852039166/",
+        "http://[::ffff:169.254.1.1]/",  "http://[64:ff9b::a9fe:a9fe]", "http://0xa9fea9fe/",
+        "http://[fd00:ec2::254]/",       "http://100.100.100.200/"};
+    for (size_t i = 0; i < sizeof urls / sizeof urls[0]; i++) {
+        struct tt_web_request request = GET(.url = tt_str_c(urls[i]), .allows_plain = true);
+        assert_int_equal(call(world, request, ""), TT_EFORBIDDEN);
+    }
+    struct sockaddr_storage other;
+    assert_true(tt_address_parse("169.253.1.1", 0, &other));
+    assert_false(tt_address_is_metadata((const struct sockaddr *)&other));
+    assert_true(tt_address_parse("::1", 0, &other));
+    assert_false(tt_address_is_metadata((const struct sockaddr *)&other));
+}
+
+static void requests_that_cannot_be_are_refused_at_once(void **state)
+{
+    struct world *world = *state;
+    const struct tt_web_header split = {TT_STR("X-One"), TT_STR("a\r\nX-Two: b")};
+    const struct tt_web_header length = {TT_STR("Content-length"), TT_STR("7")};
+    struct tt_web_request requests[] = {
+        {.url = TT_STR("ftp://127.0.0.1/")},
+        {.url = TT_STR("file:///etc/passwd")},
+        {.method = TT_STR("GET /x")},
+        {.headers = &split, .header_count = 1},
+        {.headers = &length, .header_count = 1},
+        {.auth = TT_WEB_AUTH_BEARER},
+        {.auth = TT_WEB_AUTH_BASIC, .user = TT_STR("a\n"), .secret = TT_STR("b")},
+    };
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        assert_int_equal(start(world, &requests[i], "/echo"), TT_EINVALID);
+    }
+    struct tt_web_request named = {.url = TT_STR("https://alice:secret@127.0.0.1:1/")};
+    assert_int_equal(call(world, named, ""), TT_EINVALID);
+}
+
+static void a_cancelled_request_ends_once_and_others_go_on(void **state)
+{
+    struct world *world = *state;
+    struct tt_web_request request = {.timeout_ms = 0};
+    assert_int_equal(start(world, &request, "/hang"), 0);
+    tt_web_cancel(world->call);
+    tt_web_cancel(world->call);
+    assert_false(world->is_done);
+    assert_true(fixture_turn_until(&world->tls, is_done, world));
+    assert_int_equal(world->code, TT_ECANCELED); /* it had not begun */
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
+}
+
+static void there_are_only_so_many_at_a_time(void **state)
+{
+    struct world *world = *state;
+    struct tt_web_call *calls[CALLS_MAX];
+    for (size_t i = 0; i < CALLS_MAX; i++) {
+        struct tt_web_request request = {.timeout_ms = 0};
+        assert_int_equal(start(world, &request, "/hang"), 0);
+        calls[i] = world->call;
+    }
+    struct tt_web_request more = {.timeout_ms = 0};
+    assert_int_equal(start(world, &more, "/echo"), TT_EBUSY);
+    for (size_t i = 0; i < CALLS_MAX; i++) {
+        world->is_done = false;
+        tt_web_cancel(calls[i]);
+        assert_true(fixture_turn_until(&world->tls, is_done, world));
+    }
+}
+
+struct order {
+    char answers[8]; /* the first byte of each, as they came */
+    size_t count;    /* of them */
+};
+
+static void note(void *ctx, const struct tt_web_end *end)
+{
+    struct order *order = ctx;
+    assert_int_equal(end->code, TT_OK);
+    order->answers[order->count++] = end->body.len > 0 ? end->body.ptr[0] : '-';
+}
+
+static bool has_three(void *ctx)
+{
+    return ((struct order *)ctx)->count == 3;
+}
+
+static void start_noted(struct world *world, struct order *order, const char *path)
+{
+    char url[64];
+    (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", world->plain_port, path);
+    struct tt_web_request request = {.method = TT_STR("GET"),
+                                     .url = tt_str_c(url),
+                                     .allows_plain = true,
+                                     .answer_size_max = ROOM,
+                                     .timeout_ms = FIXTURE_TURN_MS_MAX,
+                                     .done = note,
+                                     .ctx = order};
+    assert_int_equal(tt_web_start(world->client, &request, &world->call, NULL), 0);
+}
+
+static bool has_begun(void *ctx)
+{
+    return tt_web_answers_size(((struct world *)ctx)->client) > 0;
+}
+
+/* The first one has taken all of it, and is half here; the last has no body and needs none. */
+static void an_answer_waits_until_there_is_room_for_it(void **state)
+{
+    struct world *world = *state;
+    struct order order = {.count = 0};
+    start_noted(world, &order, "/half");
+    assert_true(fixture_turn_until(&world->tls, has_begun, world));
+    start_noted(world, &order, "/big");
+    start_noted(world, &order, "/release");
+    assert_true(fixture_turn_until(&world->tls, has_three, &order));
+    assert_true(strchr(order.answers, '1') < strchr(order.answers, 'x'));
+    assert_int_equal(tt_web_answers_size(world->client), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_request_arrives_whole_and_its_answer_too),
+        cmocka_unit_test(a_refusal_is_an_answer),
+        cmocka_unit_test(credentials_arrive_in_their_form),
+        cmocka_unit_test(a_client_certificate_is_shown),
+        cmocka_unit_test(what_may_have_happened_is_told_from_what_has_not),
+        cmocka_unit_test(an_answer_that_was_lost_is_asked_for_with_the_same_token),
+        cmocka_unit_test(answers_have_a_largest_size),
+        cmocka_unit_test(redirects_are_followed_on_request_and_on_the_same_host_only),
+        cmocka_unit_test(only_trusted_servers_are_talked_to),
+        cmocka_unit_test(plain_http_is_for_those_who_ask_for_it),
+        cmocka_unit_test(what_a_machine_tells_itself_is_never_asked),
+        cmocka_unit_test(requests_that_cannot_be_are_refused_at_once),
+        cmocka_unit_test(a_cancelled_request_ends_once_and_others_go_on),
+        cmocka_unit_test(there_are_only_so_many_at_a_time),
+        cmocka_unit_test(an_answer_waits_until_there_is_room_for_it),
+    };
+    return cmocka_run_group_tests(tests, setup, teardown);
+}

@@ -1,0 +1,209 @@
+/* Upgraded connections: our client against our server, and bytes as they are on the wire. */
+#include "lib/http/tunnel.h"
+#include "tests/unit/lib/http/raw.h"
+
+/* One client: what it was told. */
+struct end {
+    struct tt_http_tunnel *tunnel; /* NULL after closed */
+    struct tt_buf in;
+    const char *wanted;
+    char protocol[64];
+    bool opened, closed;
+    struct tt_err err; /* code 0: it ended cleanly */
+};
+
+static void end_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
+{
+    struct end *end = ctx;
+    end->opened = true;
+    for (size_t i = 0; i < header_count; i++) {
+        (void)snprintf(end->protocol, sizeof end->protocol, "%.*s", TT_STR_ARG(headers[i].value));
+    }
+}
+
+static void end_data(void *ctx, struct tt_str bytes)
+{
+    tt_buf_str(&((struct end *)ctx)->in, bytes);
+}
+
+static void end_writable(void *ctx)
+{
+    (void)ctx;
+}
+
+static void end_closed(void *ctx, const struct tt_err *err)
+{
+    struct end *end = ctx;
+    end->closed = true;
+    end->tunnel = NULL;
+    if (err) {
+        end->err = *err;
+    }
+}
+
+static bool is_opened(void *ctx)
+{
+    return ((struct end *)ctx)->opened || ((struct end *)ctx)->closed;
+}
+
+static bool is_closed(void *ctx)
+{
+    return ((struct end *)ctx)->closed;
+}
+
+static bool has_wanted(void *ctx)
+{
+    const struct end *end = ctx;
+    return tt_str_find_str(tt_buf_view(&end->in), tt_str_c(end->wanted)) >= 0;
+}
+
+/* ---- the server: /up echoes, but "bye" ends it; /no refuses ---- */
+
+static void echo(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes)
+{
+    (void)ctx;
+    struct tt_http_part part = {.bytes = bytes};
+    assert_int_equal(tt_http_stream_write(ex, &part, 1), TT_OK);
+    if (tt_str_ends(bytes, TT_STR("bye"))) {
+        tt_http_stream_end(ex);
+    }
+}
+
+static bool route(struct web *web, struct tt_http_exchange *ex)
+{
+    const struct tt_http_request *request = tt_http_request(ex);
+    if (request->upgrade.len == 0 || tt_str_eq_c(request->path, "/no")) {
+        tt_http_respond_text(ex, 400, "text/plain", TT_STR("not like this\n"));
+        return true;
+    }
+    const struct tt_http_header header =
+        request->handshake ? request->handshake->header : (struct tt_http_header){0};
+    const struct tt_http_upgrade upgrade = {&header, request->handshake ? 1 : 0, echo, NULL};
+    (void)web;
+    tt_http_upgrade(ex, &upgrade);
+    return true;
+}
+
+static void begin(struct web *web, struct end *end, const char *path)
+{
+    static const struct tt_http_repeated handshake = {
+        {{"x-stream-protocol-version", 25}, {"v4", 2}}, NULL};
+    struct tt_err err;
+    tt_err_init(&err);
+    memset(end, 0, sizeof *end);
+    tt_buf_init(&end->in, 8 << 20);
+    const struct tt_http_tunnel_config config = {
+        .loop = web->fixture.loop,
+        .tls = web->h2_tls, /* asks for HTTP/1.1 all the same */
+        .host = "127.0.0.1",
+        .port = tt_http_server_port(web->server),
+        .method = "POST",
+        .path = tt_str_c(path),
+        .upgrade = TT_STR("SPDY/3.1"),
+        .handshake = &handshake,
+        .events = {end_opened, end_data, end_writable, end_closed},
+        .ctx = end};
+    fixture_must(tt_http_tunnel_open(&config, &end->tunnel, &err), &err);
+    assert_true(fixture_turn_until(&web->fixture, is_opened, end));
+}
+
+static void finish(struct web *web, struct end *end)
+{
+    assert_true(fixture_turn_until(&web->fixture, is_closed, end));
+    tt_buf_fini(&end->in);
+    web_down(web);
+}
+
+static void bytes_go_both_ways_until_the_server_ends(void **state)
+{
+    (void)state;
+    struct web web;
+    struct end end;
+    web_up(&web, NULL);
+    web.route = route;
+    begin(&web, &end, "/up");
+    assert_string_equal(end.protocol, "v4");
+    assert_int_equal(tt_http_tunnel_write(end.tunnel, TT_STR("one")), TT_OK);
+    end.wanted = "one";
+    assert_true(fixture_turn_until(&web.fixture, has_wanted, &end));
+    assert_int_equal(tt_http_tunnel_write(end.tunnel, TT_STR("bye")), TT_OK);
+    assert_true(fixture_turn_until(&web.fixture, is_closed, &end));
+    assert_int_equal(end.err.code, TT_OK);
+    assert_true(tt_str_eq_c(tt_buf_view(&end.in), "onebye"));
+    finish(&web, &end);
+}
+
+static void a_refusal_keeps_its_meaning(void **state)
+{
+    (void)state;
+    struct web web;
+    struct end end;
+    web_up(&web, NULL);
+    web.route = route;
+    begin(&web, &end, "/no");
+    assert_false(end.opened);
+    assert_int_equal(end.err.code, TT_EBADREQUEST);
+    assert_string_equal(tt_err_cause(&end.err), "not like this");
+    finish(&web, &end);
+}
+
+static void the_server_hears_that_the_client_left(void **state)
+{
+    (void)state;
+    struct web web;
+    struct end end;
+    web_up(&web, NULL);
+    web.route = route;
+    begin(&web, &end, "/up");
+    tt_http_tunnel_close(end.tunnel);
+    tt_http_tunnel_close(end.tunnel);
+    assert_true(fixture_turn_until(&web.fixture, is_closed, &end));
+    assert_int_equal(end.err.code, TT_OK);
+    finish(&web, &end);
+    assert_int_equal(web.cancelled, 1);
+}
+
+static void what_comes_right_behind_the_request_is_not_lost(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    web_up(&web, NULL);
+    web.route = route;
+    raw_connect(&web, &raw, web.h1_tls);
+    raw_text(&raw, "GET /up HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\nearly");
+    assert_true(raw_wait(&web, &raw, "early", 1));
+    assert_true(
+        tt_str_starts(tt_buf_view(&raw.in), TT_STR("HTTP/1.1 101 Switching Protocols\r\n")));
+    assert_true(tt_str_find_str(tt_buf_view(&raw.in), TT_STR("chunked")) < 0);
+    raw_text(&raw, " late");
+    assert_true(raw_wait(&web, &raw, "\r\n\r\nearly late", 1));
+    raw_end(&web, &raw);
+    web_down(&web);
+}
+
+static void an_upgrade_without_connection_is_a_plain_request(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    web_up(&web, NULL);
+    web.route = route;
+    raw_connect(&web, &raw, web.h1_tls);
+    raw_text(&raw, "GET /up HTTP/1.1\r\nHost: a\r\nUpgrade: x\r\n\r\n");
+    assert_true(raw_wait(&web, &raw, "HTTP/1.1 400 Bad Request", 1));
+    raw_end(&web, &raw);
+    web_down(&web);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(bytes_go_both_ways_until_the_server_ends),
+        cmocka_unit_test(a_refusal_keeps_its_meaning),
+        cmocka_unit_test(the_server_hears_that_the_client_left),
+        cmocka_unit_test(what_comes_right_behind_the_request_is_not_lost),
+        cmocka_unit_test(an_upgrade_without_connection_is_a_plain_request),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,100 @@
+/* WebSocket frames: those of RFC 6455, and what breaks its rules. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "lib/http/websocket.h"
+
+static void the_key_is_answered_as_in_the_standard(void **state)
+{
+    (void)state;
+    char out[TT_WEBSOCKET_ACCEPT_SIZE];
+    tt_websocket_accept(TT_STR("dGhlIHNhbXBsZSBub25jZQ=="), out);
+    assert_string_equal(out, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
+}
+
+static void messages_are_the_same_in_pieces_of_any_size(void **state)
+{
+    (void)state;
+    /* "Hello" in two frames with a ping between them; an empty binary message. */
+    static const char bytes[] = "\x01\x83\0\0\0\0Hel"
+                                "\x89\x81\x01\x02\x03\x04\x79"
+                                "\x80\x82\x37\xfa\x21\x3d\x5b\x95"
+                                "\x82\x80\0\0\0\0";
+    for (size_t step = 1; step <= sizeof bytes; step++) {
+        struct tt_websocket socket = {0};
+        struct tt_websocket_piece piece;
+        TT_AUTO_BUF struct tt_buf text;
+        int firsts = 0;
+        int pings = 0;
+        int code = TT_OK;
+        tt_buf_init(&text, 64);
+        for (size_t at = 0; at < sizeof bytes - 1; at += step) {
+            struct tt_str input = tt_str_head(tt_str(bytes + at, sizeof bytes - 1 - at), step);
+            while (tt_websocket_next(&socket, &input, &piece, &code)) {
+                if (piece.kind == TT_WEBSOCKET_PING) {
+                    assert_true(tt_str_eq_c(piece.bytes, "x"));
+                    pings++;
+                    continue;
+                }
+                firsts += piece.is_first;
+                tt_buf_str(&text, piece.bytes);
+            }
+            assert_int_equal(code, TT_OK);
+        }
+        assert_true(tt_str_eq_c(tt_buf_view(&text), "Hello"));
+        assert_int_equal(firsts, 2);
+        assert_int_equal(pings, 1);
+    }
+}
+
+static void what_breaks_the_rules_is_told(void **state)
+{
+    (void)state;
+    static const struct tt_str frames[] = {
+        {"\x82\x01x12345", 8},           /* not masked */
+        {"\xc2\x80\0\0\0\0", 6},         /* an extension */
+        {"\x80\x80\0\0\0\0", 6},         /* goes on with nothing */
+        {"\x09\x80\0\0\0\0", 6},         /* a ping in parts */
+        {"\x88\xfe\x01\x00\0\0\0\0", 8}, /* a close that is too long */
+    };
+    for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
+        struct tt_websocket socket = {0};
+        struct tt_websocket_piece piece;
+        struct tt_str input = frames[i];
+        int code = TT_OK;
+        assert_false(tt_websocket_next(&socket, &input, &piece, &code));
+        assert_int_equal(code, TT_EPROTO);
+    }
+}
+
+static void sizes_are_written_as_short_as_they_go(void **state)
+{
+    (void)state;
+    static char zeros[70000];
+    TT_AUTO_BUF struct tt_buf out;
+    tt_buf_init(&out, 1 << 20);
+    tt_websocket_put(&out, TT_WEBSOCKET_BINARY, TT_STR("\1"), TT_STR("ab"));
+    assert_int_equal(out.len, 5);
+    assert_memory_equal(out.ptr, "\x82\x03\x01\x61\x62", 5);
+    tt_buf_reset(&out);
+    tt_websocket_put(&out, TT_WEBSOCKET_BINARY, TT_STR(""), tt_str(zeros, 300));
+    assert_memory_equal(out.ptr, "\x82\x7e\x01\x2c", 4);
+    tt_buf_reset(&out);
+    tt_websocket_put(&out, TT_WEBSOCKET_BINARY, TT_STR(""), tt_str(zeros, sizeof zeros));
+    assert_memory_equal(out.ptr, "\x82\x7f\0\0\0\0\0\x01\x11\x70", 10);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_key_is_answered_as_in_the_standard),
+        cmocka_unit_test(messages_are_the_same_in_pieces_of_any_size),
+        cmocka_unit_test(what_breaks_the_rules_is_told),
+        cmocka_unit_test(sizes_are_written_as_short_as_they_go),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

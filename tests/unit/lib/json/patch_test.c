@@ -1,0 +1,98 @@
+/* A merge into very many members gives what one into few gives, and soon. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <time.h>
+
+#include "lib/json/json.h"
+#include "lib/json/patch.h"
+
+enum { MEMBERS = 30000, CPU_S_MAX = 2 /* pairwise it takes minutes */ };
+
+static yyjson_mut_val *read(struct tt_arena *arena, struct tt_buf *text, yyjson_mut_doc **ret_doc)
+{
+    yyjson_doc *doc = NULL;
+    assert_true(tt_buf_ok(text));
+    assert_int_equal(tt_json_read(arena, tt_buf_view(text), &doc, NULL), TT_OK);
+    assert_int_equal(tt_json_mutable(arena, yyjson_doc_get_root(doc), ret_doc, NULL), TT_OK);
+    tt_buf_reset(text);
+    return yyjson_mut_doc_get_root(*ret_doc);
+}
+
+/* Member i of the patch: i % 4 says whether it goes, changes, is merged into or is new. */
+static void write_patch(struct tt_buf *text, int count)
+{
+    tt_buf_c(text, "{\"first\":1");
+    for (int i = count - 1; i >= 0; i--) {
+        tt_buf_printf(text, ",\"%s%d\":%s", i % 4 == 3 ? "new" : "m", i,
+                      i % 4 == 0   ? "null"
+                      : i % 4 == 1 ? "\"changed\""
+                      : i % 4 == 2 ? "{\"a\":null,\"b\":2}"
+                                   : "{\"c\":{\"d\":null}}");
+    }
+    tt_buf_c(text, "}");
+}
+
+static void write_merged(struct tt_buf *text, int count)
+{
+    tt_buf_c(text, "{\"last\":0");
+    for (int i = 0; i < count; i++) {
+        if (i % 4 == 3) {
+            tt_buf_printf(text, ",\"m%d\":{\"a\":1},\"new%d\":{\"c\":{}}", i, i);
+        } else if (i % 4 != 0) {
+            tt_buf_printf(text, ",\"m%d\":%s", i, i % 4 == 1 ? "\"changed\"" : "{\"b\":2}");
+        }
+    }
+    tt_buf_c(text, ",\"first\":1}");
+}
+
+static void assert_merges(int count)
+{
+    struct tt_arena *arena = tt_arena_new(1 << 16, 256 << 20);
+    struct tt_buf text;
+    yyjson_mut_doc *doc = NULL;
+    yyjson_mut_doc *other = NULL;
+    yyjson_mut_val *merged = NULL;
+    tt_buf_init(&text, 16 << 20);
+    tt_buf_c(&text, "{\"last\":0");
+    for (int i = 0; i < count; i++) {
+        tt_buf_printf(&text, ",\"m%d\":{\"a\":1}", i);
+    }
+    tt_buf_c(&text, "}");
+    yyjson_mut_val *target = read(arena, &text, &doc);
+    write_patch(&text, count);
+    yyjson_mut_val *patch = read(arena, &text, &other);
+    clock_t began = clock();
+    assert_int_equal(tt_json_merge_patch(doc, target, patch, &merged, NULL), TT_OK);
+    assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
+    write_merged(&text, count);
+    assert_true(tt_json_equal(merged, read(arena, &text, &other)));
+    tt_buf_fini(&text);
+    tt_arena_free(arena);
+}
+
+static void few_members_are_merged(void **state)
+{
+    (void)state;
+    for (int count = 0; count < 9; count++) {
+        assert_merges(count);
+    }
+}
+
+static void many_members_are_merged_as_few_are(void **state)
+{
+    (void)state;
+    assert_merges(100);
+    assert_merges(MEMBERS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(few_members_are_merged),
+        cmocka_unit_test(many_members_are_merged_as_few_are),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

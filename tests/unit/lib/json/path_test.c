@@ -1,0 +1,178 @@
+/* JSONPath: what paths lead to, what they may not, and how much they may cost. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "lib/json/path.h"
+
+static const char shop[] =
+    "{\"shop\":{\"books\":[{\"title\":\"A\",\"price\":8,\"tags\":[\"x\",\"y\"]},"
+    "{\"title\":\"B\",\"price\":12.5},{\"title\":\"C\",\"price\":9,\"isbn\":\"7\"}],"
+    "\"lamp\":{\"price\":20}},\"limit\":10,\"a b\":{\"c.d\":1},\"none\":null}";
+
+struct fixture {
+    struct tt_arena *arena;
+    yyjson_mut_doc *doc;
+    yyjson_mut_val *root;
+};
+
+static int setup(void **state)
+{
+    struct fixture *f = TT_NEW(struct fixture);
+    f->arena = tt_arena_new(4096, 32 << 20);
+    int r = tt_json_parse(f->arena, TT_STR(shop), TT_JSON_DUPLICATES_REFUSE, NULL, &f->doc, NULL);
+    f->root = yyjson_mut_doc_get_root(f->doc);
+    *state = f;
+    return r;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    tt_arena_free(f->arena);
+    tt_free(f);
+    return 0;
+}
+
+static void assert_json(yyjson_mut_val *val, const char *wanted)
+{
+    char text[2048];
+    struct tt_buf buf;
+    tt_buf_init(&buf, sizeof text);
+    tt_json_mut_write(&buf, val);
+    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(tt_buf_view(&buf)));
+    tt_buf_fini(&buf);
+    assert_string_equal(text, wanted);
+}
+
+static void assert_finds(struct fixture *f, const char *text, const char *wanted)
+{
+    const struct tt_json_path *path = NULL;
+    struct tt_json_found found;
+    size_t budget = 1000;
+    assert_int_equal(tt_json_path_parse(f->arena, tt_str_c(text), &path, NULL), TT_OK);
+    assert_int_equal(tt_json_path_find(f->arena, path, f->root, &budget, &found, NULL), TT_OK);
+    yyjson_mut_val *list = yyjson_mut_arr(f->doc);
+    for (size_t i = 0; i < found.count; i++) {
+        assert_true(yyjson_mut_arr_append(list, tt_json_share(f->doc, found.items[i])));
+    }
+    assert_json(list, wanted);
+}
+
+static void paths_lead_to_all_their_values(void **state)
+{
+    struct fixture *f = *state;
+    assert_finds(f, ".shop.books[*].title", "[\"A\",\"B\",\"C\"]");
+    assert_finds(f, ".shop.books[0,2]['title','price']", "[\"A\",8,\"C\",9]");
+    assert_finds(f, ".shop.books[-1].title", "[\"C\"]");
+    assert_finds(f, ".shop.books[1:].title", "[\"B\",\"C\"]");
+    assert_finds(f, ".shop.books[:-1].title", "[\"A\",\"B\"]");
+    assert_finds(f, ".shop.books[::2].title", "[\"A\",\"C\"]");
+    assert_finds(f, "..price", "[8,12.5,9,20]");
+    assert_finds(f, ".shop..tags[1]", "[\"y\"]");
+    assert_finds(f, "['a b'][\"c.d\"]", "[1]");
+    assert_finds(f, ".a\\ b.c\\.d", "[1]");
+    assert_finds(f, ".none", "[null]");
+    assert_finds(f, ".shop.books[7].title", "[]");
+    assert_finds(f, ".limit.deeper[*]", "[]");
+}
+
+static void filters_choose_values(void **state)
+{
+    struct fixture *f = *state;
+    assert_finds(f, ".shop.books[?(@.price < 10)].title", "[\"A\",\"C\"]");
+    assert_finds(f, ".shop.books[?(@.price>$.limit)].title", "[\"B\"]");
+    assert_finds(f, ".shop.books[?(@.isbn)].title", "[\"C\"]");
+    assert_finds(f, ".shop.books[?(!@.isbn && @.price != 8)].title", "[\"B\"]");
+    assert_finds(f, ".shop.books[?(@.title=='A' || (@.title==\"C\" && @.price >= 9.0))].price",
+                 "[8,9]");
+    assert_finds(f, ".shop.books[?('y' == @.tags[1])].title", "[\"A\"]");
+    assert_finds(f, ".shop.lamp[?(@.price == 20)]", "[{\"price\":20}]");
+    assert_finds(f, ".shop.books[?(@.title < 5)]", "[]");
+}
+
+static void mistakes_are_told_with_their_place(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const bad[] = {
+        "a",      ".",         ".a.",       "...a",    ".a[",      ".a[]",           ".a[x]",
+        ".a['b]", ".a[1:2:0]", ".a[?(@.b]", ".a[?()]", ".a[?(1)]", ".a[?(@.b == )]", ".a b",
+        ".a[1"};
+    struct tt_err err;
+    const struct tt_json_path *path = NULL;
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        tt_err_init(&err);
+        if (tt_json_path_parse(f->arena, tt_str_c(bad[i]), &path, &err) != TT_EBADREQUEST) {
+            print_error("%s is taken\n", bad[i]);
+            fail();
+        }
+        assert_non_null(strstr(tt_err_cause(&err), "at character"));
+    }
+}
+
+static void what_leads_to_many_values_costs(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_json_path *path = NULL;
+    struct tt_json_found found;
+    size_t budget = 200;
+    assert_int_equal(tt_json_path_parse(f->arena, TT_STR("..*..*..*..*..*"), &path, NULL), TT_OK);
+    assert_int_equal(tt_json_path_find(f->arena, path, f->root, &budget, &found, NULL),
+                     TT_ETOOLARGE);
+    char deep[300];
+    memset(deep, '(', sizeof deep);
+    memcpy(deep, ".a[?(", 5);
+    assert_int_equal(tt_json_path_parse(f->arena, tt_str(deep, sizeof deep), &path, NULL),
+                     TT_EBADREQUEST);
+}
+
+static void assert_puts(struct fixture *f, const char *text, int code, const char *wanted)
+{
+    const struct tt_json_path *path = NULL;
+    yyjson_mut_val *root = NULL;
+    yyjson_mut_doc *doc = NULL;
+    assert_int_equal(tt_json_parse(f->arena, TT_STR("{\"a\":{\"b\":1},\"l\":[1,2]}"),
+                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                     TT_OK);
+    yyjson_mut_val *before = yyjson_mut_doc_get_root(doc);
+    assert_int_equal(tt_json_path_parse(f->arena, tt_str_c(text), &path, NULL), TT_OK);
+    assert_true(tt_json_path_is_reference(path));
+    int r = tt_json_path_put(doc, path, before, yyjson_mut_str(doc, "new"), &root, NULL);
+    assert_int_equal(r, code);
+    if (code == TT_OK) {
+        assert_json(root, wanted);
+    }
+    assert_json(before, "{\"a\":{\"b\":1},\"l\":[1,2]}"); /* never changed */
+}
+
+static void references_place_a_value_into_a_copy(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_json_path *path = NULL;
+    assert_puts(f, "", TT_OK, "\"new\"");
+    assert_puts(f, ".a", TT_OK, "{\"a\":\"new\",\"l\":[1,2]}");
+    assert_puts(f, ".a.c.d", TT_OK, "{\"a\":{\"b\":1,\"c\":{\"d\":\"new\"}},\"l\":[1,2]}");
+    assert_puts(f, ".l[1]", TT_OK, "{\"a\":{\"b\":1},\"l\":[1,\"new\"]}");
+    assert_puts(f, ".l[2]", TT_ECONFLICT, NULL);
+    assert_puts(f, ".a.b.c", TT_ECONFLICT, NULL);
+    static const char *const many[] = {".a[*]", "..a", ".a[-1]", ".a[0,1]", ".a[?(@.b)]"};
+    for (size_t i = 0; i < sizeof many / sizeof many[0]; i++) {
+        assert_int_equal(tt_json_path_parse(f->arena, tt_str_c(many[i]), &path, NULL), TT_OK);
+        assert_false(tt_json_path_is_reference(path));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(paths_lead_to_all_their_values, setup, teardown),
+        cmocka_unit_test_setup_teardown(filters_choose_values, setup, teardown),
+        cmocka_unit_test_setup_teardown(mistakes_are_told_with_their_place, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_leads_to_many_values_costs, setup, teardown),
+        cmocka_unit_test_setup_teardown(references_place_a_value_into_a_copy, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,144 @@
+/* Regular expressions of users: what they match, what is refused, and that none takes long. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "lib/regex/regex.h"
+
+enum { WORK = 1 << 20 };
+
+static int make(struct tt_arena *arena, const char *text, struct tt_pattern **ret)
+{
+    return tt_pattern_new(arena, tt_str_c(text), ret, NULL);
+}
+
+static void texts_match_as_re2_has_it(void **state)
+{
+    static const struct {
+        const char *pattern, *text;
+        bool matches;
+    } cases[] = {
+        {"", "", true},
+        {"b", "abc", true},
+        {"^b", "abc", false},
+        {"^a.*c$", "abc", true},
+        {"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "a-b.c9", true},
+        {"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "a-.c", false},
+        {"^(\\d+|\\d*\\.\\d+)(ms|s|m)$", "1.5s", true},
+        {"^(\\d+|\\d*\\.\\d+)(ms|s|m)$", "1.5h", false},
+        {"^a{2,3}$", "a", false},
+        {"^a{2,3}$", "aaa", true},
+        {"^a{2,3}$", "aaaa", false},
+        {"^a{2,}$", "aaaaaaa", true},
+        {"^a{,3}$", "a{,3}", true},
+        {"^[^a-c]+$", "xyz", true},
+        {"^[^a-c]+$", "xbz", false},
+        {"^[]a]+$", "a]", true},
+        {"^[[:alpha:]_]+$", "ab_C", true},
+        {"^[\\w-]+$", "ab-9", true},
+        {"\\bcat\\b", "a cat.", true},
+        {"\\bcat\\b", "concat", false},
+        {"(?i)^CaT$", "cAt", true},
+        {"^(?:a|(?P<name>b))+$", "abba", true},
+        {"^.$", "\xc3\xa4", true},
+        {"^[\xc3\xa4\xc3\xb6]$", "\xc3\xb6", true},
+        {"^\\x41\\x{42}$", "AB", true},
+        {"^.$", "\n", false},
+        {"(?s)^.$", "\n", true},
+        {"(?m)^b$", "a\nb", true},
+        {"^(a*)*$", "aaab", false},
+        {"^(|a)+$", "aa", true},
+        {"^a+?b*?$", "aab", true},
+        {"^\\S+\\.\\S$", "a.b", true},
+        {"a|b|c", "xxc", true},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+        struct tt_pattern *pattern = NULL;
+        uint64_t work = WORK;
+        assert_int_equal(make(arena, cases[i].pattern, &pattern), TT_OK);
+        if (tt_pattern_matches(pattern, tt_str_c(cases[i].text), &work) != cases[i].matches) {
+            fail_msg("%s and \"%s\"", cases[i].pattern, cases[i].text);
+        }
+        assert_true(work > 0);
+    }
+}
+
+static void what_is_not_understood_is_refused(void **state)
+{
+    static const char *const cases[] = {
+        "(",
+        ")",
+        "a)",
+        "[a",
+        "[b-a]",
+        "*",
+        "a**",
+        "a{3,2}",
+        "a{1001}",
+        "\\",
+        "\\pL",
+        "(?=a)",
+        "(?<!a)b",
+        "\\1",
+        "[[:nope:]]",
+        "\\Qa\\E",
+        "(?<name",
+        "((((((((((a{99}){99}){99}){99}))))))",
+        "((){1000}){1000}(((){1000}){1000}){1000}",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+        struct tt_pattern *pattern = NULL;
+        if (make(arena, cases[i], &pattern) == TT_OK) {
+            fail_msg("%s is taken", cases[i]);
+        }
+    }
+}
+
+/* What takes others for ever; the work is counted, so it is the same on each machine. */
+static void hostile_patterns_take_little_work(void **state)
+{
+    static const char *const cases[] = {"^(a+)+$", "^(a|a)*$", "^(a|aa)+$", "(.*)(.*)(.*)(.*)b$",
+                                        "^([a-zA-Z0-9])(([\\-.]|[_]+)?([a-zA-Z0-9]+))*$"};
+    char text[10001];
+    (void)state;
+    memset(text, 'a', sizeof text - 2);
+    text[sizeof text - 2] = '!';
+    text[sizeof text - 1] = '\0';
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+        struct tt_pattern *pattern = NULL;
+        uint64_t work = WORK;
+        assert_int_equal(make(arena, cases[i], &pattern), TT_OK);
+        assert_false(tt_pattern_matches(pattern, tt_str_c(text), &work));
+        assert_true(work > WORK / 2);
+    }
+}
+
+static void work_that_runs_out_ends_the_match(void **state)
+{
+    (void)state;
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 8 << 20);
+    struct tt_pattern *pattern = NULL;
+    uint64_t work = 1000;
+    assert_int_equal(make(arena, "(a?){900}b", &pattern), TT_OK);
+    assert_false(tt_pattern_matches(pattern, TT_STR("aaaaaaaaaaaaaaaaaaaab"), &work));
+    assert_int_equal(work, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(texts_match_as_re2_has_it),
+        cmocka_unit_test(what_is_not_understood_is_refused),
+        cmocka_unit_test(hostile_patterns_take_little_work),
+        cmocka_unit_test(work_that_runs_out_ends_the_match),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

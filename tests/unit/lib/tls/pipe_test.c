@@ -1,0 +1,159 @@
+/* Against a server in memory, whose certificate only we can vouch for. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "lib/tls/pipe.h"
+
+#define REQUEST "GET / HTTP/1.1\r\n\r\n"
+#define ANSWER  "HTTP/1.1 200 OK\r\n\r\n"
+
+enum { ROUNDS_MAX = 20, CERTIFICATE_S = 3600 };
+
+static const struct tt_tls_pipe_config anybody = {.request = {REQUEST, sizeof REQUEST - 1}};
+
+static void add_name(X509 *certificate, const char *names)
+{
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, names);
+    assert_non_null(extension);
+    assert_int_equal(X509_add_ext(certificate, extension, -1), 1);
+    X509_EXTENSION_free(extension);
+}
+
+/* ret_pem: its certificate; NULL: not asked for. */
+static SSL *server_new(struct tt_buf *ret_pem)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    X509 *certificate = X509_new();
+    assert_non_null(context);
+    assert_non_null(key);
+    assert_non_null(certificate);
+    assert_non_null(X509_gmtime_adj(X509_getm_notBefore(certificate), 0));
+    assert_non_null(X509_gmtime_adj(X509_getm_notAfter(certificate), CERTIFICATE_S));
+    assert_int_equal(X509_set_version(certificate, X509_VERSION_3), 1);
+    add_name(certificate, "DNS:hook.live.svc");
+    assert_int_equal(X509_set_pubkey(certificate, key), 1);
+    assert_true(X509_sign(certificate, key, EVP_sha256()) > 0);
+    assert_int_equal(SSL_CTX_use_certificate(context, certificate), 1);
+    assert_int_equal(SSL_CTX_use_PrivateKey(context, key), 1);
+    if (ret_pem != NULL) {
+        BIO *text = BIO_new(BIO_s_mem());
+        char *bytes = NULL;
+        assert_int_equal(PEM_write_bio_X509(text, certificate), 1);
+        long size = BIO_get_mem_data(text, &bytes);
+        tt_buf_append(ret_pem, bytes, (size_t)size);
+        BIO_free(text);
+    }
+    SSL *ssl = SSL_new(context);
+    SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    SSL_set_accept_state(ssl);
+    X509_free(certificate);
+    EVP_PKEY_free(key);
+    SSL_CTX_free(context);
+    return ssl;
+}
+
+/* Gives the server what was sent; what it says into reply. */
+static void serve(SSL *server, struct tt_str received, struct tt_buf *reply)
+{
+    char text[256];
+    if (received.len > 0) {
+        assert_true(BIO_write(SSL_get_rbio(server), received.ptr, (int)received.len) > 0);
+    }
+    int size = SSL_read(server, text, sizeof text); /* does the handshake first */
+    if (size > 0) {
+        assert_true(tt_str_eq_c(tt_str(text, (size_t)size), REQUEST));
+        assert_true(SSL_write(server, ANSWER, sizeof ANSWER - 1) > 0);
+    }
+    while ((size = BIO_read(SSL_get_wbio(server), text, sizeof text)) > 0) {
+        tt_buf_append(reply, text, (size_t)size);
+    }
+}
+
+/* What comes of a talk: TT_OK with the answer, or why there is none. */
+static int talk(SSL *server, const struct tt_tls_pipe_config *config)
+{
+    struct tt_tls_pipe *tls = NULL;
+    struct tt_buf sent, received, answer;
+    tt_buf_init(&sent, 1 << 16);
+    tt_buf_init(&received, 1 << 16);
+    tt_buf_init(&answer, 1 << 16);
+    int r = tt_tls_pipe_new(config, &tls, NULL);
+    for (int i = 0; i < ROUNDS_MAX && r == TT_OK && answer.len == 0; i++) {
+        tt_buf_reset(&sent);
+        r = tt_tls_pipe_step(tls, tt_buf_view(&received), &sent, &answer, NULL);
+        tt_buf_reset(&received);
+        serve(server, tt_buf_view(&sent), &received);
+    }
+    assert_true(r != TT_OK || tt_str_eq_c(tt_buf_view(&answer), ANSWER));
+    tt_tls_pipe_free(tls);
+    SSL_free(server);
+    tt_buf_fini(&sent);
+    tt_buf_fini(&received);
+    tt_buf_fini(&answer);
+    return r;
+}
+
+static void a_server_is_asked_whoever_signed_it(void **state)
+{
+    (void)state;
+    assert_int_equal(talk(server_new(NULL), &anybody), TT_OK);
+}
+
+static void a_server_that_must_be_known_shows_its_name_and_who_signed_it(void **state)
+{
+    (void)state;
+    struct tt_tls_pipe_config config = anybody;
+    struct tt_buf pem;
+    tt_buf_init(&pem, 1 << 16);
+    SSL *known = server_new(&pem);
+    config.ca_pem = tt_buf_view(&pem);
+    config.server_name = "hook.live.svc";
+    assert_int_equal(talk(known, &config), TT_OK);
+    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS); /* the same name, another key */
+    tt_buf_reset(&pem);
+    SSL *other = server_new(&pem);
+    config.ca_pem = tt_buf_view(&pem);
+    config.server_name = "hook.dead.svc";
+    assert_int_equal(talk(other, &config), TT_ETLS);
+    config.ca_pem = TT_STR("no certificate at all");
+    config.server_name = "hook.live.svc";
+    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS);
+    config.ca_pem = TT_STR("");
+    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS);
+    tt_buf_fini(&pem);
+}
+
+static void a_server_in_the_clear_is_no_answer(void **state)
+{
+    (void)state;
+    struct tt_tls_pipe *tls = NULL;
+    struct tt_buf sent;
+    struct tt_buf answer;
+    tt_buf_init(&sent, 1 << 16);
+    tt_buf_init(&answer, 1 << 16);
+    assert_int_equal(tt_tls_pipe_new(&anybody, &tls, NULL), TT_OK);
+    assert_int_equal(tt_tls_pipe_step(tls, TT_STR_NONE, &sent, &answer, NULL), TT_OK);
+    assert_true(sent.len > 0);
+    assert_int_equal(tt_tls_pipe_step(tls, TT_STR(ANSWER), &sent, &answer, NULL), TT_ETLS);
+    assert_int_equal(answer.len, 0);
+    tt_tls_pipe_free(tls);
+    tt_buf_fini(&sent);
+    tt_buf_fini(&answer);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_server_is_asked_whoever_signed_it),
+        cmocka_unit_test(a_server_that_must_be_known_shows_its_name_and_who_signed_it),
+        cmocka_unit_test(a_server_in_the_clear_is_no_answer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

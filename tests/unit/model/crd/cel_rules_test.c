@@ -1,0 +1,194 @@
+/* Rules in CEL of users' kinds: what they say of values and changes, and which are refused. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "model/crd/cel_rules.h"
+#include "model/crd/structural.h"
+
+enum { WORK = 100000, MEMORY = 16 << 20 };
+
+static int setup(void **state)
+{
+    *state = tt_arena_new(64 << 10, MEMORY);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    tt_arena_free(*state);
+    return 0;
+}
+
+static yyjson_mut_val *parse(struct tt_arena *arena, const char *text)
+{
+    yyjson_mut_doc *doc = NULL;
+    if (text != NULL && tt_json_parse(arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc,
+                                      NULL) != TT_OK) {
+        fail_msg("%s", text);
+    }
+    return text != NULL ? yyjson_mut_doc_get_root(doc) : NULL;
+}
+
+static void assert_cause(const struct tt_issues *causes, const char *wanted, const char *about)
+{
+    char found[1024] = "";
+    if (causes->count > 0) {
+        (void)snprintf(found, sizeof found, "%.*s: %.*s", TT_STR_ARG(causes->items[0].field),
+                       TT_STR_ARG(causes->items[0].message));
+    }
+    if (wanted[0] == '\0' ? found[0] != '\0' : strstr(found, wanted) == NULL) {
+        fail_msg("%s: \"%s\" instead of \"%s\"", about, found, wanted);
+    }
+}
+
+/* The rules of .spec, whose fields are a number, a list with keys, one without, and a map. */
+#define SPEC(rules)                                                                                \
+    "{\"type\":\"object\",\"properties\":{\"spec\":{\"type\":\"object\","                          \
+    "\"x-kubernetes-validations\":[" rules "],\"properties\":{\"n\":{\"type\":\"integer\","        \
+    "\"x-kubernetes-validations\":[{\"rule\":\"self >= oldSelf\"}]},\"max-n\":{\"type\":"          \
+    "\"integer\"},\"hosts\":{\"type\":\"array\",\"x-kubernetes-list-type\":\"map\","               \
+    "\"x-kubernetes-list-map-keys\":[\"name\"],\"items\":{\"type\":\"object\",\"properties\":{"    \
+    "\"name\":{\"type\":\"string\"},\"port\":{\"type\":\"integer\","                               \
+    "\"x-kubernetes-validations\":[{\"rule\":\"self == oldSelf\",\"message\":\"it stays\"}]}}}},"  \
+    "\"tags\":{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\","                 \
+    "\"x-kubernetes-validations\":[{\"rule\":\"size(self) < 3\"}]}}}}}}"
+
+static void rules_hold_for_values_and_changes(void **state)
+{
+    static const struct {
+        const char *rules, *old, *now, *cause; /* of spec; cause "": it is fine */
+    } cases[] = {
+        {"{\"rule\":\"self.n <= self.max__dash__n\"}", NULL, "{\"n\":1,\"max-n\":2}", ""},
+        {"{\"rule\":\"self.n <= self.max__dash__n\"}", NULL, "{\"n\":3,\"max-n\":2}",
+         "spec: Invalid value: \"object\": failed rule: self.n <= self.max__dash__n"},
+        {"{\"rule\":\"self.n < 3\",\"message\":\"too many\",\"fieldPath\":\".n\",\"reason\":"
+         "\"FieldValueForbidden\"}",
+         NULL, "{\"n\":3}", "spec.n: Forbidden: too many"},
+        {"{\"rule\":\"self.n < 3\",\"message\":\"no\\n\",\"fieldPath\":\".tags['a.b']\"}", NULL,
+         "{\"n\":3}", "spec.tags[a.b]: Invalid value: \"object\": no"},
+        {"{\"rule\":\"self.n < 3\",\"message\":\"no\",\"messageExpression\":\"'not ' + "
+         "string(self.n)\"}",
+         NULL, "{\"n\":3}", "spec: Invalid value: \"object\": not 3"},
+        {"{\"rule\":\"self.n < 3\"}", NULL, "{}", "no such key: n evaluating rule: self.n < 3"},
+        {"", "{\"n\":3}", "{\"n\":2}", "spec.n: Invalid value: \"integer\": failed rule: self >= "},
+        {"", "{\"n\":3}", "{\"n\":4}", ""},
+        {"", NULL, "{\"n\":2}", ""},
+        {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":5}", ""}, /* it was so before */
+        {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":6}", "failed rule"},
+        {"{\"rule\":\"oldSelf.hasValue() || self.n == 1\",\"optionalOldSelf\":true}", NULL,
+         "{\"n\":2}", "failed rule"},
+        {"{\"rule\":\"oldSelf.optMap(o, o.n < 9).orValue(false)\",\"optionalOldSelf\":true}",
+         "{\"n\":1}", "{\"n\":2}", ""},
+        {"", "{\"hosts\":[{\"name\":\"a\",\"port\":1},{\"name\":\"b\",\"port\":2}]}",
+         "{\"hosts\":[{\"name\":\"b\",\"port\":2},{\"name\":\"c\",\"port\":3},{\"name\":\"a\","
+         "\"port\":4}]}",
+         "spec.hosts[2].port: Invalid value: \"integer\": it stays"},
+        {"", NULL, "{\"tags\":{\"a\":\"12\",\"b\":\"123\"}}", "spec.tags[b]: Invalid value: "},
+        {"{\"rule\":\"duration(self.n) == 1\"}", NULL, "{\"n\":3}", ""}, /* a Warning told of it */
+    };
+    struct tt_arena *arena = *state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char json[4096], old[512], now[512];
+        struct schema_rules rules;
+        struct tt_issues causes;
+        uint64_t work = WORK;
+        (void)snprintf(json, sizeof json, SPEC("%s"), cases[i].rules);
+        (void)snprintf(now, sizeof now, "{\"spec\":%s}", cases[i].now);
+        (void)snprintf(old, sizeof old, "{\"spec\":%s}", cases[i].old ? cases[i].old : "null");
+        yyjson_mut_val *schema = parse(arena, json);
+        tt_issues_init(&causes, arena);
+        assert_true(schema_rules_read(arena, schema, &rules));
+        schema_rules_judge(&causes, &rules, schema, parse(arena, now),
+                           cases[i].old != NULL ? parse(arena, old) : NULL, &work);
+        assert_cause(&causes, cases[i].cause, now);
+    }
+}
+
+/* Each alone would be fine. */
+static void all_rules_share_one_budget(void **state)
+{
+    struct tt_arena *arena = *state;
+    struct schema_rules rules;
+    struct tt_issues causes;
+    uint64_t work = 3000;
+    yyjson_mut_val *schema =
+        parse(arena,
+              "{\"type\":\"array\",\"items\":{\"type\":\"string\",\"x-kubernetes-validations\":[{"
+              "\"rule\":\"[1,2,3,4,5,6,7,8,9].all(a, [1,2,3,4,5,6,7,8,9].all(b, a + b > 0))\"}]}}");
+    assert_true(schema_rules_read(arena, schema, &rules));
+    tt_issues_init(&causes, arena);
+    schema_rules_judge(&causes, &rules, schema, parse(arena, "[\"a\"]"), NULL, &work);
+    assert_int_equal(causes.count, 0);
+    schema_rules_judge(&causes, &rules, schema,
+                       parse(arena, "[\"a\",\"b\",\"c\",\"d\",\"e\",\"f\",\"g\",\"h\"]"), NULL,
+                       &work);
+    assert_int_equal(causes.count, 1); /* the first that finds no steps left ends it */
+    assert_cause(&causes, "running out of cost budget", "budget");
+}
+
+static void rules_that_cannot_be_meant_are_refused(void **state)
+{
+    static const struct {
+        const char *rules, *cause; /* of spec; cause "": it is taken */
+    } cases[] = {
+        {"{\"rule\":\"self.n == 1 && has(self.hosts)\"}", ""},
+        {"{\"rule\":\"duration(self.n) == 1\"}", ""},
+        {"{\"rule\":\"self.n = 1\"}", "spec].x-kubernetes-validations[0].rule: Invalid value: "
+                                      "\"self.n = 1\": compilation failed: ERROR: <input>:1:"},
+        {"{\"rule\":\"self.m == 1\"}", "compilation failed: ERROR: undefined field 'm'"},
+        {"{\"rule\":\"self.n.x == 1\"}", "undefined field 'x'"},
+        {"{\"rule\":\"size(self.n)\"}", "must evaluate to a bool"},
+        {"{\"rule\":\"self.n == 1\",\"messageExpression\":\"size(self.n)\"}",
+         "messageExpression: Invalid value: \"size(self.n)\": must evaluate to a string"},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".m\"}", "fieldPath must be a valid path"},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".n\"}", ""},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".tags['a.b']\"}", ""},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\"['max-n']\"}", ""},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\"['m']\"}", "must be a valid path"},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".tags['a.b'\"}", "must be a valid path"},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".tags['a.b']x\"}", "must be a valid path"},
+        {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".n.\"}", "must be a valid path"},
+        {"{\"rule\":\"self.n ==\\n1\",\"message\":\"it is 1\\n\"}", ""}, /* as YAML's | has it */
+        {"{\"rule\":\"self.n == 1\",\"message\":\"it\\nis 1\"}", "must not contain line breaks"},
+        {"{\"rule\":\"self.n == 1\",\"optionalOldSelf\":true}", "oldSelf is not used"},
+        {"{\"rule\":\"self.n ==\\n1\"}", "message must be specified"},
+    };
+    struct tt_arena *arena = *state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char json[4096];
+        struct tt_issues causes;
+        (void)snprintf(json, sizeof json, SPEC("%s"), cases[i].rules);
+        tt_issues_init(&causes, arena);
+        schema_check(&causes, parse(arena, json), NULL);
+        assert_cause(&causes, cases[i].cause, cases[i].rules);
+    }
+}
+
+static void the_old_item_of_a_plain_list_is_not_known(void **state)
+{
+    struct tt_arena *arena = *state;
+    struct tt_issues causes;
+    tt_issues_init(&causes, arena);
+    schema_check(&causes,
+                 parse(arena, "{\"type\":\"object\",\"properties\":{\"a\":{\"type\":\"array\","
+                              "\"items\":{\"type\":\"string\",\"x-kubernetes-validations\":[{"
+                              "\"rule\":\"self == oldSelf\"}]}}}}"),
+                 NULL);
+    assert_cause(&causes, "oldSelf cannot be used on the uncorrelatable portion", "list");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(rules_hold_for_values_and_changes, setup, teardown),
+        cmocka_unit_test_setup_teardown(all_rules_share_one_budget, setup, teardown),
+        cmocka_unit_test_setup_teardown(rules_that_cannot_be_meant_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_old_item_of_a_plain_list_is_not_known, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,353 @@
+/* Kinds that users define: what is refused, and how objects of them are defaulted, pruned, checked
+ * and shown. */
+#include "tests/unit/model/fixture.h"
+
+#include <stdio.h>
+
+#include "model/crd/crd.h"
+#include "model/object/object.h"
+#include "model/render/discovery.h"
+#include "model/render/openapi.h"
+#include "model/render/table.h"
+
+/* version: more members of the only version. */
+#define DEFINITION(name, names, schema, version)                                                   \
+    "{\"kind\":\"CustomResourceDefinition\",\"apiVersion\":\"apiextensions.k8s.io/v1\","           \
+    "\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"group\":\"example.com\",\"scope\":"          \
+    "\"Namespaced\",\"names\":{" names "},\"versions\":[{\"name\":\"v1\",\"served\":true,"         \
+    "\"storage\":true,\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\",\"properties\":{"       \
+    "\"spec\":" schema "}}}" version "}]}}"
+#define CRONTABS "\"plural\":\"crontabs\",\"kind\":\"CronTab\",\"shortNames\":[\"ct\"]"
+
+#define CRONTAB(schema, version) DEFINITION("crontabs.example.com", CRONTABS, schema, version)
+
+static const char spec_schema[] = CRONTAB(
+    "{\"type\":\"object\",\"required\":[\"cron\"],\"properties\":{"
+    "\"cron\":{\"type\":\"string\",\"pattern\":\"^(\\\\d+|\\\\*)( (\\\\d+|\\\\*)){4}$\"},"
+    "\"replicas\":{\"type\":\"integer\",\"minimum\":1,\"maximum\":10,\"default\":3},"
+    "\"mode\":{\"type\":\"string\",\"enum\":[\"fast\",\"slow\"],\"default\":\"fast\"},"
+    "\"port\":{\"x-kubernetes-int-or-string\":true},"
+    "\"free\":{\"type\":\"object\",\"x-kubernetes-preserve-unknown-fields\":true},"
+    "\"labels\":{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\"}},"
+    "\"maybe\":{\"type\":\"string\",\"nullable\":true},"
+    "\"hosts\":{\"type\":\"array\",\"x-kubernetes-list-type\":\"map\","
+    "\"x-kubernetes-list-map-keys\":[\"name\"],\"maxItems\":3,\"items\":{"
+    "\"type\":\"object\","
+    "\"required\":[\"name\"],\"properties\":{\"name\":{\"type\":\"string\"},\"weight\":{"
+    "\"type\":\"integer\",\"default\":1}}}}}}",
+    ",\"subresources\":{\"status\":{},\"scale\":{\"specReplicasPath\":\".spec.replicas\","
+    "\"statusReplicasPath\":\".status.replicas\"}},\"additionalPrinterColumns\":[{\"name\":"
+    "\"Cron\",\"type\":\"string\",\"jsonPath\":\".spec.cron\"},{\"name\":\"Ready\",\"type\":"
+    "\"string\",\"jsonPath\":\".status.conditions[?(@.type==\\\"Ready\\\")].status\"}]");
+
+static void define(struct fixture *f, const char *json, uint64_t revision)
+{
+    const struct tt_definition definition = {TT_STR("crontabs.example.com"), tt_str_c(json),
+                                             revision};
+    tt_registry_define(f->registry, &definition, 1, revision);
+    tt_kinds_unref(f->kinds);
+    f->kinds = tt_registry_get(f->registry);
+}
+
+static const struct tt_kind *crontab(struct fixture *f)
+{
+    const char *problem = "?";
+    assert_true(tt_kinds_defined(f->kinds, TT_STR("crontabs.example.com"), &problem));
+    assert_string_equal(problem, "");
+    const struct tt_kind *kind =
+        tt_kinds_kind(f->kinds, TT_STR("example.com/v1"), TT_STR("CronTab"));
+    assert_non_null(kind);
+    return kind;
+}
+
+static int create(struct fixture *f, const struct tt_kind *kind, const char *json,
+                  struct tt_object *ret)
+{
+    const struct tt_object_create params = {.ns = kind->namespaced ? TT_STR("default") : TT_STR(""),
+                                            .now_ms = 1700000000000u,
+                                            .uid = "2ed8f97a-77f8-4c2f-9a72-c4ee5bcf6b2c",
+                                            .name_suffix = "bcdfg"};
+    tt_err_init(&f->err);
+    tt_issues_init(&f->issues, f->arena);
+    int r = tt_object_decode(kind, tt_str_c(json), TT_FIELDS_WARN, &f->issues, ret, &f->err);
+    if (r == TT_OK) {
+        r = tt_object_prepare_create(ret, &params, &f->err);
+    }
+    tt_issues_init(&f->issues, f->arena);
+    return r == TT_OK ? tt_object_validate(ret, &f->issues, &f->err) : r;
+}
+
+#define OBJECT(spec) "{\"metadata\":{\"name\":\"x\"},\"spec\":{" spec "}}"
+
+static void objects_get_defaults_and_lose_what_no_schema_has(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_object object;
+    define(f, spec_schema, 7);
+    int r = create(f, crontab(f),
+                   OBJECT("\"cron\":\"* * * * *\",\"odd\":1,\"free\":{\"any\":[1]},\"maybe\":null,"
+                          "\"mode\":null,\"hosts\":[{\"name\":\"a\",\"odd\":2}]"),
+                   &object);
+    if (r != TT_OK) {
+        fail_msg("%s", tt_err_cause(&f->err));
+    }
+    tt_buf_reset(&f->buf);
+    tt_json_mut_write(&f->buf, tt_json_mut_get(object.root, "spec"));
+    tt_buf_char(&f->buf, '\0');
+    assert_string_equal(f->buf.ptr,
+                        "{\"cron\":\"* * * * *\",\"free\":{\"any\":[1]},\"maybe\":null,\"hosts\":[{"
+                        "\"name\":\"a\",\"weight\":1}],\"replicas\":3,\"mode\":\"fast\"}");
+}
+
+static void values_are_refused_with_their_path(void **state)
+{
+    static const struct {
+        const char *spec, *field, *message;
+    } cases[] = {
+        {"\"replicas\":2", "spec.cron", "Required value"},
+        {"\"cron\":\"* * * * *\",\"replicas\":\"2\"", "spec.replicas", "must be of type integer"},
+        {"\"cron\":\"x\"", "spec.cron", "should match"},
+        {"\"cron\":\"* * * * *\",\"replicas\":11", "spec.replicas",
+         "should be less than or equal to 10"},
+        {"\"cron\":\"* * * * *\",\"mode\":\"x\"", "spec.mode", "supported values: \"fast\""},
+        {"\"cron\":\"* * * * *\",\"port\":true", "spec.port", "integer or string"},
+        {"\"cron\":\"* * * * *\",\"labels\":{\"a\":1}", "spec.labels[a]", "string"},
+        {"\"cron\":\"* * * * *\",\"hosts\":[{\"name\":\"a\"},{\"name\":\"a\"}]", "spec.hosts[1]",
+         "Duplicate value"},
+        {"\"cron\":\"* * * * *\",\"hosts\":[{\"weight\":1}]", "spec.hosts[0].name",
+         "Required value"},
+    };
+    struct fixture *f = *state;
+    struct tt_object object;
+    define(f, spec_schema, 7);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char *json = tt_arena_printf(f->arena, OBJECT("%s"), cases[i].spec);
+        assert_int_equal(create(f, crontab(f), json, &object), TT_EINVALID);
+        struct tt_str field = f->issues.items[0].field, message = f->issues.items[0].message;
+        if (!tt_str_eq_c(field, cases[i].field) ||
+            tt_str_find_str(message, tt_str_c(cases[i].message)) < 0) {
+            fail_msg("%s: %.*s: %.*s", cases[i].spec, TT_STR_ARG(field), TT_STR_ARG(message));
+        }
+    }
+}
+
+static void definitions_that_cannot_be_served_are_refused(void **state)
+{
+    static const struct {
+        const char *json, *field;
+    } cases[] = {
+        {DEFINITION("other.example.com", CRONTABS, "{\"type\":\"string\"}", ""), "metadata.name"},
+        {CRONTAB("{}", ""), "spec.versions[0].schema.openAPIV3Schema.properties[spec].type"},
+        {CRONTAB("{\"type\":\"string\",\"pattern\":\"(\"}", ""),
+         "spec.versions[0].schema.openAPIV3Schema.properties[spec].pattern"},
+        {CRONTAB("{\"type\":\"array\"}", ""),
+         "spec.versions[0].schema.openAPIV3Schema.properties[spec].items"},
+        {CRONTAB("{\"type\":\"integer\",\"default\":\"x\"}", ""),
+         "spec.versions[0].schema.openAPIV3Schema.properties[spec].default"},
+        {CRONTAB("{\"type\":\"object\",\"$ref\":\"#/x\"}", ""),
+         "spec.versions[0].schema.openAPIV3Schema.properties[spec].$ref"},
+        {CRONTAB("{\"type\":\"string\"}",
+                 ",\"additionalPrinterColumns\":[{\"name\":\"a\",\"type\":\"string\",\"jsonPath\":"
+                 "\"spec\"}]"),
+         "spec.versions[0].additionalPrinterColumns[0].jsonPath"},
+    };
+    struct fixture *f = *state;
+    struct tt_object object;
+    const struct tt_kind *kind = tt_kinds_kind(f->kinds, TT_STR("apiextensions.k8s.io/v1"),
+                                               TT_STR("CustomResourceDefinition"));
+    assert_non_null(kind);
+    struct tt_object good;
+    int r = create(f, kind, spec_schema, &good);
+    if (r != TT_OK) {
+        fail_msg("%s", tt_err_cause(&f->err));
+    }
+    assert_true(tt_str_eq_c(tt_json_mut_get_str(good.root, "spec.names.listKind"), "CronTabList"));
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_int_equal(create(f, kind, cases[i].json, &object), TT_EINVALID);
+        struct tt_str field = f->issues.items[0].field;
+        if (!tt_str_eq_c(field, cases[i].field)) {
+            fail_msg("%s instead of %.*s", cases[i].field, TT_STR_ARG(field));
+        }
+    }
+}
+
+/* Each alone is harmless; together they would take minutes. */
+static void no_schema_holds_up_a_check(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_object object;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    define(f,
+           CRONTAB("{\"type\":\"array\",\"items\":{\"type\":\"string\",\"pattern\":"
+                   "\"^(a?){500}(a+)+b$\"}}",
+                   ""),
+           8);
+    tt_buf_c(&json, "{\"metadata\":{\"name\":\"x\"},\"spec\":[");
+    for (int i = 0; i < 10000; i++) {
+        tt_buf_c(&json,
+                 i > 0 ? ",\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\"" : "\"aaaaaaaaaaaaaaaa\"");
+    }
+    tt_buf_c(&json, "]}");
+    tt_buf_char(&json, '\0');
+    assert_int_equal(create(f, crontab(f), json.ptr, &object), TT_EINVALID);
+    struct tt_str message = f->issues.items[f->issues.count - 1].message;
+    assert_true(f->issues.dropped > 0 ||
+                tt_str_find_str(message, TT_STR("more steps than one object may")) >= 0);
+}
+
+static void a_name_belongs_to_the_older_definition(void **state)
+{
+    struct fixture *f = *state;
+    const char *problem = "";
+    const struct tt_definition all[] = {
+        {TT_STR("crontabs.example.com"), tt_str_c(spec_schema), 1},
+        {TT_STR("others.example.com"),
+         TT_STR(DEFINITION("others.example.com", "\"plural\":\"others\",\"kind\":\"CronTab\"",
+                           "{\"type\":\"string\"}", "")),
+         2},
+    };
+    tt_registry_define(f->registry, all, 2, 2);
+    struct tt_kinds *kinds = tt_registry_get(f->registry);
+    assert_true(tt_kinds_defined(kinds, TT_STR("others.example.com"), &problem));
+    assert_non_null(strstr(problem, "crontabs.example.com"));
+    assert_null(tt_kinds_resource(kinds, TT_STR("example.com"), TT_STR("v1"), TT_STR("others")));
+    tt_registry_define(f->registry, &all[1], 1, 3); /* the older one is gone */
+    struct tt_kinds *next = tt_registry_get(f->registry);
+    assert_non_null(tt_kinds_resource(next, TT_STR("example.com"), TT_STR("v1"), TT_STR("others")));
+    assert_null(tt_kinds_resource(next, TT_STR("example.com"), TT_STR("v1"), TT_STR("crontabs")));
+    assert_int_equal(tt_registry_revision(f->registry), 3);
+    tt_kinds_unref(next);
+    tt_kinds_unref(kinds);
+}
+
+static void tables_and_documents_show_what_was_defined(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_str cells[3];
+    yyjson_doc *doc = NULL;
+    define(f, spec_schema, 7);
+    assert_int_equal(tt_json_read(f->arena,
+                                  TT_STR("{\"metadata\":{\"name\":\"x\"},\"spec\":{\"cron\":\"c\"},"
+                                         "\"status\":{\"conditions\":[{\"type\":\"A\",\"status\":"
+                                         "\"no\"},{\"type\":\"Ready\",\"status\":\"True\"}]}}"),
+                                  &doc, NULL),
+                     TT_OK);
+    assert_int_equal(tt_table_cells(f->arena, crontab(f), yyjson_doc_get_root(doc), 0, cells, NULL),
+                     TT_OK);
+    assert_true(tt_str_eq_c(cells[0], "x") && tt_str_eq_c(cells[1], "c"));
+    assert_true(tt_str_eq_c(cells[2], "True"));
+    tt_buf_reset(&f->buf);
+    assert_true(tt_openapi_document(&f->buf, f->kinds, TT_STR("apis/example.com/v1")));
+    struct tt_str text = tt_buf_view(&f->buf);
+    assert_true(tt_str_find_str(text, TT_STR("\"com.example.v1.CronTab\":")) >= 0);
+    assert_true(tt_str_find_str(text, TT_STR("\"maximum\":10")) >= 0);
+    assert_int_equal(tt_json_read(f->arena, text, &doc, NULL), TT_OK);
+    char before[TT_OPENAPI_HASH_SIZE], after[TT_OPENAPI_HASH_SIZE];
+    assert_true(tt_openapi_hash(f->kinds, TT_STR("apis/example.com/v1"), before));
+    define(f, CRONTAB("{\"type\":\"string\"}", ""), 8);
+    assert_true(tt_openapi_hash(f->kinds, TT_STR("apis/example.com/v1"), after));
+    assert_string_not_equal(before, after);
+}
+
+static void an_object_is_shown_as_the_version_that_is_asked_for(void **state)
+{
+    struct fixture *f = *state;
+    define(f, spec_schema, 7);
+    static const char stored[] =
+        "{\"kind\":\"CronTab\",\"apiVersion\":\"example.com/v1beta1\",\"metadata\":{\"name\":"
+        "\"x\"}}";
+    uint32_t splice = (uint32_t)(strstr(stored, "\"name\"") - stored);
+    struct tt_str text = tt_object_text(crontab(f), f->arena, tt_str_c(stored), 8, &splice);
+    assert_true(tt_str_eq_c(text, "{\"kind\":\"CronTab\",\"apiVersion\":\"example.com/v1\","
+                                  "\"metadata\":{\"name\":\"x\"}}"));
+    assert_true(tt_str_starts(tt_str_skip(text, splice), TT_STR("\"name\"")));
+}
+
+static void what_was_stored_before_shows_new_defaults(void **state)
+{
+    struct fixture *f = *state;
+    define(f, spec_schema, 7);
+    static const char stored[] =
+        "{\"kind\":\"CronTab\",\"apiVersion\":\"example.com/v1\",\"metadata\":{\"name\":\"x\"},"
+        "\"spec\":{\"cron\":\"* * * * *\",\"mode\":\"slow\"}}";
+    uint32_t splice = (uint32_t)(strstr(stored, "\"name\"") - stored);
+    struct tt_str text = tt_object_text(crontab(f), f->arena, tt_str_c(stored), 6, &splice);
+    assert_true(tt_str_ends(text, TT_STR("\"mode\":\"slow\",\"replicas\":3}}")));
+    assert_true(tt_str_starts(tt_str_skip(text, splice), TT_STR("\"name\"")));
+    text = tt_object_text(crontab(f), f->arena, tt_str_c(stored), 8, &splice);
+    assert_ptr_equal(text.ptr, stored); /* the definition was there: it says all */
+}
+
+static void what_other_versions_are_stays_here(void **state)
+{
+    struct fixture *f = *state;
+    define(f, spec_schema, 7);
+    static const char stored[] =
+        "{\"kind\":\"CronTab\",\"apiVersion\":\"example.com/v1beta1\",\"metadata\":{\"name\":"
+        "\"x\"},\"plan\":\"* * slow\",\"tutti.dev/versions\":{\"example.com/v1\":{\"metadata\":{},"
+        "\"spec\":{\"cron\":\"* *\",\"mode\":\"slow\"}}}}";
+    static const struct {
+        uint64_t revision; /* the definition's is 7 */
+        const char *text;
+    } cases[] = {
+        {6, "{\"kind\":\"CronTab\",\"apiVersion\":\"example.com/v1\",\"metadata\":{\"name\":\"x\"},"
+            "\"spec\":{\"cron\":\"* *\",\"mode\":\"slow\",\"replicas\":3}}"},
+        {8, "{\"kind\":\"CronTab\",\"apiVersion\":\"example.com/v1\",\"metadata\":{\"name\":\"x\"},"
+            "\"spec\":{\"cron\":\"* *\",\"mode\":\"slow\"}}"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint32_t splice = (uint32_t)(strstr(stored, "\"name\"") - stored);
+        struct tt_str text =
+            tt_object_text(crontab(f), f->arena, tt_str_c(stored), cases[i].revision, &splice);
+        assert_string_equal(text.ptr, cases[i].text);
+        assert_true(tt_str_starts(tt_str_skip(text, splice), TT_STR("\"name\"")));
+    }
+}
+
+/* Whoever writes a status leaves the spec alone: what that lacks, the definition fills in. */
+static void a_status_counts_on_defaults_that_came_later(void **state)
+{
+    static const char definition[] =
+        CRONTAB("{\"type\":\"object\",\"minProperties\":2,\"properties\":{\"cron\":{\"type\":"
+                "\"string\"},\"replicas\":{\"type\":\"integer\",\"default\":3}}},\"status\":{"
+                "\"type\":\"object\",\"properties\":{\"ready\":{\"type\":\"integer\"}}}",
+                ",\"subresources\":{\"status\":{}}");
+    static const char stored[] =
+        "{\"kind\":\"CronTab\",\"apiVersion\":\"example.com/v1\",\"metadata\":{\"name\":\"x\","
+        "\"namespace\":\"default\"},\"spec\":{\"cron\":\"*\"}}";
+    struct fixture *f = *state;
+    struct tt_object old, object;
+    define(f, definition, 7);
+    assert_int_equal(tt_object_stored(crontab(f), f->arena, TT_STR(stored), 0, &old, NULL), TT_OK);
+    assert_int_equal(tt_object_without_spec(&old, 6, &object, NULL), TT_OK);
+    assert_null(tt_json_mut_get(object.root, "spec"));
+    assert_int_equal(tt_object_patch(&object, TT_PATCH_MERGE_JSON,
+                                     TT_STR("{\"spec\":{\"cron\":\"?\"},\"status\":{\"ready\":1}}"),
+                                     TT_FIELDS_STRICT, &f->issues, NULL),
+                     TT_OK);
+    assert_int_equal(tt_object_prepare_update(&object, &old, TT_PART_STATUS, NULL), TT_OK);
+    if (tt_object_validate_update(&object, &old, TT_PART_STATUS, &f->issues, &f->err) != TT_OK) {
+        fail_msg("%s", tt_err_cause(&f->err));
+    }
+    assert_true(tt_str_eq_c(tt_json_mut_get_str(object.root, "spec.cron"), "*"));
+    assert_int_equal(tt_json_mut_get_i64(object.root, "status.ready", 0), 1);
+}
+
+int main(void)
+{
+#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        T(objects_get_defaults_and_lose_what_no_schema_has),
+        T(values_are_refused_with_their_path),
+        T(definitions_that_cannot_be_served_are_refused),
+        T(no_schema_holds_up_a_check),
+        T(a_name_belongs_to_the_older_definition),
+        T(tables_and_documents_show_what_was_defined),
+        T(an_object_is_shown_as_the_version_that_is_asked_for),
+        T(what_was_stored_before_shows_new_defaults),
+        T(what_other_versions_are_stays_here),
+        T(a_status_counts_on_defaults_that_came_later),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

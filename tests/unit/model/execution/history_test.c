@@ -1,0 +1,188 @@
+/* What a row of the history leaves out is told all the same. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "model/execution/journal.h"
+
+/* Of an execution that started with [7]. */
+static const char execution[] =
+    "{\"metadata\":{\"name\":\"e\",\"uid\":\"u\"},\"spec\":{\"stateMachine\":\"m\",\"input\":[7]}}";
+
+struct bench {
+    struct tt_arena *arena;
+    struct tt_object object;
+    struct tt_journal journal;
+    struct tt_buf told;
+};
+
+static int setup(void **state)
+{
+    struct bench *b = TT_NEW(struct bench);
+    b->arena = b->object.arena = tt_arena_new(1 << 16, 1 << 24);
+    assert_int_equal(tt_json_parse(b->arena, tt_str_c(execution), TT_JSON_DUPLICATES_REFUSE, NULL,
+                                   &b->object.doc, NULL),
+                     TT_OK);
+    b->object.root = yyjson_mut_doc_get_root(b->object.doc);
+    tt_journal_open(&b->journal, &b->object, 5000);
+    tt_buf_init(&b->told, 1 << 20);
+    *state = b;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct bench *b = *state;
+    tt_journal_close(&b->journal);
+    tt_buf_fini(&b->told);
+    tt_arena_free(b->arena);
+    tt_free(b);
+    return 0;
+}
+
+static yyjson_mut_val *value(struct bench *b, const char *json)
+{
+    yyjson_mut_doc *doc;
+    assert_int_equal(
+        tt_json_parse(b->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+        TT_OK);
+    return yyjson_mut_doc_get_root(doc);
+}
+
+static int tell(struct bench *b, struct tt_str row)
+{
+    yyjson_doc *doc;
+    assert_int_equal(tt_json_read(b->arena, tt_str_c(execution), &doc, NULL), TT_OK);
+    return tt_journal_tell(&b->told, row, yyjson_doc_get_root(doc), NULL, b->arena, NULL);
+}
+
+static void assert_told(const struct bench *b, const char *wanted)
+{
+    if (!tt_str_eq_c(tt_buf_view(&b->told), wanted)) {
+        fail_msg("%.*s, not %s", TT_STR_ARG(tt_buf_view(&b->told)), wanted);
+    }
+}
+
+static void the_first_input_is_that_of_the_object(void **state)
+{
+    struct bench *b = *state;
+    struct tt_asl_event events[] = {
+        {.type = "ExecutionStarted",
+         .details_key = "executionStartedEventDetails",
+         .id = 1,
+         .details = value(b, "{\"input\":[7],\"roleArn\":\"r\"}")},
+        {.type = "PassStateEntered",
+         .details_key = "stateEnteredEventDetails",
+         .id = 2,
+         .details = value(b, "{\"name\":\"A\",\"input\":[7]}")},
+        {.type = "PassStateExited",
+         .details_key = "stateExitedEventDetails",
+         .id = 3,
+         .previous = 2,
+         .details = value(b, "{\"name\":\"A\",\"output\":[8]}")},
+        {.type = "ParallelStateStarted", .id = 4, .previous = 3},
+    };
+    const struct tt_asl_outcome now = {.events = events, .event_count = 4};
+    assert_true(tt_journal_step(&b->journal, &now));
+    struct tt_str row = tt_buf_view(tt_journal_row(&b->journal));
+    assert_true(tt_str_find_str(row, TT_STR("[7]")) < 0); /* once for all */
+    assert_int_equal(tell(b, row), TT_OK);
+    assert_told(b,
+                "{\"id\":1,\"previous\":0,\"timeMs\":5000,\"type\":\"ExecutionStarted\",\"key\":"
+                "\"executionStartedEventDetails\",\"details\":{\"roleArn\":\"r\",\"input\":[7]}},"
+                "{\"id\":2,\"previous\":0,\"timeMs\":5000,\"type\":\"PassStateEntered\",\"key\":"
+                "\"stateEnteredEventDetails\",\"details\":{\"name\":\"A\",\"input\":[7]}},"
+                "{\"id\":3,\"previous\":2,\"timeMs\":5000,\"type\":\"PassStateExited\",\"key\":"
+                "\"stateExitedEventDetails\",\"details\":{\"name\":\"A\",\"output\":[8]}},"
+                "{\"id\":4,\"previous\":3,\"timeMs\":5000,\"type\":\"ParallelStateStarted\"}");
+}
+
+/* As they were written before ADR 0135. */
+static void rows_of_old_speak_for_themselves(void **state)
+{
+    struct bench *b = *state;
+    static const char old[] =
+        "{\"id\":2,\"previous\":1,\"timeMs\":4000,\"type\":\"WaitStateEntered\","
+        "\"key\":\"stateEnteredEventDetails\",\"details\":{\"name\":\"W\","
+        "\"input\":{\"a\":1}}}";
+    char row[300];
+    (void)snprintf(row, sizeof row, "{\"events\":[%s]}", old);
+    assert_int_equal(tell(b, tt_str_c(row)), TT_OK);
+    assert_told(b, old);
+    assert_int_equal(tell(b, TT_STR("{\"event\":[]}")), TT_ECORRUPT);
+}
+
+/* The ids on a page of two rows, and where the next one begins. */
+static void assert_page(struct bench *b, struct tt_journal_page page, const char *wanted)
+{
+    static const char *const rows[] = {
+        "{\"timeMs\":1,\"events\":[{\"id\":3,\"type\":\"A\"},{\"id\":4,\"type\":\"A\"}]}",
+        "{\"timeMs\":1,\"events\":[{\"id\":5,\"type\":\"A\"},{\"id\":7,\"type\":\"A\"}]}"};
+    char ids[100] = "";
+    yyjson_doc *doc = NULL;
+    size_t i, count;
+    yyjson_val *event;
+    tt_buf_reset(&b->told);
+    tt_buf_char(&b->told, '[');
+    for (size_t row = 0; row < 2; row++) {
+        struct tt_str text = tt_str_c(rows[page.is_reverse ? 1 - row : row]);
+        assert_int_equal(tt_journal_tell(&b->told, text, NULL, &page, b->arena, NULL), TT_OK);
+    }
+    tt_buf_char(&b->told, ']');
+    assert_int_equal(tt_json_read(b->arena, tt_buf_view(&b->told), &doc, NULL), TT_OK);
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, count, event)
+    {
+        size_t size = strlen(ids);
+        (void)snprintf(ids + size, sizeof ids - size, "%d ", (int)tt_json_get_i64(event, "id", 0));
+    }
+    size_t size = strlen(ids);
+    (void)snprintf(ids + size, sizeof ids - size, "then %d", (int)page.next);
+    assert_string_equal(ids, wanted);
+}
+
+static void a_history_is_read_page_by_page(void **state)
+{
+    struct bench *b = *state;
+    struct tt_journal_page page = {.count_max = 3, .size_max = SIZE_MAX};
+    assert_page(b, page, "3 4 5 then 7");
+    page.from = 6; /* it was not kept */
+    assert_page(b, page, "7 then 0");
+    page.is_reverse = true;
+    assert_page(b, page, "5 4 3 then 0");
+    page.from = 0;
+    assert_page(b, page, "7 5 4 then 3");
+    page.size_max = 1; /* one always fits */
+    assert_page(b, page, "7 then 5");
+}
+
+static void what_is_over_is_cold(void **state)
+{
+    struct bench *b = *state;
+    const struct tt_asl_outcome runs = {.status = TT_ASL_RUNNING};
+    const struct tt_asl_outcome fails = {.status = TT_ASL_FAILED, .error = TT_STR("E")};
+    const struct tt_str key = TT_STR("o/workflow.tutti.dev/executions/default/e");
+    assert_true(tt_journal_phase(&b->journal, &runs));
+    tt_json_mut_write(&b->told, b->object.root);
+    assert_false(tt_journal_is_cold(key, tt_buf_view(&b->told)));
+    tt_buf_reset(&b->told);
+    assert_true(tt_journal_phase(&b->journal, &fails));
+    tt_json_mut_write(&b->told, b->object.root);
+    assert_true(tt_journal_is_cold(key, tt_buf_view(&b->told)));
+    assert_false(tt_journal_is_cold(TT_STR("o/batch/jobs/default/e"), tt_buf_view(&b->told)));
+    assert_true(tt_journal_is_cold(TT_STR("t/histories/u.000000000001"), TT_STR("{}")));
+    assert_false(tt_journal_is_cold(TT_STR("t/executions/1.u.state"), TT_STR("{}")));
+}
+
+int main(void)
+{
+    const struct CMUnitTest cases[] = {
+        cmocka_unit_test_setup_teardown(what_is_over_is_cold, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_history_is_read_page_by_page, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_first_input_is_that_of_the_object, setup, teardown),
+        cmocka_unit_test_setup_teardown(rows_of_old_speak_for_themselves, setup, teardown),
+    };
+    return cmocka_run_group_tests(cases, NULL, NULL);
+}

@@ -1,0 +1,122 @@
+/* Which pods are refused and why, and which are not: the cases of tests/golden/kinds/pods.json,
+ * each over a pod that is valid without it. */
+#include "tests/unit/model/fixture.h"
+
+#include "base/file.h"
+#include "model/object/object.h"
+
+static void put_all(yyjson_mut_doc *doc, yyjson_mut_val *into, yyjson_mut_val *from)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_obj_foreach(from, i, n, key, item)
+    {
+        assert_true(tt_json_put(doc, into, tt_json_mut_str_of(key), tt_json_copy(doc, item)));
+    }
+}
+
+static struct tt_str pod_of(struct fixture *f, yyjson_mut_val *golden)
+{
+    yyjson_mut_doc *doc = NULL;
+    assert_int_equal(
+        tt_json_parse(
+            f->arena,
+            TT_STR("{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"p\"},"
+                   "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}"),
+            TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+        TT_OK);
+    yyjson_mut_val *pod = yyjson_mut_doc_get_root(doc);
+    put_all(doc, tt_json_mut_get(pod, "metadata"), tt_json_mut_get(golden, "metadata"));
+    put_all(doc, tt_json_mut_get(pod, "spec"), tt_json_mut_get(golden, "spec"));
+    put_all(doc, yyjson_mut_arr_get_first(tt_json_mut_get(pod, "spec.containers")),
+            tt_json_mut_get(golden, "container"));
+    tt_buf_reset(&f->buf);
+    tt_json_mut_write(&f->buf, pod);
+    return tt_str(tt_arena_strndup(f->arena, f->buf.ptr, f->buf.len), f->buf.len);
+}
+
+/* As a request that creates it goes. */
+static int create(struct fixture *f, struct tt_str json)
+{
+    struct tt_object object;
+    const struct tt_object_create params = {.ns = TT_STR("default"),
+                                            .now_ms = 1767323045,
+                                            .uid = "00000000-0000-4000-8000-000000000001",
+                                            .name_suffix = "abcde"};
+    tt_err_init(&f->err);
+    tt_issues_init(&f->issues, f->arena);
+    assert_int_equal(tt_object_decode(tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("Pod")), json,
+                                      TT_FIELDS_STRICT, &f->issues, &object, &f->err),
+                     TT_OK);
+    assert_int_equal(tt_object_prepare_create(&object, &params, &f->err), TT_OK);
+    return tt_object_validate(&object, &f->issues, &f->err);
+}
+
+static yyjson_mut_val *cases(struct fixture *f, const char *list)
+{
+    struct tt_buf file = {0};
+    yyjson_mut_doc *doc = NULL;
+    assert_int_equal(tt_file_read("tests/golden/kinds/pods.json", 1 << 20, &file, &f->err), TT_OK);
+    assert_int_equal(
+        tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+        TT_OK);
+    tt_buf_fini(&file);
+    return tt_json_mut_get(yyjson_mut_doc_get_root(doc), list);
+}
+
+static bool is_told(const struct tt_issues *issues, struct tt_str field, struct tt_str says)
+{
+    for (size_t i = 0; i < issues->count; i++) {
+        if (tt_str_eq(issues->items[i].field, field) &&
+            tt_str_find_str(issues->items[i].message, says) >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void invalid_pods_are_refused_with_field_and_reason(void **state)
+{
+    struct fixture *f = *state;
+    yyjson_mut_val *golden, *list = cases(f, "refused");
+    size_t i, n, wrong = 0;
+    assert_true(yyjson_mut_arr_size(list) > 0);
+    yyjson_mut_arr_foreach(list, i, n, golden)
+    {
+        int r = create(f, pod_of(f, golden));
+        if (r != TT_EINVALID || !is_told(&f->issues, tt_json_mut_get_str(golden, "field"),
+                                         tt_json_mut_get_str(golden, "says"))) {
+            print_error("%.*s: %s\n", TT_STR_ARG(tt_json_mut_get_str(golden, "what")),
+                        r == TT_OK ? "accepted" : tt_err_cause(&f->err));
+            wrong++;
+        }
+    }
+    assert_int_equal(wrong, 0);
+}
+
+static void valid_pods_are_accepted(void **state)
+{
+    struct fixture *f = *state;
+    yyjson_mut_val *golden, *list = cases(f, "accepted");
+    size_t i, n, wrong = 0;
+    assert_true(yyjson_mut_arr_size(list) > 0);
+    yyjson_mut_arr_foreach(list, i, n, golden)
+    {
+        if (create(f, pod_of(f, golden)) != TT_OK) {
+            print_error("%.*s: %s\n", TT_STR_ARG(tt_json_mut_get_str(golden, "what")),
+                        tt_err_cause(&f->err));
+            wrong++;
+        }
+    }
+    assert_int_equal(wrong, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(invalid_pods_are_refused_with_field_and_reason, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(valid_pods_are_accepted, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

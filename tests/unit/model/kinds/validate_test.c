@@ -1,0 +1,105 @@
+/* Which specs are refused and why: a file of cases in tests/golden/kinds for each kind. */
+#include "tests/unit/model/fixture.h"
+
+#include "base/file.h"
+#include "model/object/object.h"
+
+static const struct {
+    const char *file;               /* below tests/golden/kinds */
+    const char *api_version, *kind; /* whose specs these are */
+} books[] = {
+    {"policies.json", "networking.k8s.io/v1", "NetworkPolicy"},
+    {"placements.json", "site.tutti.dev/v1", "Placement"},
+    {"record_sets.json", "dns.tutti.dev/v1", "DNSRecordSet"},
+};
+
+static int check(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *golden)
+{
+    struct tt_object object;
+    const struct tt_object_create params = {.ns = TT_STR("default"),
+                                            .now_ms = 1767323045,
+                                            .uid = "00000000-0000-4000-8000-000000000001",
+                                            .name_suffix = "abcde"};
+    tt_err_init(&f->err);
+    tt_issues_init(&f->issues, f->arena);
+    tt_buf_reset(&f->buf);
+    tt_buf_c(&f->buf, "{\"metadata\":{\"name\":\"p\"},\"spec\":");
+    tt_json_mut_write(&f->buf, yyjson_mut_obj_get(golden, "spec"));
+    tt_buf_char(&f->buf, '}');
+    assert_int_equal(tt_object_decode(kind, tt_buf_view(&f->buf), TT_FIELDS_STRICT, &f->issues,
+                                      &object, &f->err),
+                     TT_OK);
+    assert_int_equal(tt_object_prepare_create(&object, &params, &f->err), TT_OK);
+    int r = tt_object_validate(&object, &f->issues, &f->err);
+    tt_buf_reset(&f->buf);
+    tt_json_mut_write(&f->buf, tt_json_mut_get(object.root, "spec.policyTypes"));
+    return r;
+}
+
+static void check_case(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *golden)
+{
+    struct tt_str types = tt_json_mut_get_str(golden, "types"); /* what policies default to */
+    struct tt_str says = tt_json_mut_get_str(golden, "says");
+    int r = check(f, kind, golden);
+    if (says.len == 0) {
+        assert_int_equal(r, TT_OK);
+        assert_true(types.len == 0 || tt_str_eq(tt_buf_view(&f->buf), types));
+        return;
+    }
+    assert_int_equal(r, TT_EINVALID);
+    assert_int_equal(f->issues.count, 1);
+    assert_true(tt_str_eq(f->issues.items[0].field, tt_json_mut_get_str(golden, "field")));
+    assert_true(tt_str_find_str(f->issues.items[0].message, says) >= 0);
+}
+
+static void each_spec_says_one_thing(void **state)
+{
+    struct fixture *f = *state;
+    for (size_t book = 0; book < sizeof books / sizeof books[0]; book++) {
+        TT_AUTO_FREE char *path = tt_xasprintf("tests/golden/kinds/%s", books[book].file);
+        const struct tt_kind *kind =
+            tt_kinds_kind(f->kinds, tt_str_c(books[book].api_version), tt_str_c(books[book].kind));
+        struct tt_buf file = {0};
+        yyjson_mut_doc *doc = NULL;
+        size_t i, n;
+        yyjson_mut_val *golden;
+        assert_int_equal(tt_file_read(path, 1 << 20, &file, &f->err), TT_OK);
+        assert_int_equal(tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REFUSE,
+                                       NULL, &doc, &f->err),
+                         TT_OK);
+        tt_buf_fini(&file);
+        yyjson_mut_arr_foreach(yyjson_mut_doc_get_root(doc), i, n, golden)
+        {
+            print_message("%s %zu\n", books[book].file, i);
+            check_case(f, kind, golden);
+        }
+        assert_true(n > 0);
+    }
+}
+
+static void records_that_fit_into_no_update_are_refused(void **state)
+{
+    struct fixture *f = *state;
+    yyjson_mut_doc *doc = NULL;
+    const char *text = tt_arena_printf(
+        f->arena,
+        "{\"spec\":{\"zone\":\"a.test\",\"name\":\"w\",\"type\":\"TXT\",\"server\":\"ns\","
+        "\"values\":[\"%4000d\",\"%4000d\",\"%4000d\",\"%4000d\",\"%4000d\"]},"
+        "\"field\":\"spec.values\",\"says\":\"bytes together\"}",
+        1, 2, 3, 4, 5);
+    assert_int_equal(
+        tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+        TT_OK);
+    check_case(f, tt_kinds_kind(f->kinds, TT_STR("dns.tutti.dev/v1"), TT_STR("DNSRecordSet")),
+               yyjson_mut_doc_get_root(doc));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(each_spec_says_one_thing, setup, teardown),
+        cmocka_unit_test_setup_teardown(records_that_fit_into_no_update_are_refused, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

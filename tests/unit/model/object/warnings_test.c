@@ -1,0 +1,128 @@
+/* What a pod asks for and does not get yet is said; what it gets is not. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "model/object/warnings.h"
+
+/* The advice on an object, one a line. */
+static void advise(const char *api_version, const char *kind, const char *json, struct tt_buf *text)
+{
+    struct tt_registry *registry = NULL;
+    struct tt_issues issues;
+    struct tt_object object;
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 24);
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(registry);
+    const struct tt_kind *type = tt_kinds_kind(kinds, tt_str_c(api_version), tt_str_c(kind));
+    tt_issues_init(&issues, arena);
+    assert_int_equal(
+        tt_object_decode(type, tt_str_c(json), TT_FIELDS_STRICT, &issues, &object, NULL), TT_OK);
+    tt_object_advise(&object, TT_POD_PRIVILEGED, &issues);
+    for (size_t i = 0; i < issues.count; i++) {
+        tt_buf_str(text, issues.items[i].message);
+        tt_buf_char(text, '\n');
+    }
+    tt_registry_free(registry);
+}
+
+static void a_usual_pod_needs_no_advice(void **state)
+{
+    (void)state;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    advise("v1", "Pod",
+           "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"hostNetwork\":true,\"affinity\":{},"
+           "\"setHostnameAsFQDN\":false,\"dnsPolicy\":\"Default\",\"volumes\":[{\"name\":\"a\","
+           "\"emptyDir\":{}},{\"name\":\"b\",\"projected\":{\"sources\":[{\"secret\":{\"name\":"
+           "\"s\"}}]}}],\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"livenessProbe\":{"
+           "\"httpGet\":{\"port\":80,\"scheme\":\"HTTP\"}},\"lifecycle\":{\"preStop\":{\"exec\":{"
+           "\"command\":[\"x\"]}}},\"volumeMounts\":[{\"name\":\"a\",\"mountPath\":\"/a\","
+           "\"mountPropagation\":\"None\"}]}]}}",
+           &text);
+    assert_int_equal(text.len, 0);
+    advise("v1", "ConfigMap", "{\"metadata\":{\"name\":\"p\"}}", &text);
+    assert_int_equal(text.len, 0);
+}
+
+static void each_field_without_effect_is_named(void **state)
+{
+    (void)state;
+    static const char *const expected[] = {
+        "spec.template.spec.hostUsers: not supported yet: the pod's containers will not start",
+        "spec.template.spec.schedulingGates: not supported yet: it is stored and has no effect",
+        "spec.template.spec.containers[0].volumeMounts[1].recursiveReadOnly: not supported yet: "
+        "the pod's containers will not start",
+        "spec.template.spec.volumes[1].nfs: not supported yet: the pod's containers will not "
+        "start",
+        "spec.template.spec.volumes[2].projected.sources[0].clusterTrustBundle: not supported "
+        "yet: the pod's containers will not start",
+    };
+    TT_AUTO_BUF struct tt_buf text;
+    TT_AUTO_BUF struct tt_buf wanted;
+    tt_buf_init(&text, 1 << 16);
+    tt_buf_init(&wanted, 1 << 16);
+    advise("apps/v1", "Deployment",
+           "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
+           "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{\"hostUsers\":false,"
+           "\"schedulingGates\":[{\"name\":\"g\"}],\"initContainers\":[{"
+           "\"name\":\"i\",\"image\":\"i\",\"restartPolicy\":\"Always\"}],\"containers\":[{"
+           "\"name\":\"c\",\"image\":\"i\",\"livenessProbe\":{\"grpc\":{\"port\":80}},"
+           "\"volumeMounts\":[{\"name\":\"a\",\"mountPath\":\"/a\"},{\"name\":\"a\",\"mountPath\":"
+           "\"/b\",\"recursiveReadOnly\":\"Enabled\"}]}],\"volumes\":[{\"name\":\"a\","
+           "\"emptyDir\":{}},{\"name\":\"n\",\"nfs\":{"
+           "\"server\":\"s\",\"path\":\"/\"}},{\"name\":\"t\",\"projected\":{\"sources\":[{"
+           "\"clusterTrustBundle\":{\"path\":\"t\"}}]}}]}}}}",
+           &text);
+    for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++) {
+        tt_buf_printf(&wanted, "%s\n", expected[i]);
+    }
+    assert_string_equal(text.ptr, wanted.ptr);
+}
+
+static void limits_that_are_not_kept_say_so(void **state)
+{
+    (void)state;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    advise(
+        "v1", "Pod",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"volumes\":[{\"name\":\"a\",\"emptyDir\":{"
+        "\"medium\":\"Memory\",\"sizeLimit\":\"1Mi\"}},{\"name\":\"b\",\"emptyDir\":{"
+        "\"sizeLimit\":\"1Mi\"}}],\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{"
+        "\"limits\":{\"memory\":\"1Mi\",\"ephemeral-storage\":\"1Mi\"}}}]}}",
+        &text);
+    assert_string_equal(
+        text.ptr, "spec.containers[0].resources.limits.ephemeral-storage: not supported yet: more "
+                  "than this may be used\nspec.volumes[1].emptyDir.sizeLimit: not supported yet: "
+                  "more than this may be used\n");
+}
+
+static void a_service_without_its_balancer_says_so(void **state)
+{
+    (void)state;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    advise("v1", "Service",
+           "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"type\":\"LoadBalancer\",\"ports\":[{"
+           "\"port\":80}]}}",
+           &text);
+    assert_string_equal(
+        text.ptr, "spec.type: there is no load balancer: the service is reached by its ports of "
+                  "nodes\n");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_usual_pod_needs_no_advice),
+        cmocka_unit_test(each_field_without_effect_is_named),
+        cmocka_unit_test(limits_that_are_not_kept_say_so),
+        cmocka_unit_test(a_service_without_its_balancer_says_so),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

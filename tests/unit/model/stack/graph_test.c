@@ -1,0 +1,204 @@
+/* What a Stack says, read: which order it gives, and what is wrong with it, told by field. */
+#include "model/stack/graph.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+struct fixture {
+    struct tt_registry *registry;
+    struct tt_kinds *kinds;
+    struct tt_arena *arena;
+};
+
+static int setup(void **state)
+{
+    struct fixture *fixture = TT_NEW(struct fixture);
+    assert_int_equal(tt_registry_new(&fixture->registry, NULL), 0);
+    fixture->kinds = tt_registry_get(fixture->registry);
+    fixture->arena = tt_arena_new(64 << 10, 64 << 20);
+    *state = fixture;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *fixture = *state;
+    tt_kinds_unref(fixture->kinds);
+    tt_registry_free(fixture->registry);
+    tt_arena_free(fixture->arena);
+    tt_free(fixture);
+    return 0;
+}
+
+/* The order as "a b c", or the first issue as "field: message"; in the arena. */
+static const char *reading(struct fixture *fixture, const char *spec)
+{
+    yyjson_doc *doc = NULL;
+    struct tt_issues issues;
+    struct tt_graph graph;
+    struct tt_err err;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_err_init(&err);
+    tt_buf_init(&text, 1 << 20);
+    tt_issues_init(&issues, fixture->arena);
+    assert_int_equal(tt_json_read(fixture->arena, tt_str_c(spec), &doc, NULL), 0);
+    const struct tt_graph_source source = {.arena = fixture->arena,
+                                           .kinds = fixture->kinds,
+                                           .ns = TT_STR("default"),
+                                           .spec = yyjson_doc_get_root(doc)};
+    int r = tt_graph_read(&source, &issues, &graph, &err);
+    if (r == TT_OK) {
+        r = tt_graph_check(&graph, yyjson_obj_get(source.spec, "outputs"), NULL, &issues, &err);
+    }
+    if (r != TT_OK) {
+        assert_true(r == TT_EINVALID || r == TT_ETOOLARGE);
+        return tt_arena_printf(fixture->arena, "%s", tt_err_cause(&err));
+    }
+    for (uint32_t i = 0; i < graph.part_count; i++) {
+        tt_buf_printf(&text, "%s%.*s", i > 0 ? " " : "",
+                      TT_STR_ARG(graph.parts[graph.order[i]].name));
+    }
+    return tt_arena_strndup(fixture->arena, text.ptr, text.len);
+}
+
+#define MAP(name, data)                                                                            \
+    "{\"name\":\"" name                                                                            \
+    "\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"data\":{" data "}}}"
+#define WEB(name, spec)                                                                            \
+    "{\"name\":\"" name "\",\"object\":{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\","       \
+    "\"spec\":{" spec ",\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{" \
+    "\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}}"
+#define ALL(resources) "{\"resources\":[" resources "]}"
+#define OUTPUT(of)     "{\"resources\":[],\"outputs\":{\"x\":\"${" of "}\"}}"
+#define AT(index)      "spec.resources[" index "].object"
+
+static const struct {
+    const char *what, *spec, *wanted;
+} cases[] = {
+    {"nothing refers to anything: as listed", ALL(MAP("b", "") "," MAP("a", "")), "b a"},
+    {"needs come first, also out of texts",
+     ALL(MAP("a", "\"x\":\"at ${b.data.y}!\"") "," MAP("b", "\"y\":\"1\"")), "b a"},
+    {"numbers become text where text is wanted",
+     ALL(MAP("a", "\"x\":\"${w.status.replicas}\"") "," WEB("w", "\"replicas\":2")), "w a"},
+    {"a kind that is served in two versions is one",
+     ALL(MAP("a", "\"x\":\"${horizontalpodautoscaler/h:metadata.uid}\"")), "a"},
+    {"a literal is no reference", ALL(MAP("a", "\"x\":\"$${HOME}\"")), "a"},
+    {"an unknown resource", ALL(MAP("a", "\"x\":\"${HOME.x}\"")),
+     AT("0") ".data.x: HOME.x: there is no resource of this name; $${ is the text ${"},
+    {"not a reference at all", ALL(MAP("a", "\"x\":\"${HOME}\"")),
+     AT("0") ".data.x: HOME: is no reference: write NAME.FIELD, parameters.NAME or "
+             "KIND/NAME:FIELD; $${ is the text ${ itself"},
+    {"a cycle",
+     ALL(MAP("a", "\"x\":\"${b.data.y}\"") "," MAP("b", "\"y\":\"${c.data.z}\"") "," MAP(
+         "c", "\"z\":\"${b.data.y}\"")),
+     AT("1") ": \"b\": b needs c, c needs b"},
+    {"itself", ALL(MAP("a", "\"x\":\"${a.data.x}\"")), AT("0") ": \"a\": a needs a"},
+    {"a field that the kind does not have", ALL(MAP("a", "\"x\":\"${b.spec.y}\"") "," MAP("b", "")),
+     AT("0") ".data.x: ${b.spec.y}: there is no such field in a ConfigMap"},
+    {"a text where a number is wanted",
+     ALL(WEB("w", "\"replicas\":\"${a.data.x}\"") "," MAP("a", "")),
+     AT("0") ".spec.replicas: ${a.data.x}: a text, and the field wants a whole number"},
+    {"a list inside of a text",
+     ALL(MAP("a", "\"x\":\"=${w.status.conditions}\"") "," WEB("w", "\"replicas\":1")),
+     AT("0") ".data.x: ${w.status.conditions}: a list cannot stand inside of a text"},
+    {"an unknown field", ALL(WEB("w", "\"replicsa\":1")),
+     AT("0") ".spec.replicsa: unknown field \"spec.replicsa\""},
+    {"a name twice", ALL(MAP("a", "") "," MAP("a", "")),
+     "spec.resources[1].name: \"a\": another resource has this name (and 1 more)"},
+    {"an unknown parameter", ALL(MAP("a", "\"x\":\"${parameters.p}\"")),
+     AT("0") ".data.x: parameters.p: there is no such parameter in spec.parameters"},
+    {"a parameter of the wrong type",
+     "{\"parameters\":{\"n\":\"two\"},\"resources\":[" WEB("w",
+                                                           "\"replicas\":\"${parameters.n}\"") "]}",
+     NULL},
+    {"what a Secret holds leaks into no ConfigMap", ALL(MAP("a", "\"x\":\"${secret/s:data.k}\"")),
+     AT("0") ".data.x: ${secret/s:data.k}: what a Secret holds can only go into another Secret "
+             "(and 1 more)"},
+    {"nor into outputs", "{\"resources\":[],\"outputs\":{\"x\":\"${secret/s:data.k}\"}}",
+     "spec.outputs.x: ${secret/s:data.k}: what a Secret holds can only go into another Secret"},
+    {"nor by way of what was applied",
+     OUTPUT("secret/s:metadata.annotations[kubectl.kubernetes.io/last-applied-configuration]"),
+     "spec.outputs.x: ${secret/s:metadata.annotations[kubectl.kubernetes.io/"
+     "last-applied-configuration]}: what a Secret holds can only go into another Secret"},
+    {"nor with all its annotations", OUTPUT("secret/s:metadata.annotations"),
+     "spec.outputs.x: ${secret/s:metadata.annotations}: what a Secret holds can only go into "
+     "another Secret"},
+    {"nor with the metadata of a stack", OUTPUT("stack/s:metadata"),
+     "spec.outputs.x: ${stack/s:metadata}: of a Stack only status can be used"},
+    {"nor out of what keeps a stack's spec", OUTPUT("stackrevision/s-1:spec.resources[0].object"),
+     "spec.outputs.x: ${stackrevision/s-1:spec.resources[0].object}: it may hold Secrets, and so "
+     "can only go into a Secret"},
+    {"one annotation is no secret", OUTPUT("secret/s:metadata.annotations[example.com/x]"), ""},
+    {"pods are made by others",
+     ALL("{\"name\":\"p\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}}"),
+     "spec.resources[0].object.kind: \"Pod\": a Deployment makes them"},
+    {"what is wrong in an inner stack",
+     ALL("{\"name\":\"s\",\"object\":{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\","
+         "\"spec\":" ALL(MAP("a", "\"x\":\"${b.data.x}\"")) "}}"),
+     AT("0") "." AT(
+         "0") ".data.x: b.data.x: there is no resource of this name; $${ is the text ${"},
+};
+
+static void each_stack_is_read_or_its_fault_is_named(void **state)
+{
+    size_t failed = 0;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const char *is = reading(*state, cases[i].spec);
+        bool is_fine = cases[i].wanted != NULL ? strcmp(is, cases[i].wanted) == 0
+                                               : strstr(is, "spec.replicas") != NULL;
+        if (!is_fine) {
+            print_error("%s:\n  is     %s\n  wanted %s\n", cases[i].what, is,
+                        cases[i].wanted != NULL ? cases[i].wanted : "something of spec.replicas");
+            failed++;
+        }
+    }
+    assert_int_equal(failed, 0);
+}
+
+/* So many ConfigMaps, each with a parameter of half a megabyte. */
+static const char *reading_of_copies(struct fixture *fixture, unsigned count)
+{
+    TT_AUTO_BUF struct tt_buf spec;
+    tt_buf_init(&spec, 1 << 20);
+    tt_buf_printf(&spec, "{\"parameters\":{\"p\":\"%500000s\"},\"resources\":[", "");
+    for (unsigned i = 0; i < count; i++) {
+        tt_buf_printf(&spec, "%s" MAP("r%u", "\"x\":\"${parameters.p}\""), i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&spec, "]}");
+    return reading(fixture, spec.ptr);
+}
+
+static void parameters_make_only_so_much_of_a_stack(void **state)
+{
+    assert_string_equal(reading_of_copies(*state, 3), "r0 r1 r2");
+    assert_non_null(strstr(reading_of_copies(*state, 1000), "more than 256 MiB"));
+}
+
+static void paths_lead_to_values(void **state)
+{
+    struct fixture *fixture = *state;
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_json_read(fixture->arena,
+                                  TT_STR("{\"a\":{\"b.c\":[{\"d\":1},{\"d\":2}]},\"e\":null}"),
+                                  &doc, NULL),
+                     0);
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    int64_t value = 0;
+    assert_true(tt_json_to_i64(tt_path_value(root, TT_STR("a[b.c][1].d")), &value));
+    assert_int_equal(value, 2);
+    assert_null(tt_path_value(root, TT_STR("a[b.c][2].d")));
+    assert_null(tt_path_value(root, TT_STR("e")));
+    assert_null(tt_path_value(root, TT_STR("a[b")));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(each_stack_is_read_or_its_fault_is_named, setup, teardown),
+        cmocka_unit_test_setup_teardown(parameters_make_only_so_much_of_a_stack, setup, teardown),
+        cmocka_unit_test_setup_teardown(paths_lead_to_values, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,621 @@
+/* Golden plans: what is stored and what is wished, and every line of what would be done. */
+#include "model/stack/plan.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "tests/support/store_fixture.h"
+
+struct fixture {
+    struct store_fixture store;
+    struct tt_registry *registry;
+    struct tt_kinds *kinds;
+    struct tt_arena *arena;
+};
+
+static int setup(void **state)
+{
+    struct fixture *fixture = TT_NEW(struct fixture);
+    store_fixture_init(&fixture->store);
+    assert_int_equal(tt_registry_new(&fixture->registry, NULL), 0);
+    fixture->kinds = tt_registry_get(fixture->registry);
+    fixture->arena = tt_arena_new(64 << 10, 64 << 20);
+    *state = fixture;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *fixture = *state;
+    tt_kinds_unref(fixture->kinds);
+    tt_registry_free(fixture->registry);
+    tt_arena_free(fixture->arena);
+    store_fixture_fini(&fixture->store);
+    tt_free(fixture);
+    return 0;
+}
+
+static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
+                    struct tt_str *ret_text)
+{
+    (void)ctx;
+    (void)arena;
+    *ret_text = item->value.bytes;
+    return true;
+}
+
+/* Nobody may read objects called "hidden". */
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    (void)ctx;
+    return tt_str_eq_c(ref->name, "hidden") ? TT_FAIL(err, TT_EFORBIDDEN, "unseen") : TT_OK;
+}
+
+/* Nobody may write objects called "theirs". */
+static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
+{
+    (void)ctx;
+    return tt_str_eq_c(tt_object_name(write->object), "theirs")
+               ? TT_FAIL(err, TT_EFORBIDDEN, "not yours")
+               : TT_OK;
+}
+
+static void write_fields(struct tt_buf *text, yyjson_mut_val *fields)
+{
+    static const char *const marks[] = {"before", "after", "unknown", "isSecret"};
+    yyjson_mut_val *field;
+    size_t i, n;
+    yyjson_mut_arr_foreach(fields, i, n, field)
+    {
+        tt_buf_printf(text, "  %s", yyjson_mut_get_str(yyjson_mut_obj_get(field, "path")));
+        for (size_t m = 0; m < 4; m++) {
+            yyjson_mut_val *val = yyjson_mut_obj_get(field, marks[m]);
+            if (val != NULL) {
+                tt_buf_printf(text, " %s=", marks[m]);
+                tt_json_mut_write(text, val);
+            }
+        }
+        tt_buf_char(text, '\n');
+    }
+}
+
+/* A line per change and field; in the arena. */
+static const char *plan(struct fixture *fixture, const char *objects)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_mut_doc *answer = tt_json_new(fixture->arena);
+    yyjson_mut_val *root = NULL, *change;
+    struct tt_err err;
+    TT_AUTO_BUF struct tt_buf text;
+    size_t i, n;
+    tt_err_init(&err);
+    tt_buf_init(&text, 1 << 20);
+    assert_int_equal(tt_json_read(fixture->arena, tt_str_c(objects), &doc, NULL), 0);
+    struct tt_version *version = tt_store_version(fixture->store.store);
+    const struct tt_plan_source source = {.version = version,
+                                          .kinds = fixture->kinds,
+                                          .ns = TT_STR("default"),
+                                          .objects = yyjson_doc_get_root(doc),
+                                          .text = text_of,
+                                          .may_read = may_read,
+                                          .admit = admit};
+    int r = tt_plan_make(&source, answer, &root, &err);
+    if (r != TT_OK) {
+        fail_msg("%s", tt_err_cause(&err));
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(root, "changes"), i, n, change)
+    {
+        static const char *const parts[] = {"action", "stack", "resource",       "kind",
+                                            "name",   "why",   "resourceVersion"};
+        for (size_t p = 0; p < sizeof parts / sizeof parts[0]; p++) {
+            const char *part = yyjson_mut_get_str(yyjson_mut_obj_get(change, parts[p]));
+            tt_buf_printf(&text, "%s%s", p > 0 ? " " : "", part != NULL ? part : "-");
+        }
+        tt_buf_char(&text, '\n');
+        write_fields(&text, yyjson_mut_obj_get(change, "fields"));
+    }
+    tt_version_unref(version);
+    return tt_arena_strndup(fixture->arena, text.ptr != NULL ? text.ptr : "", text.len);
+}
+
+#define META(name, more) "\"metadata\":{\"name\":\"" name "\",\"namespace\":\"default\"" more "}"
+#define MAP(name, data)                                                                            \
+    "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(name, "") ",\"data\":{" data "}}"
+#define PART(name, object) "{\"name\":\"" name "\",\"object\":" object "}"
+#define PART_MAP(name, data)                                                                       \
+    PART(name, "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"data\":{" data "}}")
+#define SHOP(resources)                                                                            \
+    "[{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(                            \
+        "shop", "") ",\"spec\":{"                                                                  \
+                    "\"resources\":[" resources "]}}]"
+#define STACK(name, spec)                                                                          \
+    "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(name, "") ",\"spec\":{" spec \
+                                                                                "}}"
+#define RESOURCES(resources) "\"resources\":[" resources "]"
+#define FIXED(name, data)                                                                          \
+    "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(                                         \
+        name, "") ",\"immutable\":true,\"data\":{" data "}}"
+#define MARK ",\"annotations\":{\"infra.tutti.dev/stack\":\"default/shop\"}"
+#define WEB                                                                                        \
+    "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"spec\":{\"selector\":{\"matchLabels\":" \
+    "{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"              \
+    "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}"
+
+static void put(struct fixture *fixture, const char *key, const char *json)
+{
+    (void)store_fixture_put(&fixture->store, key, json);
+}
+
+static void put_row(struct fixture *fixture, const char *key, const char *json)
+{
+    const struct tt_txn_op op = {.kind = TT_OP_PUT,
+                                 .key = tt_str_c(key),
+                                 .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(json)}};
+    (void)store_fixture_op(&fixture->store, &op);
+}
+
+/* A Stack that has come up: its spec and status, and more of its metadata. */
+static void put_stack(struct fixture *fixture, const char *name, const char *more, const char *spec,
+                      const char *status)
+{
+    put(fixture, tt_arena_printf(fixture->arena, "o/infra.tutti.dev/stacks/default/%s", name),
+        tt_arena_printf(fixture->arena,
+                        "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(
+                            "%s", ",\"generation\":1%s") ",\"spec\":{%s},\"status\":{%s}}",
+                        name, more, spec, status));
+}
+
+/* It cannot be changed, is the shop's, and says "a": "1". */
+static void put_fixed(struct fixture *fixture)
+{
+    put(fixture, "o/core/configmaps/default/fixed",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
+            "fixed", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\"}}");
+}
+
+static void assert_plan(struct fixture *fixture, const char *objects, const char *wanted)
+{
+    assert_string_equal(plan(fixture, objects), wanted);
+}
+
+static void plain_objects_are_planned_as_apply_would_do_it(void **state)
+{
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/is", MAP("is", "\"a\":\"1\",\"b\":\"x\""));
+    put(fixture, "o/core/configmaps/default/theirs", MAP("theirs", "\"a\":\"secret\""));
+    assert_plan(fixture, "[" MAP("is", "\"a\":\"${2}\"") "," MAP("new", "\"c\":\"3\"") "]",
+                "update - - ConfigMap is - 1\n"
+                "  data[a] before=\"1\" after=\"${2}\"\n"
+                "create - - ConfigMap new - -\n"
+                "  data[c] after=\"3\"\n");
+    assert_plan(fixture, "[" MAP("theirs", "\"a\":\"2\"") "]",
+                "refuse - - ConfigMap theirs not yours 2\n");
+}
+
+static void what_is_not_known_yet_is_marked(void **state)
+{
+    static const char last[] =
+        PART_MAP("last", "\"n\":\"${web.status.replicas} of ${config.data.size}\"");
+    static const char first[] = PART_MAP("first", "\"size\":\"${config.data.size}\"");
+    static const char config[] = PART_MAP("config", "\"size\":\"1\"");
+    struct fixture *fixture = *state;
+    const char *wish =
+        tt_arena_printf(fixture->arena, SHOP("%s,%s,%s,%s"), last, config, PART("web", WEB), first);
+    assert_plan(fixture, wish,
+                "create - - Stack shop - -\n"
+                "  spec.resources[last].name after=\"last\"\n"
+                "  spec.resources[config].name after=\"config\"\n"
+                "  spec.resources[web].name after=\"web\"\n"
+                "  spec.resources[first].name after=\"first\"\n"
+                "create default/shop config ConfigMap config - -\n"
+                "  data[size] after=\"1\"\n"
+                "create default/shop web Deployment web - -\n"
+                "  spec.selector.matchLabels[a] after=\"b\"\n"
+                "  spec.template.metadata.labels[a] after=\"b\"\n"
+                "  spec.template.spec.containers[c].name after=\"c\"\n"
+                "  spec.template.spec.containers[c].image after=\"i\"\n"
+                "create default/shop first ConfigMap first - -\n"
+                "  data[size] after=\"1\"\n"
+                "create default/shop last ConfigMap last - -\n"
+                "  data[n] unknown=\"${web.status.replicas} of ${config.data.size}\"\n");
+}
+
+static void secrets_are_not_shown(void **state)
+{
+    assert_plan(
+        *state,
+        "[{\"apiVersion\":\"v1\",\"kind\":\"Secret\"," META("s", "") ",\"stringData\":{"
+                                                                     "\"password\":\"hunter2\"}}]",
+        "create - - Secret s - -\n"
+        "  data[password] isSecret=true\n");
+}
+
+/* Nor is a parameter that goes into one, also by way of an inner stack. */
+static void parameters_of_secrets_are_not_shown(void **state)
+{
+#define GIVEN(parameters, resources)                                                               \
+    "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(                             \
+        "shop", "") ",\"spec\":{\"parameters\":{" parameters "},\"resources\":[" resources "]}}"
+#define PASS(name)                                                                                 \
+    "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"stringData\":{\"p\":\"${parameters." name "}\"}" \
+    "}"
+    const char *text = plan(
+        *state,
+        "[" GIVEN(
+            "\"size\":\"1\",\"word\":\"hunter2\",\"deep\":{\"a\":[\"hunter3\"]}",
+            PART("a", PASS("word")) "," PART_MAP("m", "\"s\":\"${parameters.size}\"") "," PART(
+                "inner", GIVEN("\"in\":\"${parameters.deep.a[0]}\"", PART("b", PASS("in"))))) "]");
+    assert_non_null(strstr(text, "  spec.parameters[size] after=\"1\"\n"));
+    assert_non_null(strstr(text, "  spec.parameters[word] isSecret=true\n"));
+    assert_non_null(strstr(text, "  spec.parameters[in] isSecret=true\n"));
+    assert_null(strstr(text, "hunter"));
+#undef PASS
+#undef GIVEN
+}
+
+/* A stack with a resource that changes for good, one that is fixed, and one that is gone. */
+static void a_changed_stack_says_what_is_replaced_and_what_goes(void **state)
+{
+    struct fixture *fixture = *state;
+    put(fixture, "o/infra.tutti.dev/stacks/default/shop",
+        "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(
+            "shop", "") ",\"spec\":{\"driftPolicy\":\"repair\",\"failurePolicy\":\"rollback\","
+                        "\"progressDeadlineSeconds\":600,\"resources\":[]}}");
+    put(fixture, "o/core/configmaps/default/fixed",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
+            "fixed", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\"}}");
+    put_row(fixture, "t/stack-resources/default.shop.old",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"old\"}");
+    put_row(fixture, "t/stack-resources/default.shop.kept",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"kept\",\"retain\":true}");
+    assert_plan(fixture,
+                SHOP(PART("fixed", "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"immutable\":"
+                                   "true,\"data\":{\"a\":\"2\"}}")),
+                "update - - Stack shop - 1\n"
+                "  spec.resources[fixed].name after=\"fixed\"\n"
+                "  spec.resources[fixed].deletionPolicy after=\"Delete\"\n"
+                "replace default/shop fixed ConfigMap fixed data 2\n"
+                "  data[a] before=\"1\" after=\"2\"\n"
+                "release default/shop kept ConfigMap kept - -\n"
+                "delete default/shop old ConfigMap old - -\n");
+}
+
+/* What the system says of the old object says nothing of the new one. */
+static void who_uses_what_is_replaced_changes_too(void **state)
+{
+    struct fixture *fixture = *state;
+    put(fixture, "o/apps/deployments/default/web",
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\"," META(
+            "web", MARK) ",\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"old\"}},\"template\":{"
+                         "\"metadata\":{\"labels\":{\"a\":\"old\"}},\"spec\":{\"containers\":[{"
+                         "\"name\":\"c\",\"image\":\"i\"}]}}},\"status\":{\"replicas\":3}}");
+    put(fixture, "o/core/configmaps/default/user",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META("user",
+                                                              MARK) ",\"data\":{\"n\":\"3\"}}");
+    const char *text = plan(
+        fixture, SHOP(PART("web", WEB) "," PART_MAP("user", "\"n\":\"${web.status.replicas}\"")));
+    assert_non_null(strstr(text, "replace default/shop web Deployment web spec.selector"));
+    assert_non_null(strstr(text, "update default/shop user ConfigMap user - 2\n"
+                                 "  data[n] before=\"3\" unknown=\"web.status.replicas\"\n"));
+}
+
+/* It lies where the row says, and its successor has the next name that is free; who refers to it
+ * sees that. */
+static void a_replacement_that_is_made_first_has_another_name(void **state)
+{
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/fixed-3",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META("fixed-3", "") "}");
+    put(fixture, "o/core/configmaps/default/fixed-2",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
+            "fixed-2", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\"}}");
+    put_row(fixture, "t/stack-resources/default.shop.fixed",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"fixed-2\",\"first\":\"fixed\"}");
+    const char *text = plan(
+        fixture, SHOP("{\"name\":\"fixed\",\"replacementPolicy\":\"CreateFirst\",\"object\":{"
+                      "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"immutable\":true,\"data\":{"
+                      "\"a\":\"2\"}}}," PART_MAP("user", "\"of\":\"${fixed.metadata.name}\"")));
+    assert_non_null(strstr(text, "replace default/shop fixed ConfigMap fixed-2 data 2\n"
+                                 "  data[a] before=\"1\" after=\"2\"\n"
+                                 "create default/shop user ConfigMap user - -\n"
+                                 "  data[of] after=\"fixed-4\"\n"));
+}
+
+static void what_may_not_be_read_is_refused_whatever_is_stored(void **state)
+{
+    static const char refusal[] = "refuse - - ConfigMap hidden unseen -\n";
+    struct fixture *fixture = *state;
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"right\"") "]", refusal);
+    put(fixture, "o/core/configmaps/default/hidden", FIXED("hidden", "\"a\":\"right\""));
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"right\"") "]", refusal);
+    assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"wrong\"") "]", refusal);
+}
+
+static void what_may_not_be_read_is_not_told_by_way_of_a_stack(void **state)
+{
+    static const char hidden[] = PART_MAP("hidden", "");
+    static const char user[] = PART_MAP("user", "\"a\":\"${hidden.data.a}\"");
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/hidden", MAP("hidden", "\"a\":\"hunter2\""));
+    const char *text =
+        plan(fixture, SHOP(PART_MAP("user", "\"a\":\"${configmap/hidden:data.a}\"")));
+    assert_non_null(strstr(text, "refuse default/shop user ConfigMap user unseen -\n"));
+    assert_null(strstr(text, "hunter2"));
+    text = plan(fixture,
+                tt_arena_printf(fixture->arena, SHOP(PART("in", STACK("in", RESOURCES("%s,%s")))),
+                                hidden, user));
+    assert_non_null(strstr(text, "refuse default/in hidden ConfigMap hidden unseen -\n"));
+    assert_null(strstr(text, "hunter2"));
+}
+
+static void outputs_of_an_inner_stack_follow_from_its_plan(void **state)
+{
+#define GIVING(value)                                                                              \
+    "\"parameters\":{\"p\":\"" value "\"},\"outputs\":{\"v\":\"${parameters.p}\"}," RESOURCES("")
+    static const char fixed[] = PART("fixed", FIXED("fixed", "\"a\":\"${in.status.outputs.v}\""));
+    struct fixture *fixture = *state;
+    put_stack(fixture, "in", MARK, GIVING("1"), "\"outputs\":{\"v\":\"1\"}");
+    put_fixed(fixture);
+    const char *text = plan(fixture, tt_arena_printf(fixture->arena, SHOP("%s,%s"),
+                                                     PART("in", STACK("in", GIVING("2"))), fixed));
+    assert_non_null(strstr(text, "replace default/shop fixed ConfigMap fixed data 2\n"
+                                 "  data[a] before=\"1\" after=\"2\"\n"));
+    text = plan(fixture, tt_arena_printf(fixture->arena, SHOP("%s,%s"),
+                                         PART("in", STACK("in", GIVING("1"))), fixed));
+    assert_null(strstr(text, "replace"));
+#undef GIVING
+}
+
+static void a_stack_sees_what_earlier_objects_of_the_wish_become(void **state)
+{
+    static const char *const earlier[][2] = {
+        {MAP("src", "\"k\":\"2\""), "configmap/src:data.k"},
+        {STACK("base", RESOURCES(PART_MAP("made", "\"k\":\"2\""))), "configmap/made:data.k"},
+        {STACK("base", "\"outputs\":{\"k\":\"2\"}," RESOURCES("")), "stack/base:status.outputs.k"}};
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/src", MAP("src", "\"k\":\"1\""));
+    put_fixed(fixture);
+    for (size_t i = 0; i < sizeof earlier / sizeof earlier[0]; i++) {
+        const char *wish = tt_arena_printf(
+            fixture->arena,
+            "[%s," STACK("shop", RESOURCES(PART("fixed", FIXED("fixed", "\"a\":\"${%s}\"")))) "]",
+            earlier[i][0], earlier[i][1]);
+        assert_non_null(strstr(plan(fixture, wish),
+                               "replace default/shop fixed ConfigMap fixed data 2\n"
+                               "  data[a] before=\"1\" after=\"2\"\n"));
+    }
+}
+
+static void an_inner_stack_that_retains_lets_go_of_its_objects(void **state)
+{
+    struct fixture *fixture = *state;
+    put_row(
+        fixture, "t/stack-resources/default.shop.in",
+        "{\"kind\":\"Stack\",\"group\":\"infra.tutti.dev\",\"resource\":\"stacks\",\"namespace\":"
+        "\"default\",\"name\":\"in\"}");
+    put_row(fixture, "t/stack-resources/default.in.old",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"old\"}");
+    put_stack(fixture, "in", MARK, "", "");
+    assert_non_null(strstr(plan(fixture, SHOP("")), "delete default/in old ConfigMap old"));
+    put_stack(fixture, "in", MARK, "\"deletionPolicy\":\"Retain\"", "");
+    assert_non_null(strstr(plan(fixture, SHOP("")), "delete default/shop in Stack in - -\n"
+                                                    "release default/in old ConfigMap old - -\n"));
+}
+
+/* Servers are of the same group as Stacks. */
+static void a_server_that_goes_takes_nothing_from_a_stack_of_its_name(void **state)
+{
+    struct fixture *fixture = *state;
+    put_row(
+        fixture, "t/stack-resources/default.shop.web",
+        "{\"kind\":\"Server\",\"group\":\"infra.tutti.dev\",\"resource\":\"servers\",\"namespace\":"
+        "\"default\",\"name\":\"web\"}");
+    put_row(fixture, "t/stack-resources/default.web.old",
+            "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+            "\"default\",\"name\":\"old\"}");
+    assert_null(strstr(plan(fixture, SHOP("")), "ConfigMap old"));
+}
+
+/* The plan for a DNSRecordSet of the shop's, called "a", whose wish has these; "new" is not there
+ * yet. */
+static const char *plan_record(struct fixture *fixture, const char *more, const char *name,
+                               const char *value)
+{
+#define RECORD "{\"apiVersion\":\"dns.tutti.dev/v1\",\"kind\":\"DNSRecordSet\","
+#define RECORD_SPEC                                                                                \
+    "\"spec\":{\"zone\":\"z.test\",\"type\":\"TXT\",\"name\":\"%s\",\"values\":[\"%s\"]}}"
+    put(fixture, "o/dns.tutti.dev/dnsrecordsets/default/r",
+        tt_arena_printf(fixture->arena, RECORD META("r", MARK) "," RECORD_SPEC, "a", "v"));
+    return plan(
+        fixture,
+        tt_arena_printf(
+            fixture->arena,
+            SHOP(PART_MAP("new", "") ",{\"name\":\"r\"%s,\"object\":" RECORD RECORD_SPEC "}"), more,
+            name, value));
+#undef RECORD_SPEC
+#undef RECORD
+}
+
+static void an_unknown_value_hides_no_replacement(void **state)
+{
+    static const char later[] = "${new.metadata.uid}", protect[] = ",\"protect\":true";
+    struct fixture *fixture = *state;
+    assert_non_null(
+        strstr(plan_record(fixture, "", "a", later), "update default/shop r DNSRecordSet r - "));
+    assert_non_null(strstr(plan_record(fixture, "", "b", later),
+                           "replace default/shop r DNSRecordSet r spec.name "));
+    assert_non_null(strstr(plan_record(fixture, protect, "b", later),
+                           "refuse default/shop r DNSRecordSet r it is protected"));
+    assert_non_null(
+        strstr(plan_record(fixture, "", later, "v"),
+               "replace default/shop r DNSRecordSet r spec.name, unless what is known"));
+    assert_non_null(
+        strstr(plan_record(fixture, protect, later, "v"),
+               "update default/shop r DNSRecordSet r spec.name cannot be changed, and"));
+}
+
+/* The shop's "f", which cannot be changed, is to hold this; beside "new", which is not there yet.
+ */
+static void assert_fixed(struct fixture *fixture, const char *kind, const char *data,
+                         const char *why)
+{
+    const char *text = plan(
+        fixture,
+        tt_arena_printf(fixture->arena,
+                        SHOP(PART_MAP("new", "") "," PART(
+                            "f", "{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"immutable\":true,%s}")),
+                        kind, data));
+    const char *line =
+        tt_arena_printf(fixture->arena, "replace default/shop f %s f %s ", kind, why);
+    if (strstr(text, line) == NULL) {
+        fail_msg("no \"%s\" in\n%s", line, text);
+    }
+}
+
+static void what_is_certain_is_told_from_what_is_known_later(void **state)
+{
+#define LATER "\"${new.metadata.uid}\""
+    static const char maybe[] = "data, unless what is known later is as before";
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/f",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
+            "f", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\",\"b\":\"x\"}}");
+    put(fixture, "o/core/secrets/default/f",
+        "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"," META(
+            "f", MARK) ",\"type\":\"Opaque\",\"immutable\":true,\"data\":{\"a\":\"MQ==\",\"b\":"
+                       "\"eA==\"}}");
+    assert_fixed(fixture, "ConfigMap", "\"data\":{\"a\":\"2\",\"b\":" LATER "}", "data");
+    assert_fixed(fixture, "ConfigMap", "\"data\":{\"a\":\"1\",\"b\":" LATER "}", maybe);
+    assert_fixed(fixture, "ConfigMap", "\"data\":\"${configmap/none:data}\"", maybe);
+    assert_fixed(fixture, "Secret", "\"stringData\":{\"a\":\"2\",\"b\":" LATER "}", "data");
+    assert_fixed(fixture, "Secret", "\"stringData\":{\"b\":" LATER ",\"a\":\"1\"}", maybe);
+#undef LATER
+}
+
+/* No resource of the shop needs "k". */
+static void a_change_reaches_another_stack_by_way_of_an_output(void **state)
+{
+#define OUTPUTS "\"outputs\":{\"o\":\"${k.data.a}\"},"
+#define FIRST   STACK("shop", OUTPUTS RESOURCES(PART_MAP("k", "\"a\":\"2\"")))
+#define SECOND  STACK("two", RESOURCES(PART_MAP("u", "\"a\":\"${stack/shop:status.outputs.o}\"")))
+    struct fixture *fixture = *state;
+    put_stack(fixture, "shop", "", OUTPUTS RESOURCES(PART_MAP("k", "\"a\":\"1\"")),
+              "\"outputs\":{\"o\":\"1\"}");
+    put(fixture, "o/core/configmaps/default/k",
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META("k",
+                                                              MARK) ",\"data\":{\"a\":\"1\"}}");
+    assert_non_null(strstr(plan(fixture, "[" FIRST "," SECOND "]"),
+                           "ConfigMap u - -\n  data[a] after=\"2\"\n"));
+    assert_non_null(
+        strstr(plan(fixture, "[" SECOND "," FIRST "]"), "ConfigMap k a stack before it"));
+#undef SECOND
+#undef FIRST
+#undef OUTPUTS
+}
+
+static void a_change_that_an_earlier_stack_has_not_seen_says_so(void **state)
+{
+#define USER STACK("shop", RESOURCES(PART_MAP("user", "\"a\":\"${configmap/given:data.a}\"")))
+    struct fixture *fixture = *state;
+    put(fixture, "o/core/configmaps/default/given", MAP("given", "\"a\":\"1\""));
+    assert_non_null(
+        strstr(plan(fixture, "[" USER "," MAP("given", "\"a\":\"2\"") "]"), "a stack before it"));
+    assert_null(
+        strstr(plan(fixture, "[" MAP("given", "\"a\":\"2\"") "," USER "]"), "a stack before it"));
+#undef USER
+}
+
+/* Apply replaces the list as a whole, whatever the annotation remembers. */
+static void what_somebody_has_added_to_a_resource_is_told(void **state)
+{
+    struct fixture *fixture = *state;
+    yyjson_mut_doc *doc = NULL;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    assert_int_equal(tt_json_parse(fixture->arena,
+                                   TT_STR(STACK("shop", RESOURCES(PART_MAP("a", "")))),
+                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                     0);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    yyjson_mut_val *first = yyjson_mut_arr_get_first(tt_json_mut_get(root, "spec.resources"));
+    assert_int_equal(tt_applied_set(doc, root, NULL), 0);
+    assert_true(tt_json_put(doc, first, TT_STR("protect"), yyjson_mut_true(doc)));
+    tt_json_mut_write(&text, root);
+    put(fixture, "o/infra.tutti.dev/stacks/default/shop", text.ptr);
+    assert_non_null(
+        strstr(plan(fixture, SHOP(PART_MAP("a", ""))), "spec.resources[a].protect before=true\n"));
+}
+
+/* It is nearly as large as an object may be, so that its step is found twice. */
+static void an_edit_of_all_resources_of_the_largest_stack_has_room(void **state)
+{
+    struct fixture *fixture = *state;
+    const char *lists[2];
+    for (size_t side = 0; side < 2; side++) {
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+        for (unsigned i = 0; text.len < TT_OBJECT_SIZE_MAX; i++) {
+            tt_buf_printf(&text,
+                          "%s{\"name\":\"r%u\",\"deletionPolicy\":\"Delete\",\"object\":{"
+                          "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"data\":{\"a\":\"%zu\"",
+                          i > 0 ? "," : "", i, side);
+            for (int key = 'b'; key <= 'h'; key++) {
+                tt_buf_printf(&text, ",\"%c\":\"\"", key);
+            }
+            tt_buf_c(&text, "}}}");
+        }
+        lists[side] =
+            tt_arena_printf(fixture->arena, "\"suspend\":true," RESOURCES("%s"), text.ptr);
+    }
+    put_stack(fixture, "shop", "", lists[0], "");
+    const char *text =
+        plan(fixture, tt_arena_printf(fixture->arena, "[" STACK("shop", "%s") "]", lists[1]));
+    assert_non_null(strstr(text, "update - - Stack shop"));
+    assert_null(strstr(text, "spec.resources"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(plain_objects_are_planned_as_apply_would_do_it, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_is_not_known_yet_is_marked, setup, teardown),
+        cmocka_unit_test_setup_teardown(secrets_are_not_shown, setup, teardown),
+        cmocka_unit_test_setup_teardown(parameters_of_secrets_are_not_shown, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_changed_stack_says_what_is_replaced_and_what_goes, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(who_uses_what_is_replaced_changes_too, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_replacement_that_is_made_first_has_another_name, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_refused_whatever_is_stored, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_not_told_by_way_of_a_stack, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(outputs_of_an_inner_stack_follow_from_its_plan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_stack_sees_what_earlier_objects_of_the_wish_become, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_inner_stack_that_retains_lets_go_of_its_objects, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_server_that_goes_takes_nothing_from_a_stack_of_its_name,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(an_unknown_value_hides_no_replacement, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_change_that_an_earlier_stack_has_not_seen_says_so, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_somebody_has_added_to_a_resource_is_told, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_edit_of_all_resources_of_the_largest_stack_has_room,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(what_is_certain_is_told_from_what_is_known_later, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_change_reaches_another_stack_by_way_of_an_output, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,195 @@
+/* Members whose disk was put back to an older state, and the file by which the others know. */
+#include "raft/node/marks.h"
+
+#include "raft/storage/disk_memory.h"
+#include "tests/unit/raft/node/node_cluster.h"
+
+/* What a copy of a server's disk has, taken while it runs. */
+struct copy {
+    uint64_t term;
+    uint64_t voted_for;
+    size_t entry_count;
+};
+
+static struct copy copy_of(const struct server *server)
+{
+    return (struct copy){server->disk.term, server->disk.voted_for, server->entry_count};
+}
+
+/* Of a server that is down. */
+static void put_back(struct server *server, const struct copy *copy)
+{
+    assert_null(server->node);
+    server->disk.term = copy->term;
+    server->disk.voted_for = copy->voted_for;
+    while (server->entry_count > copy->entry_count) {
+        tt_bytes_unref(server->entries[--server->entry_count].payload);
+    }
+}
+
+static void write_one(struct cluster *cluster, const char *text)
+{
+    struct tt_propose_op write;
+    propose(cluster_elect(cluster), &write, text);
+    cluster_run(cluster, 100);
+    assert_int_equal(write.code, 0);
+}
+
+/* Three servers that have written, copies of them from then, and another write behind. They are
+ * down. `info_ms` later everybody has heard how far everybody is. */
+static struct cluster *cluster_with_copies(struct copy copies[3])
+{
+    struct cluster *cluster = cluster_new(3, 3);
+    write_one(cluster, "one");
+    for (size_t i = 0; i < 3; i++) {
+        copies[i] = copy_of(&cluster->servers[i]);
+    }
+    write_one(cluster, "two");
+    cluster_run(cluster, 3000);
+    for (size_t i = 0; i < 3; i++) {
+        server_crash(&cluster->servers[i]);
+    }
+    return cluster;
+}
+
+static void a_member_with_an_older_copy_of_its_disk_ends_itself(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *leader = cluster_elect(cluster);
+    struct server *follower = &cluster->servers[leader->id % 3];
+    write_one(cluster, "one");
+    const struct copy copy = copy_of(follower);
+    write_one(cluster, "two");
+    server_crash(follower);
+    put_back(follower, &copy);
+    server_start(follower);
+    cluster_run(cluster, 200);
+    assert_int_equal(follower->fault, TT_ECONFLICT);
+    write_one(cluster, "three");
+    cluster_free(cluster);
+}
+
+/* With one of the others alone: what it wrote down is enough. */
+static void an_older_copy_is_refused_after_all_were_down(void **state)
+{
+    (void)state;
+    struct copy copies[3];
+    struct cluster *cluster = cluster_with_copies(copies);
+    put_back(&cluster->servers[0], &copies[0]);
+    server_start(&cluster->servers[0]);
+    server_start(&cluster->servers[1]);
+    cluster_run(cluster, 10000);
+    assert_int_equal(cluster->servers[0].fault, TT_ECONFLICT);
+    assert_int_equal(cluster->servers[1].fault, 0);
+    assert_null(cluster_leader(cluster)); /* they would have lost the second write */
+    server_start(&cluster->servers[2]);
+    write_one(cluster, "three");
+    cluster_free(cluster);
+}
+
+static void two_older_copies_do_not_make_a_majority(void **state)
+{
+    (void)state;
+    struct copy copies[3];
+    struct cluster *cluster = cluster_with_copies(copies);
+    for (size_t i = 0; i < 2; i++) {
+        put_back(&cluster->servers[i], &copies[i]);
+    }
+    for (size_t i = 0; i < 3; i++) {
+        server_start(&cluster->servers[i]);
+    }
+    cluster_run(cluster, 10000);
+    assert_int_equal(cluster->servers[0].fault, TT_ECONFLICT);
+    assert_int_equal(cluster->servers[1].fault, TT_ECONFLICT);
+    assert_int_equal(cluster->servers[2].fault, 0);
+    assert_null(cluster_leader(cluster));
+    cluster_free(cluster);
+}
+
+static void a_vote_that_was_forgotten_is_noticed(void **state)
+{
+    (void)state;
+    struct copy copies[3];
+    struct cluster *cluster = cluster_with_copies(copies);
+    struct server *server = &cluster->servers[0];
+    assert_true(server->disk.voted_for != 0);
+    server->disk.voted_for = 0;
+    server_start(server);
+    server_start(&cluster->servers[1]);
+    cluster_run(cluster, 10000);
+    assert_int_equal(server->fault, TT_ECONFLICT);
+    cluster_free(cluster);
+}
+
+static void whoever_only_lost_power_is_taken_back(void **state)
+{
+    (void)state;
+    struct copy copies[3];
+    struct cluster *cluster = cluster_with_copies(copies);
+    server_start(&cluster->servers[0]);
+    server_start(&cluster->servers[1]);
+    write_one(cluster, "three");
+    server_start(&cluster->servers[2]);
+    cluster_run(cluster, 3000);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(cluster->servers[i].fault, 0);
+        assert_int_equal(cluster->servers[i].applied_count, 3);
+    }
+    cluster_free(cluster);
+}
+
+/* ---- the file ---- */
+
+static bool is_member(const void *ctx, uint64_t member_id)
+{
+    const uint64_t *present = ctx; /* 0 at the end */
+    while (*present != 0 && *present != member_id) {
+        present++;
+    }
+    return *present != 0;
+}
+
+static void marks_only_rise_and_are_there_again(void **state)
+{
+    (void)state;
+    TT_AUTO(tt_disk_memory) memory = tt_disk_memory_new();
+    const struct tt_disk *disk = tt_disk_memory_disk(memory);
+    struct tt_marks marks;
+    struct tt_marks again;
+    static const uint64_t present[] = {1, 3, TT_MARKS_MAX, 0};
+    assert_int_equal(tt_disk_mkdir(disk, "m", NULL), 0);
+    assert_int_equal(tt_marks_load(disk, "m", "c", &marks, NULL), 0);
+    assert_null(tt_marks_find(&marks, 1));
+    for (uint64_t id = 1; id <= TT_MARKS_MAX + 5; id++) { /* who left first makes room */
+        tt_marks_raise(&marks, &(struct tt_mark){id, 2 * id, 10 * id}, is_member, present);
+    }
+    tt_marks_raise(&marks, &(struct tt_mark){20, 41, 7}, is_member, present);
+    assert_null(tt_marks_find(&marks, 2));
+    assert_null(tt_marks_find(&marks, 7));
+    assert_non_null(tt_marks_find(&marks, 8));
+    assert_int_equal(tt_marks_find(&marks, 1)->index, 10);
+    assert_int_equal(tt_marks_find(&marks, 3)->index, 30);
+    assert_int_equal(tt_marks_save(disk, "m", "c", &marks, NULL), 0);
+    assert_int_equal(tt_marks_load(disk, "m", "c", &again, NULL), 0);
+    assert_memory_equal(&again, &marks, sizeof marks);
+    assert_int_equal(tt_marks_find(&again, 20)->ballot, 41);
+    assert_int_equal(tt_marks_find(&again, 20)->index, 200);
+    assert_int_equal(tt_marks_load(disk, "m", "another", &again, NULL), 0);
+    assert_null(tt_marks_find(&again, 20));
+    tt_disk_memory_rot(memory, "m/marks", 100, 1);
+    assert_int_equal(tt_marks_load(disk, "m", "c", &again, NULL), TT_ECORRUPT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_member_with_an_older_copy_of_its_disk_ends_itself),
+        cmocka_unit_test(an_older_copy_is_refused_after_all_were_down),
+        cmocka_unit_test(two_older_copies_do_not_make_a_majority),
+        cmocka_unit_test(a_vote_that_was_forgotten_is_noticed),
+        cmocka_unit_test(whoever_only_lost_power_is_taken_back),
+        cmocka_unit_test(marks_only_rise_and_are_there_again),
+    };
+    return cmocka_run_group_tests_name("raft/marks", tests, NULL, NULL);
+}

@@ -1,0 +1,366 @@
+/* Who is heard, and what for: a frame of the right form from the wrong server does nothing. */
+#include "tests/unit/raft/node/node_cluster.h"
+
+enum { STRANGER = 4000, FAR = 1000 };
+
+/* A frame as a peer of that id would send it; the transport has let it through. It claims to have
+ * all there is, so that nobody takes it for one with an older disk. */
+static void say(struct server *to, uint64_t from, Tt__Peer__Message *message, const char *payload)
+{
+    message->ballot = 2 * FAR;
+    message->stored = message->kept = FAR;
+    struct tt_bytes *head = peer_encode(peer_cluster_hash("test"), message);
+    struct tt_bytes *piece = tt_bytes_new(payload, strlen(payload));
+    struct tt_bytes *parts[] = {head, piece};
+    struct tt_bytes *frame = tt_bytes_join(parts, 2);
+    tt_node_receive(to->node, from, frame);
+    tt_node_turn(to->node);
+    tt_bytes_unref(frame);
+    tt_bytes_unref(piece);
+    tt_bytes_unref(head);
+}
+
+static uint64_t term_of(const struct server *server)
+{
+    struct tt_node_view view;
+    tt_node_view(server->node, &view);
+    return view.term;
+}
+
+static void heartbeat(struct server *to, uint64_t from, uint64_t term)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__AppendEntries append = TT__PEER__APPEND_ENTRIES__INIT;
+    append.term = term;
+    message.body_case = TT__PEER__MESSAGE__BODY_APPEND_ENTRIES;
+    message.append_entries = &append;
+    say(to, from, &message, "");
+}
+
+static void ask_for_a_vote(struct server *to, uint64_t from, uint64_t term)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__RequestVote vote = TT__PEER__REQUEST_VOTE__INIT;
+    vote.term = term;
+    vote.last_log_index = vote.last_log_term = term;
+    vote.disrupt_leader = true;
+    message.body_case = TT__PEER__MESSAGE__BODY_REQUEST_VOTE;
+    message.request_vote = &vote;
+    say(to, from, &message, "");
+}
+
+static void answer_an_append(struct server *to, uint64_t from, uint64_t term)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__AppendEntriesResult result = TT__PEER__APPEND_ENTRIES_RESULT__INIT;
+    result.term = term;
+    message.body_case = TT__PEER__MESSAGE__BODY_APPEND_ENTRIES_RESULT;
+    message.append_entries_result = &result;
+    say(to, from, &message, "");
+}
+
+static void ask_to_lead(struct server *to, uint64_t from, uint64_t term)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__TimeoutNow now = TT__PEER__TIMEOUT_NOW__INIT;
+    now.term = term;
+    message.body_case = TT__PEER__MESSAGE__BODY_TIMEOUT_NOW;
+    message.timeout_now = &now;
+    say(to, from, &message, "");
+}
+
+/* Whoever hears that from a voter ends itself: its disk must be an older copy. */
+static void claim_to_know_better(struct server *to, uint64_t from)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__ReadIndex ask = TT__PEER__READ_INDEX__INIT;
+    message.heard_ballot = 2 * FAR;
+    message.heard_kept = FAR;
+    message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
+    message.read_index = &ask;
+    say(to, from, &message, "");
+}
+
+static void forward(struct server *to, uint64_t from, const char *command)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__Forward wire = TT__PEER__FORWARD__INIT;
+    uint32_t timeout_ms = 5000;
+    uint32_t size = (uint32_t)strlen(command);
+    wire.term = term_of(to);
+    wire.first_request = 1;
+    wire.timeout_ms = &timeout_ms;
+    wire.size = &size;
+    wire.n_timeout_ms = wire.n_size = 1;
+    message.body_case = TT__PEER__MESSAGE__BODY_FORWARD;
+    message.forward = &wire;
+    say(to, from, &message, command);
+}
+
+static void ask_for_a_removal(struct server *to, uint64_t from, uint64_t id)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__Change wire = TT__PEER__CHANGE__INIT;
+    wire.timeout_ms = 5000;
+    wire.kind = TT_CHANGE_REMOVE;
+    wire.id = id;
+    message.body_case = TT__PEER__MESSAGE__BODY_CHANGE;
+    message.change = &wire;
+    say(to, from, &message, "");
+}
+
+static void ask_for_an_index(struct server *to, uint64_t from)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__ReadIndex ask = TT__PEER__READ_INDEX__INIT;
+    ask.request = 1;
+    ask.term = term_of(to);
+    message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
+    message.read_index = &ask;
+    say(to, from, &message, "");
+}
+
+/* Tells of a configuration of `members` at `index`. */
+static void tell(struct server *to, uint64_t from, uint64_t index,
+                 const struct tt_membership *members)
+{
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__MemberInfo info = TT__PEER__MEMBER_INFO__INIT;
+    struct tt_bytes *config;
+    assert_int_equal(tt_membership_encode(members, &config, NULL), 0);
+    info.known_index = index;
+    info.known.data = (uint8_t *)(uintptr_t)config->ptr;
+    info.known.len = config->size;
+    message.body_case = TT__PEER__MESSAGE__BODY_MEMBER_INFO;
+    message.member_info = &info;
+    say(to, from, &message, "");
+    tt_bytes_unref(config);
+}
+
+static void change(struct cluster *cluster, struct tt_change_op *op, enum tt_change_kind kind,
+                   uint64_t id)
+{
+    struct server *leader = cluster_elect(cluster);
+    memset(op, 0, sizeof *op);
+    op->code = 1;
+    op->kind = kind;
+    op->member.id = id;
+    (void)snprintf(op->member.name, sizeof op->member.name, "s%d", (int)id);
+    (void)snprintf(op->member.peer_address, sizeof op->member.peer_address, "127.0.0.1:%d",
+                   (int)id);
+    tt_node_change(leader->node, op);
+    cluster_run(cluster, 2000);
+    assert_int_equal(op->code, 0);
+}
+
+/* Everything that server can say to all, with the highest of terms. */
+static void abuse(struct cluster *cluster, uint64_t from)
+{
+    for (size_t i = 0; i < 3; i++) {
+        struct server *server = &cluster->servers[i];
+        if (server->id == from) {
+            continue;
+        }
+        heartbeat(server, from, FAR);
+        ask_for_a_vote(server, from, FAR);
+        answer_an_append(server, from, FAR);
+        ask_to_lead(server, from, FAR);
+        claim_to_know_better(server, from);
+        assert_int_equal(server->fault, 0);
+    }
+}
+
+static void assert_untouched(struct cluster *cluster, const struct server *leader, uint64_t term)
+{
+    struct tt_propose_op op;
+    cluster_run(cluster, 1500);
+    assert_ptr_equal(cluster_leader(cluster), leader);
+    assert_int_equal(term_of(leader), term);
+    propose(cluster_leader(cluster), &op, "it goes on");
+    cluster_run(cluster, 20);
+    assert_int_equal(op.code, 0);
+}
+
+static void a_stranger_is_not_heard_whatever_it_says(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *leader = cluster_elect(cluster);
+    cluster_run(cluster, 100);
+    uint64_t term = term_of(leader);
+    size_t applied = leader->applied_count;
+    abuse(cluster, STRANGER);
+    size_t frames = cluster_frames(cluster);
+    forward(leader, STRANGER, "forged");
+    ask_for_a_removal(leader, STRANGER, leader->id % 3 + 1);
+    ask_for_an_index(leader, STRANGER);
+    assert_int_equal(cluster_frames(cluster), frames); /* not even an answer */
+    assert_untouched(cluster, leader, term);
+    assert_int_equal(leader->applied_count, applied + 1);
+    cluster_free(cluster);
+}
+
+static void a_removed_member_is_not_heard_any_more(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *leader = cluster_elect(cluster);
+    struct server *gone = &cluster->servers[leader->id % 3];
+    struct tt_change_op op;
+    change(cluster, &op, TT_CHANGE_REMOVE, gone->id);
+    assert_false(tt_node_is_member(leader->node, gone->id, "s1") ||
+                 tt_node_is_member(leader->node, gone->id, "s2") ||
+                 tt_node_is_member(leader->node, gone->id, "s3"));
+    gone->cut = true;
+    uint64_t term = term_of(leader);
+    size_t applied = leader->applied_count;
+    abuse(cluster, gone->id);
+    forward(leader, gone->id, "forged");
+    assert_untouched(cluster, leader, term);
+    assert_int_equal(leader->applied_count, applied + 1);
+    cluster_free(cluster);
+}
+
+static void a_spare_hands_in_writes_and_neither_leads_nor_votes(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(4, 3);
+    struct server *leader = cluster_elect(cluster);
+    struct tt_change_op op;
+    change(cluster, &op, TT_CHANGE_ADD, 4);
+    uint64_t term = term_of(leader);
+    size_t applied = leader->applied_count;
+    forward(leader, 4, "of a client");
+    forward(leader, 4, "?what no member could apply");
+    cluster_run(cluster, 20);
+    assert_int_equal(leader->applied_count, applied + 1);
+    assert_string_equal(leader->applied[applied], "of a client");
+    abuse(cluster, 4);
+    assert_untouched(cluster, leader, term);
+    cluster_free(cluster);
+}
+
+/* The name of the certificate counts with the id. */
+static void a_member_is_known_by_its_id_and_name(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(2, 2);
+    const struct tt_node *node = cluster_elect(cluster)->node;
+    assert_true(tt_node_is_member(node, 2, "s2"));
+    assert_false(tt_node_is_member(node, 2, "s1"));
+    assert_false(tt_node_is_member(node, 3, "s3"));
+    cluster_free(cluster);
+}
+
+/* Away while 4 came, 3 went and 4 took over: what it has does not name its leader. */
+static void a_follower_that_was_away_hears_a_leader_it_cannot_know(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(4, 3);
+    struct server *leader = cluster_elect(cluster);
+    struct server *away = &cluster->servers[leader->id % 3];
+    struct server *replaced = &cluster->servers[away->id % 3];
+    struct tt_change_op op;
+    away->cut = true;
+    change(cluster, &op, TT_CHANGE_ADD, 4);
+    change(cluster, &op, TT_CHANGE_PROMOTE, 4);
+    change(cluster, &op, TT_CHANGE_REMOVE, replaced->id);
+    replaced->cut = true;
+    change(cluster, &op, TT_CHANGE_TRANSFER, 4);
+    assert_int_not_equal(cluster->servers[3].leading, 0);
+    assert_false(tt_node_is_member(away->node, 4, "s4"));
+    away->cut = false;
+    cluster_run(cluster, 5000);
+    struct tt_propose_op write;
+    propose(away, &write, "through it");
+    cluster_run(cluster, 100);
+    assert_int_equal(write.code, 0);
+    assert_true(tt_node_is_member(away->node, 4, "s4"));
+    assert_false(tt_node_is_member(away->node, replaced->id, "s1") ||
+                 tt_node_is_member(away->node, replaced->id, "s2") ||
+                 tt_node_is_member(away->node, replaced->id, "s3"));
+    cluster_free(cluster);
+}
+
+static void only_a_member_with_a_log_vouches_for_others(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(4, 3);
+    struct server *leader = cluster_elect(cluster);
+    struct tt_change_op op;
+    change(cluster, &op, TT_CHANGE_ADD, 4);
+    struct tt_membership more = cluster->first;
+    more.members[more.count++] = (struct tt_member){
+        .id = STRANGER, .name = "x", .peer_address = "127.0.0.1:9", .role = TT_ROLE_VOTER};
+    tell(leader, STRANGER, 900, &more);
+    tell(leader, 4, 900, &more);
+    assert_false(tt_node_is_member(leader->node, STRANGER, "x"));
+    tell(leader, leader->id % 3 + 1, 1, &more); /* older than what is known here */
+    assert_false(tt_node_is_member(leader->node, STRANGER, "x"));
+    tell(leader, leader->id % 3 + 1, 900, &more);
+    assert_true(tt_node_is_member(leader->node, STRANGER, "x"));
+    cluster_free(cluster);
+}
+
+/* A joining server that nobody introduced hears nobody. */
+static void a_new_server_hears_whom_it_was_told_of(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(2, 1);
+    struct server *fresh = &cluster->servers[1];
+    heartbeat(fresh, STRANGER, FAR);
+    assert_int_equal(term_of(fresh), 0);
+    heartbeat(fresh, 1, 7);
+    assert_int_equal(term_of(fresh), 7);
+    cluster_free(cluster);
+}
+
+static void a_removal_and_its_command_are_one_entry(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *leader = cluster_elect(cluster);
+    struct server *follower = &cluster->servers[leader->id % 3];
+    struct server *gone = &cluster->servers[follower->id % 3];
+    struct tt_change_op op = {.code = 1, .kind = TT_CHANGE_REMOVE, .member.id = gone->id};
+    cluster_run(cluster, 100);
+    size_t applied = leader->applied_count;
+    op.command = tt_bytes_new("?", 1); /* nobody could apply it: nothing is removed */
+    tt_node_change(follower->node, &op);
+    cluster_run(cluster, 100);
+    assert_int_equal(op.code, TT_ECORRUPT);
+    assert_int_equal(leader->applied_count, applied);
+    tt_bytes_unref(op.command);
+    op.code = 1;
+    op.command = tt_bytes_new("@revoke", 7);
+    tt_node_change(follower->node, &op);
+    cluster_run(cluster, 100);
+    assert_int_equal(op.code, 0);
+    tt_bytes_unref(op.command);
+    const struct server *rest[] = {leader, follower};
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(rest[i]->applied_count, applied + 1);
+        assert_string_equal(rest[i]->applied[applied], "Trevoke"); /* with the leader's stamp */
+    }
+    /* From the log after a restart, too. */
+    server_crash(follower);
+    server_start(follower);
+    cluster_run(cluster, 1000);
+    assert_string_equal(follower->applied[applied], "Trevoke");
+    cluster_free(cluster);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stranger_is_not_heard_whatever_it_says),
+        cmocka_unit_test(a_removed_member_is_not_heard_any_more),
+        cmocka_unit_test(a_spare_hands_in_writes_and_neither_leads_nor_votes),
+        cmocka_unit_test(a_member_is_known_by_its_id_and_name),
+        cmocka_unit_test(a_follower_that_was_away_hears_a_leader_it_cannot_know),
+        cmocka_unit_test(only_a_member_with_a_log_vouches_for_others),
+        cmocka_unit_test(a_new_server_hears_whom_it_was_told_of),
+        cmocka_unit_test(a_removal_and_its_command_are_one_entry),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,182 @@
+/* What the peer transport does with peers that are none, or say what no peer would. */
+#include "tests/unit/raft/transport/transport_world.h"
+
+static void a_corrupt_frame_closes_the_connection(void **state)
+{
+    struct world *world = *state;
+    struct end end;
+    uint8_t eight[8] = {1};
+    raw_world(world);
+    raw_connect(world, &end, 2);
+    raw_frame(&end, TT_FRAME_HELLO, raw_hello(2, 1), false);
+    assert_true(fixture_turn_until(&world->fixture, end_has_data, &end)); /* accepted */
+    assert_false(end.closed);
+    raw_frame(&end, TEXT, tt_bytes_new(eight, sizeof eight), false);
+    WAIT_UNTIL(world, world->nodes[1].text_count == 1);
+    raw_frame(&end, TEXT, tt_bytes_new(eight, sizeof eight), true);
+    assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
+    drain(world);
+    assert_int_equal(world->nodes[1].text_count, 1);
+    WAIT_UNTIL(world, world->nodes[1].stats.invalid_count == 1);
+}
+
+static void an_oversized_frame_closes_the_connection(void **state)
+{
+    struct world *world = *state;
+    struct end end;
+    uint8_t header[TT_FRAME_HEADER_SIZE] = {0};
+    raw_world(world);
+    raw_connect(world, &end, 2);
+    raw_frame(&end, TT_FRAME_HELLO, raw_hello(2, 1), false);
+    assert_true(fixture_turn_until(&world->fixture, end_has_data, &end));
+    tt_le32_put(header, TT_TRANSPORT_FRAME_SIZE_MAX + 1);
+    header[4] = TEXT;
+    assert_int_equal(tt_tls_stream_write(end.stream, tt_str((char *)header, sizeof header)), 0);
+    tt_tls_stream_flush(end.stream);
+    assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
+}
+
+/* A right certificate, and an id above all that were ever given. */
+static void a_server_that_is_no_member_is_refused_until_it_is_one(void **state)
+{
+    struct world *world = *state;
+    node_up(world, 1);
+    node_up(world, 2);
+    node_knows(world, 1, 1); /* itself */
+    node_knows(world, 2, 2);
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
+    send_text(world, 2, 1, 1);
+    const uint64_t refused_count = world->nodes[1].stats.refused_count;
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > refused_count + 1); /* with the text */
+    assert_false(world->nodes[2].reachable[1]);
+    assert_int_equal(tt_peer_book_known(world->nodes[1].book, 2), 0); /* and leaves no trace */
+    node_knows(world, 1, 2);
+    WAIT_UNTIL(world, all_reachable(world, 2));
+    assert_int_equal(world->nodes[1].text_count, 0);
+    send_text(world, 2, 1, 2);
+    WAIT_UNTIL(world, world->nodes[1].last_value == 2);
+    node_knows(world, 1, 1);
+    WAIT_UNTIL(world, !world->nodes[1].reachable[2] && !world->nodes[2].reachable[1]);
+}
+
+/* A spare that says it knows us by another data directory: nothing of ours is lost with it. */
+static void the_word_of_a_spare_ends_nobody(void **state)
+{
+    struct world *world = *state;
+    struct end end;
+    node_up(world, 1);
+    world->nodes[2].port = 1;
+    struct tt_member spare = member_of(world, 2);
+    spare.role = TT_ROLE_SPARE;
+    tt_transport_set_peers(world->nodes[1].transport, &spare, 1);
+    for (unsigned i = 0; i < 2; i++) {
+        struct tt_hello hello = {.from = 2, .to = 1, .from_incarnation = 102, .to_incarnation = 7};
+        (void)snprintf(hello.cluster_id, sizeof hello.cluster_id, "%s", CLUSTER_ID);
+        raw_connect(world, &end, 2);
+        raw_frame(&end, TT_FRAME_HELLO, tt_hello_encode(&hello), false);
+        assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
+        WAIT_UNTIL(world, world->nodes[1].stats.refused_count > i);
+        assert_int_equal(world->nodes[1].disowned_by, i == 0 ? 0 : 2);
+        spare.role = TT_ROLE_VOTER;
+        tt_transport_set_peers(world->nodes[1].transport, &spare, 1);
+    }
+    world->nodes[2].port = 0;
+}
+
+/* Connections that begin a handshake and leave it at that. */
+static void strangers_come(const struct world *world, int *fds, size_t count)
+{
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_port = htons(world->nodes[1].port),
+                                        .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    for (size_t i = 0; i < count; i++) {
+        fds[i] = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        assert_true(fds[i] >= 0);
+        assert_int_equal(connect(fds[i], (const struct sockaddr *)&address, sizeof address), 0);
+        assert_int_equal(send(fds[i], "\x16", 1, MSG_NOSIGNAL), 1);
+    }
+}
+
+/* However many: they take neither the place of who comes after them nor of who is in. */
+static void strangers_give_way_to_members(void **state)
+{
+    enum { CROWD = 400 };
+    struct world *world = *state;
+    struct end end;
+    int fds[2 * CROWD];
+    uint8_t eight[8] = {1};
+    raw_world(world);
+    strangers_come(world, fds, CROWD);
+    raw_connect(world, &end, 2);
+    raw_frame(&end, TT_FRAME_HELLO, raw_hello(2, 1), false);
+    assert_true(fixture_turn_until(&world->fixture, end_has_data, &end));
+    assert_false(end.closed);
+    strangers_come(world, fds + CROWD, CROWD);
+    raw_frame(&end, TEXT, tt_bytes_new(eight, sizeof eight), false);
+    WAIT_UNTIL(world, world->nodes[1].text_count == 1);
+    for (size_t i = 0; i < 2 * CROWD; i++) {
+        (void)close(fds[i]);
+    }
+    tt_tls_stream_abort(end.stream);
+    assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
+}
+
+static void bad_hellos_are_refused(void **state)
+{
+    struct world *world = *state;
+    struct {
+        uint64_t from;
+        uint64_t to;
+        uint8_t type;
+    } const cases[] = {
+        {2, 9, TT_FRAME_HELLO}, /* meant for someone else */
+        {1, 1, TT_FRAME_HELLO}, /* claims to be the server itself */
+        {0, 1, TT_FRAME_HELLO}, /* no member */
+        {2, 1, TEXT},           /* not a hello */
+    };
+    raw_world(world);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct end end;
+        raw_connect(world, &end, 2);
+        raw_frame(&end, cases[i].type, raw_hello(cases[i].from, cases[i].to), false);
+        assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
+        assert_int_equal(end.received_size, 0);
+    }
+}
+
+static void a_user_certificate_is_no_peer(void **state)
+{
+    struct world *world = *state;
+    struct end end;
+    char paths[3][FIXTURE_PATH_SIZE];
+    struct tt_err err;
+    tt_err_init(&err);
+    raw_world(world);
+    struct tt_tls_config config = fixture_config(false, paths, &world->fixture, "user");
+    struct tt_tls_context *user = NULL;
+    config.alpn = TT_TRANSPORT_ALPN;
+    fixture_must(tt_tls_context_new(&config, &user, &err), &err);
+    struct tt_tls_context *kept = world->client_tls[2];
+    world->client_tls[2] = user;
+    raw_connect(world, &end, 2);
+    world->client_tls[2] = kept;
+    raw_frame(&end, TT_FRAME_HELLO, raw_hello(2, 1), false);
+    assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
+    assert_int_equal(end.received_size, 0);
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count == 1);
+    tt_tls_context_unref(user);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TRANSPORT_TEST(a_corrupt_frame_closes_the_connection),
+        TRANSPORT_TEST(an_oversized_frame_closes_the_connection),
+        TRANSPORT_TEST(a_server_that_is_no_member_is_refused_until_it_is_one),
+        TRANSPORT_TEST(the_word_of_a_spare_ends_nobody),
+        TRANSPORT_TEST(strangers_give_way_to_members),
+        TRANSPORT_TEST(bad_hellos_are_refused),
+        TRANSPORT_TEST(a_user_certificate_is_no_peer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,330 @@
+/* The peer transport with real certificates on loopback: delivery, refusals, bounds. */
+#include "tests/unit/raft/transport/transport_world.h"
+
+static void three_servers_reach_each_other_in_order(void **state)
+{
+    enum { COUNT = 2000 };
+    struct world *world = *state;
+    cluster_up(world, 3);
+    for (uint64_t value = 1; value <= COUNT; value++) {
+        send_text(world, 1, 2, value);
+        send_text(world, 2, 3, value);
+        send_text(world, 3, 1, value);
+    }
+    for (uint64_t id = 1; id <= 3; id++) {
+        WAIT_UNTIL(world, world->nodes[id].text_count == COUNT);
+        assert_true(world->nodes[id].in_order);
+    }
+}
+
+static void the_largest_frame_arrives_whole(void **state)
+{
+    struct world *world = *state;
+    cluster_up(world, 2);
+    send_blob(world, 1, 2, TT_TRANSPORT_FAST, TT_TRANSPORT_FRAME_SIZE_MAX);
+    send_blob(world, 1, 2, TT_TRANSPORT_BULK, TT_TRANSPORT_FRAME_SIZE_MAX);
+    send_blob(world, 1, 2, TT_TRANSPORT_FAST, 0);
+    WAIT_UNTIL(world, world->nodes[2].blob_count == 3);
+    assert_int_equal(world->nodes[2].blob_size, 2 * TT_TRANSPORT_FRAME_SIZE_MAX);
+}
+
+static void snapshot_pieces_do_not_delay_a_heartbeat(void **state)
+{
+    enum { PIECES = 24, PIECE_SIZE = 512 << 10 };
+    struct world *world = *state;
+    world->tweak.receive_window_size = 256 << 10; /* each piece waits for the core's confirmation */
+    cluster_up(world, 2);
+    for (int i = 0; i < PIECES; i++) {
+        send_blob(world, 1, 2, TT_TRANSPORT_BULK, PIECE_SIZE);
+    }
+    send_text(world, 1, 2, 1);
+    WAIT_UNTIL(world, world->nodes[2].text_count == 1);
+    assert_true(world->nodes[2].blobs_before_text < PIECES / 2);
+    WAIT_UNTIL(world, world->nodes[2].blob_count == PIECES);
+}
+
+/* Node 2's core stops draining: node 1 must neither block nor grow. */
+static void a_hung_peer_costs_a_bounded_queue(void **state)
+{
+    enum { QUEUE_SIZE = 2 << 20, WINDOW_SIZE = 1 << 20 };
+    struct world *world = *state;
+    world->tweak.queue_size_max = QUEUE_SIZE;
+    world->tweak.receive_window_size = WINDOW_SIZE;
+    cluster_up(world, 2);
+    struct node *sender = &world->nodes[1];
+    uint64_t end_ms = tt_clock_ms(tt_clock_real()) + WAIT_MS;
+    /* Until a second report tells of more: the queue may overflow before the window is full, but
+     * not a report's second long. */
+    uint64_t first_count = 0;
+    while ((first_count == 0 || sender->stats.overflow_count == first_count) &&
+           tt_clock_ms(tt_clock_real()) < end_ms) {
+        first_count = first_count == 0 ? sender->stats.overflow_count : first_count;
+        send_blob(world, 1, 2, TT_TRANSPORT_FAST, PART_SIZE);
+        (void)tt_mailbox_drain(sender->box);
+        uv_sleep(1);
+    }
+    assert_true(sender->stats.overflow_count > 1);
+    assert_true(sender->stats.queued_size_peak <= QUEUE_SIZE);
+    assert_true(sender->stats.dropped_count >= 1);
+    assert_int_equal(world->nodes[2].blob_count, 0);
+    (void)tt_mailbox_drain(world->nodes[2].box); /* all that its memory had to hold */
+    assert_true(world->nodes[2].blob_size >= WINDOW_SIZE - PART_SIZE);
+    assert_true(world->nodes[2].blob_size <= WINDOW_SIZE + PART_SIZE);
+    /* Awake again: it recovers. What is sent before that may be lost. */
+    end_ms = tt_clock_ms(tt_clock_real()) + WAIT_MS;
+    while (world->nodes[2].text_count == 0 && tt_clock_ms(tt_clock_real()) < end_ms) {
+        send_text(world, 1, 2, 1);
+        drain(world);
+        uv_sleep(1);
+    }
+    assert_true(world->nodes[2].text_count >= 1);
+}
+
+static void send_pieces(struct world *world, struct tt_bytes *piece, size_t count)
+{
+    struct tt_bytes *parts[TT_TRANSPORT_PARTS_MAX];
+    for (size_t i = 0; i < count; i++) {
+        parts[i] = piece;
+    }
+    tt_transport_send(world->nodes[1].transport, 2, TT_TRANSPORT_FAST, BLOB, parts, count);
+}
+
+/* Shared or not: what a peer may make us keep is counted by what is to be sent to it. */
+static void every_piece_counts_in_the_queue(void **state)
+{
+    enum { QUEUE_SIZE = 1 << 20, MOST = QUEUE_SIZE / PART_SIZE };
+    struct world *world = *state;
+    uint8_t *data = NULL;
+    struct tt_bytes *piece = tt_bytes_new_uninit(PART_SIZE, &data);
+    memset(data, 'p', PART_SIZE);
+    world->tweak.queue_size_max = QUEUE_SIZE;
+    cluster_up(world, 2);
+    send_pieces(world, piece, MOST - 1);
+    WAIT_UNTIL(world, world->nodes[2].blob_count == 1);
+    assert_int_equal(world->nodes[2].blob_size, (MOST - 1) * PART_SIZE);
+    send_pieces(world, piece, MOST);
+    WAIT_UNTIL(world, world->nodes[1].stats.overflow_count == 1);
+    assert_int_equal(world->nodes[2].blob_count, 1);
+    tt_bytes_unref(piece);
+}
+
+static void a_restarted_peer_is_dialled_again(void **state)
+{
+    struct world *world = *state;
+    cluster_up(world, 2);
+    node_down(world, 2);
+    WAIT_UNTIL(world, !world->nodes[1].reachable[2]);
+    WAIT_UNTIL(world, world->nodes[1].absent[2]); /* and it is seen that nobody listens */
+    node_up(world, 2);
+    node_knows(world, 2, 2);
+    WAIT_UNTIL(world, world->nodes[1].reachable[2] && world->nodes[2].reachable[1]);
+    assert_false(world->nodes[1].absent[2]);
+    send_text(world, 1, 2, 7);
+    WAIT_UNTIL(world, world->nodes[2].last_value == 7);
+}
+
+/* Node 1 would wait for half a minute at least; node 2 reaches it and so is up. */
+static void a_peer_that_reaches_us_is_dialled_at_once(void **state)
+{
+    struct world *world = *state;
+    world->tweak.backoff_ms_min = 60000;
+    world->tweak.backoff_ms_max = 60000;
+    cluster_up(world, 2);
+    node_down(world, 2);
+    WAIT_UNTIL(world, !world->nodes[1].reachable[2]);
+    node_up(world, 2);
+    node_knows(world, 2, 2);
+    WAIT_UNTIL(world, world->nodes[1].reachable[2]);
+}
+
+/* Node 1 says it is member 3, but its certificate names s1. */
+static void a_member_id_that_is_not_in_the_certificate_is_refused(void **state)
+{
+    struct world *world = *state;
+    node_up_as(world, 1, 3);
+    node_up(world, 2);
+    world->nodes[3].port = world->nodes[1].port;
+    struct tt_member member = member_of(world, 2);
+    tt_transport_set_peers(world->nodes[1].transport, &member, 1);
+    node_knows(world, 2, 3);
+    send_text(world, 1, 2, 1);
+    WAIT_UNTIL(world, world->nodes[2].stats.refused_count >= 1);
+    assert_int_equal(world->nodes[2].text_count, 0);
+    assert_false(world->nodes[1].reachable[2]);
+    world->nodes[3].port = 0;
+}
+
+/* The table says that member 2 is s2, but at its address answers s3. */
+static void a_peer_of_another_name_is_not_talked_to(void **state)
+{
+    struct world *world = *state;
+    node_up(world, 1);
+    node_up(world, 3);
+    world->nodes[2].port = world->nodes[3].port;
+    struct tt_member member = member_of(world, 2);
+    tt_transport_set_peers(world->nodes[1].transport, &member, 1);
+    struct tt_member first = member_of(world, 1);
+    tt_transport_set_peers(world->nodes[3].transport, &first, 1);
+    /* 3 reaches 1 only if 1 knew it: it does not, so that is refused as well. */
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count >= 1);
+    assert_false(world->nodes[1].reachable[2]);
+    assert_false(world->nodes[3].reachable[1]);
+    assert_int_equal(world->nodes[1].stats.connect_count, 0);
+    world->nodes[2].port = 0;
+}
+
+/* By server 1: a configuration of the first servers. */
+static void commit(struct world *world, uint64_t index, size_t count)
+{
+    struct tt_membership membership = {.count = count};
+    for (size_t i = 0; i < count; i++) {
+        membership.members[i] = member_of(world, i + 1);
+    }
+    tt_transport_set_committed(world->nodes[1].transport, index, &membership);
+}
+
+static void a_removed_member_is_cut_off_and_told_once_that_is_committed(void **state)
+{
+    struct world *world = *state;
+    cluster_up(world, 3);
+    commit(world, 1, 3);
+    node_knows(world, 1, 2); /* its newest configuration is without 3, but not committed */
+    WAIT_UNTIL(world, !world->nodes[3].reachable[1] && !world->nodes[1].reachable[3]);
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
+    assert_int_equal(world->nodes[3].removed_index, 0);
+    commit(world, 77, 2);
+    WAIT_UNTIL(world, world->nodes[3].removed_index == 77);
+    send_text(world, 1, 2, 5);
+    WAIT_UNTIL(world, world->nodes[2].last_value == 5);
+    assert_true(world->nodes[1].reachable[2] && world->nodes[2].removed_index == 0);
+}
+
+/* It has no log that could prove it: one false word to each would end all members. */
+static void a_spare_is_not_believed_that_somebody_was_removed(void **state)
+{
+    struct world *world = *state;
+    node_up(world, 1);
+    node_up(world, 3);
+    commit(world, 77, 2);
+    struct tt_member teller = member_of(world, 1);
+    teller.role = TT_ROLE_SPARE;
+    tt_transport_set_peers(world->nodes[3].transport, &teller, 1);
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1); /* 3 came again after the word */
+    assert_int_equal(world->nodes[3].removed_index, 0);
+    teller.role = TT_ROLE_VOTER;
+    tt_transport_set_peers(world->nodes[3].transport, &teller, 1);
+    WAIT_UNTIL(world, world->nodes[3].removed_index == 77);
+}
+
+/* Its certificate is revoked with its removal: it would never hear why nobody talks with it. */
+static void a_removed_member_is_told_although_its_certificate_is_revoked(void **state)
+{
+    struct world *world = *state;
+    const struct tt_revocation revoked = {.id = TT_STR("server.s3"), .revision = 1};
+    world_judges(world, 1);
+    node_up(world, 1);
+    node_up(world, 3);
+    node_knows(world, 1, 3);
+    node_knows(world, 3, 3);
+    WAIT_UNTIL(world, world->nodes[3].reachable[1]);
+    tt_tls_context_revoke(world->server_tls[1], "", &revoked, 1);
+    WAIT_UNTIL(world, !world->nodes[3].reachable[1]);
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 0); /* still a member, and not let in */
+    assert_int_equal(world->nodes[3].removed_index, 0);
+    node_knows(world, 1, 2);
+    commit(world, 77, 2);
+    WAIT_UNTIL(world, world->nodes[3].removed_index == 77);
+}
+
+static void a_revoked_peer_is_cut_off(void **state)
+{
+    struct world *world = *state;
+    char path[FIXTURE_PATH_SIZE];
+    struct tt_pki_info info;
+    struct tt_err err;
+    TT_AUTO_BUF struct tt_buf pem = {0};
+    tt_err_init(&err);
+    cluster_up(world, 3);
+    fixture_must(tt_file_read(fixture_path(&world->fixture, "s3.crt", path), TT_PKI_PEM_SIZE_MAX,
+                              &pem, &err),
+                 &err);
+    fixture_must(tt_pki_cert_info(tt_buf_view(&pem), &info, &err), &err);
+    const struct tt_revocation revoked = {.id = tt_str_c(info.identity.serial)};
+    tt_tls_context_revoke(world->server_tls[1], "", &revoked, 1);
+    tt_tls_context_revoke(world->client_tls[1], "", &revoked, 1);
+    WAIT_UNTIL(world, !world->nodes[1].reachable[3] && !world->nodes[3].reachable[1]);
+    WAIT_UNTIL(world, world->nodes[1].stats.cut_count >= 2);
+    assert_true(world->nodes[1].reachable[2]);
+    tt_tls_context_revoke(world->server_tls[1], "", NULL, 0);
+    tt_tls_context_revoke(world->client_tls[1], "", NULL, 0);
+    WAIT_UNTIL(world, world->nodes[1].reachable[3] && world->nodes[3].reachable[1]);
+}
+
+/* The id, name and certificate are right, the directory is not the one the others know. */
+static void a_member_that_lost_its_memory_is_refused_and_told(void **state)
+{
+    struct world *world = *state;
+    cluster_up(world, 3);
+    node_down(world, 3);
+    WAIT_UNTIL(world, !world->nodes[1].reachable[3] && !world->nodes[2].reachable[3]);
+    tt_disk_memory_free(world->disks[3]);
+    world->disks[3] = tt_disk_memory_new();
+    assert_int_equal(tt_disk_mkdir(tt_disk_memory_disk(world->disks[3]), "member", NULL), 0);
+    world->tweak.incarnation = 999;
+    node_up(world, 3);
+    node_knows(world, 3, 3);
+    WAIT_UNTIL(world, world->nodes[3].disowned_by != 0);
+    WAIT_UNTIL(world,
+               world->nodes[1].stats.refused_count + world->nodes[2].stats.refused_count > 0);
+    send_text(world, 3, 1, 1);
+    send_text(world, 1, 3, 1);
+    send_text(world, 1, 2, 1);
+    WAIT_UNTIL(world, world->nodes[2].text_count == 1);
+    assert_false(world->nodes[1].reachable[3] || world->nodes[3].reachable[1]);
+    assert_int_equal(world->nodes[1].text_count + world->nodes[3].text_count, 0);
+    /* The true one is taken back. */
+    node_down(world, 3);
+    world->tweak.incarnation = 0;
+    node_up(world, 3);
+    node_knows(world, 3, 3);
+    WAIT_UNTIL(world, all_reachable(world, 3));
+    assert_int_equal(world->nodes[3].disowned_by, 0);
+}
+
+/* Both sides remember across a restart of either. */
+static void who_a_member_is_outlives_a_restart_of_those_who_met_it(void **state)
+{
+    struct world *world = *state;
+    cluster_up(world, 2);
+    node_down(world, 1);
+    node_down(world, 2);
+    node_up(world, 1);
+    node_knows(world, 1, 2);
+    world->tweak.incarnation = 999;
+    node_up(world, 2);
+    node_knows(world, 2, 2);
+    WAIT_UNTIL(world, world->nodes[2].disowned_by == 1);
+    assert_false(world->nodes[1].reachable[2]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TRANSPORT_TEST(three_servers_reach_each_other_in_order),
+        TRANSPORT_TEST(the_largest_frame_arrives_whole),
+        TRANSPORT_TEST(snapshot_pieces_do_not_delay_a_heartbeat),
+        TRANSPORT_TEST(a_hung_peer_costs_a_bounded_queue),
+        TRANSPORT_TEST(every_piece_counts_in_the_queue),
+        TRANSPORT_TEST(a_restarted_peer_is_dialled_again),
+        TRANSPORT_TEST(a_peer_that_reaches_us_is_dialled_at_once),
+        TRANSPORT_TEST(a_member_id_that_is_not_in_the_certificate_is_refused),
+        TRANSPORT_TEST(a_peer_of_another_name_is_not_talked_to),
+        TRANSPORT_TEST(a_removed_member_is_cut_off_and_told_once_that_is_committed),
+        TRANSPORT_TEST(a_spare_is_not_believed_that_somebody_was_removed),
+        TRANSPORT_TEST(a_removed_member_is_told_although_its_certificate_is_revoked),
+        TRANSPORT_TEST(a_revoked_peer_is_cut_off),
+        TRANSPORT_TEST(a_member_that_lost_its_memory_is_refused_and_told),
+        TRANSPORT_TEST(who_a_member_is_outlives_a_restart_of_those_who_met_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

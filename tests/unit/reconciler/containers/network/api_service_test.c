@@ -1,0 +1,124 @@
+/* Programs find the servers by the service `kubernetes`, which nobody has to make. */
+#include "reconciler/containers/containers.h"
+#include "store/proposer.h"
+#include "tests/unit/reconciler/settle.h"
+
+static const struct tt_object_ref slice_ref = {
+    {"discovery.k8s.io", 16}, {"endpointslices", 14}, {"default", 7}, {"kubernetes", 10}};
+
+struct servers {
+    struct tt_cluster base;          /* first member: what the controller asks */
+    struct tt_cluster_status status; /* what it is told */
+    struct world *world;             /* owned */
+};
+
+static void tell_status(struct tt_cluster *base, struct tt_cluster_status *ret_status)
+{
+    *ret_status = TT_CONTAINER_OF(base, struct servers, base)->status;
+}
+
+static void add_server(struct servers *servers, const char *api_address)
+{
+    struct tt_member *member = &servers->status.members[servers->status.member_count++];
+    member->id = servers->status.member_count;
+    (void)snprintf(member->api_address, sizeof member->api_address, "%s", api_address);
+}
+
+static int setup(void **state)
+{
+    struct servers *servers = TT_NEW(struct servers);
+    servers->base.status = tell_status;
+    servers->status.self_id = 1;
+    servers->world = world_new();
+    world_add(servers->world, tt_api_service_controller_new(&servers->base));
+    *state = servers;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct servers *servers = *state;
+    world_free(servers->world);
+    tt_free(servers);
+    return 0;
+}
+
+/* The text of the object's member. */
+static void assert_member(struct world *world, struct tt_object_ref ref, const char *path,
+                          const char *expected)
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 4096);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_non_null(view.item);
+    tt_json_write(&text, tt_json_get(view.root, path));
+    assert_true(tt_str_eq_c(tt_buf_view(&text), expected));
+    tt_pass_free(pass);
+}
+
+static void it_has_its_address_and_the_servers(void **state)
+{
+    struct servers *servers = *state;
+    struct world *world = servers->world;
+    add_server(servers, "10.0.0.1:6443");
+    add_server(servers, "10.0.0.2:6443");
+    add_server(servers, "10.0.0.3:7443"); /* a slice has one port */
+    add_server(servers, "s4.example:6443");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");
+    world_settle(world);
+    assert_member(world, world_ref("", "services", "default", "kubernetes"), "spec.clusterIP",
+                  "\"10.96.0.1\"");
+    assert_member(world, world_ref("", "endpoints", "default", "kubernetes"), "subsets",
+                  "[{\"addresses\":[{\"ip\":\"10.0.0.1\"},{\"ip\":\"10.0.0.2\"}],\"ports\":[{"
+                  "\"name\":\"https\",\"port\":6443,\"protocol\":\"TCP\"}]}]");
+    assert_member(world, slice_ref, "ports",
+                  "[{\"name\":\"https\",\"port\":6443,\"protocol\":\"TCP\"}]");
+}
+
+static void it_comes_back_and_follows_the_members(void **state)
+{
+    struct servers *servers = *state;
+    struct world *world = servers->world;
+    const struct tt_object_ref service = world_ref("", "services", "default", "kubernetes");
+    add_server(servers, "10.0.0.1:6443");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");
+    world_settle(world);
+    add_server(servers, "10.0.0.2:6443");
+    world_delete(world, service);
+    world_settle(world);
+    assert_member(world, service, "spec.clusterIP", "\"10.96.0.1\"");
+    assert_member(world, world_ref("", "endpoints", "default", "kubernetes"), "subsets",
+                  "[{\"addresses\":[{\"ip\":\"10.0.0.1\"},{\"ip\":\"10.0.0.2\"}],\"ports\":[{"
+                  "\"name\":\"https\",\"port\":6443,\"protocol\":\"TCP\"}]}]");
+}
+
+/* Endpoints may not be there: a cluster on one machine has the Service alone. */
+static void servers_that_only_their_machine_reaches_are_no_endpoints(void **state)
+{
+    struct servers *servers = *state;
+    struct world *world = servers->world;
+    const struct tt_object_ref endpoints = world_ref("", "endpoints", "default", "kubernetes");
+    struct tt_view view;
+    add_server(servers, "127.0.0.1:6443");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");
+    world_settle(world);
+    assert_member(world, world_ref("", "services", "default", "kubernetes"), "spec.clusterIP",
+                  "\"10.96.0.1\"");
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &endpoints, &view, NULL), 0);
+    assert_null(view.item);
+    tt_pass_free(pass);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(it_has_its_address_and_the_servers, setup, teardown),
+        cmocka_unit_test_setup_teardown(it_comes_back_and_follows_the_members, setup, teardown),
+        cmocka_unit_test_setup_teardown(servers_that_only_their_machine_reaches_are_no_endpoints,
+                                        setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,197 @@
+/* A Service leads to the pods that it selects, and to nobody else. */
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+#include "tests/unit/reconciler/settle.h"
+
+static const char web[] =
+    "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"app\":\"web\",\"tier\":\"front\"},"
+    "\"ports\":[{\"name\":\"http\",\"port\":80,\"protocol\":\"TCP\",\"targetPort\":\"www\"}]}}";
+
+static void add_pod(struct world *world, const char *name, const char *tier, int port,
+                    const char *address)
+{
+    char json[512];
+    struct tt_view view;
+    struct tt_object pod;
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"app\":\"web\",\"tier\":\"%s\"}},"
+        "\"spec\":{\"nodeName\":\"n1\",\"containers\":[{\"name\":\"main\",\"image\":\"i\","
+        "\"ports\":[{\"name\":\"www\",\"containerPort\":%d,\"protocol\":\"TCP\"}]}]}}",
+        name, tier, port);
+    world_create(world, "v1", "Pod", "default", json);
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("", "pods", "default", name);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_edit(pass, &view, &pod, NULL), 0);
+    yyjson_mut_val *status =
+        TT_JSON_BUILD(pod.doc, "{podIP: %, conditions: [{type: %, status: %}]}", TT_IN(address),
+                      TT_IN("Ready"), TT_IN("True"));
+    assert_true(tt_json_set(pod.doc, pod.root, "status", status));
+    assert_int_equal(tt_pass_replace(pass, &view, &pod, NULL), 0);
+    world_commit(world, pass);
+}
+
+static void remove_pod(struct world *world, const char *name)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("", "pods", "default", name);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_remove(pass, &view, NULL), 0);
+    world_commit(world, pass);
+}
+
+/* What all slices say: "10.244.0.2:8080 ready, …" in the order of the names. */
+static void assert_slices(struct world *world, const char *expected)
+{
+    struct tt_pass *pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 4096);
+    struct tt_scan *scan = NULL;
+    const struct tt_item *item;
+    assert_int_equal(tt_scan_new(pass->version, TT_STR("o/discovery.k8s.io/"),
+                                 TT_STR("o/discovery.k8s.io0"), 0, &scan, NULL),
+                     0);
+    while ((item = tt_scan_next(scan)) != NULL) {
+        struct tt_view slice;
+        size_t index;
+        size_t count;
+        yyjson_val *endpoint;
+        assert_int_equal(tt_pass_view(pass, item, &slice, NULL), 0);
+        yyjson_val *port = yyjson_arr_get_first(tt_json_get(slice.root, "ports"));
+        yyjson_arr_foreach(tt_json_get(slice.root, "endpoints"), index, count, endpoint)
+        {
+            yyjson_val *address = yyjson_arr_get_first(yyjson_obj_get(endpoint, "addresses"));
+            tt_buf_printf(&text, "%.*s:%lld %s, ", TT_STR_ARG(tt_json_str_of(address)),
+                          (long long)tt_json_get_i64(port, "port", 0),
+                          yyjson_is_true(tt_json_get(endpoint, "conditions.ready")) ? "ready"
+                                                                                    : "not");
+        }
+    }
+    tt_scan_free(scan);
+    tt_pass_free(pass);
+    assert_string_equal(text.ptr != NULL ? text.ptr : "", expected);
+}
+
+static int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_endpoint_controller_new());
+    world_create(world, "v1", "Service", "default", web);
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void it_leads_to_the_pods_with_all_labels(void **state)
+{
+    struct world *world = *state;
+    add_pod(world, "a", "front", 8080, "10.244.0.2");
+    add_pod(world, "b", "back", 8080, "10.244.0.3");
+    add_pod(world, "c", "front", 8080, "10.244.1.2");
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, 10.244.1.2:8080 ready, ");
+    world_delete(world, world_ref("", "pods", "default", "c"));
+    world_settle(world);
+    add_pod(world, "d", "front", 8080, "10.244.1.4");
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, 10.244.1.2:8080 not, 10.244.1.4:8080 ready, ");
+    remove_pod(world, "c"); /* it has ended */
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, 10.244.1.4:8080 ready, ");
+}
+
+static void stop_answering(struct tt_object *pod)
+{
+    yyjson_mut_val *not_ready =
+        TT_JSON_BUILD(pod->doc, "[{type: %, status: %}]", TT_IN("Ready"), TT_IN("False"));
+    assert_true(tt_json_set(pod->doc, pod->root, "status.conditions", not_ready));
+}
+
+static void a_pod_that_is_not_ready_is_told_and_not_used(void **state)
+{
+    struct world *world = *state;
+    add_pod(world, "a", "front", 8080, "10.244.0.2");
+    world_settle(world);
+    world_edit(world, world_ref("", "pods", "default", "a"), stop_answering);
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 not, ");
+}
+
+static void pods_with_other_numbers_have_a_slice_of_their_own(void **state)
+{
+    struct world *world = *state;
+    add_pod(world, "a", "front", 8080, "10.244.0.2");
+    add_pod(world, "b", "front", 9090, "10.244.0.3");
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, 10.244.0.3:9090 ready, ");
+    remove_pod(world, "b");
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, ");
+}
+
+static void select_others(struct tt_object *service)
+{
+    assert_true(tt_json_set_str(service->doc, service->root, "spec.selector.tier", TT_STR("back")));
+}
+
+static void a_changed_selector_counts_at_once(void **state)
+{
+    struct world *world = *state;
+    add_pod(world, "a", "front", 8080, "10.244.0.2");
+    add_pod(world, "b", "back", 8080, "10.244.0.3");
+    world_settle(world);
+    world_edit(world, world_ref("", "services", "default", "web"), select_others);
+    world_settle(world);
+    assert_slices(world, "10.244.0.3:8080 ready, ");
+}
+
+static void select_db(struct tt_object *service)
+{
+    assert_true(tt_json_set_str(service->doc, service->root, "spec.selector.app", TT_STR("db")));
+}
+
+/* They have an owner that is no Service, as those that operators write. */
+static void endpoints_that_others_write_count_until_there_is_a_selector(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref ref = world_ref("", "services", "default", "db");
+    static const char db[] = "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"ports\":[{\"port\":5432,"
+                             "\"protocol\":\"TCP\"}]}}";
+    world_create(world, "v1", "Service", "default", db);
+    world_create(world, "v1", "Endpoints", "default",
+                 "{\"metadata\":{\"name\":\"db\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
+                 "\"kind\":\"ConfigMap\",\"name\":\"o\",\"uid\":\"u\",\"controller\":true}]},"
+                 "\"subsets\":[{\"addresses\":[{\"ip\":\"192.0.2.7\"}],\"ports\":[{\"port\":5432,"
+                 "\"protocol\":\"TCP\"}]}]}");
+    world_settle(world);
+    assert_slices(world, "192.0.2.7:5432 ready, ");
+    world_delete(world, ref);
+    world_create(world, "v1", "Service", "default", db);
+    world_settle(world);
+    assert_slices(world, "192.0.2.7:5432 ready, ");
+    world_edit(world, ref, select_db);
+    world_settle(world);
+    assert_slices(world, "");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(it_leads_to_the_pods_with_all_labels, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pod_that_is_not_ready_is_told_and_not_used, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pods_with_other_numbers_have_a_slice_of_their_own, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_changed_selector_counts_at_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(endpoints_that_others_write_count_until_there_is_a_selector,
+                                        setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,304 @@
+/* What NetworkPolicies amount to: the cases of tests/golden/containers/isolation.json, and what has
+ * to change when pods, labels and policies do. */
+#include "base/file.h"
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+#include "tests/unit/reconciler/settle.h"
+
+static void add_pod(struct world *world, yyjson_val *from)
+{
+    struct tt_view view;
+    struct tt_object pod;
+    char json[1024];
+    struct tt_str name = tt_json_get_str(from, "name");
+    struct tt_str ns = tt_json_get_str(from, "namespace");
+    TT_AUTO_BUF struct tt_buf labels;
+    tt_buf_init(&labels, 512);
+    tt_json_write(&labels, yyjson_obj_get(from, "labels"));
+    ns = ns.len > 0 ? ns : TT_STR("default");
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"%.*s\",\"labels\":%.*s},\"spec\":{\"nodeName\":\"n1\","
+        "\"hostNetwork\":%s,\"containers\":[{\"name\":\"main\",\"image\":\"i\","
+        "\"ports\":[{\"name\":\"www\",\"containerPort\":%lld,\"protocol\":\"TCP\"}]}]}}",
+        TT_STR_ARG(name), (int)labels.len, labels.ptr,
+        yyjson_is_true(yyjson_obj_get(from, "hostNetwork")) ? "true" : "false",
+        (long long)tt_json_get_i64(from, "www", 80));
+    char space[64];
+    char id[64];
+    (void)snprintf(space, sizeof space, "%.*s", TT_STR_ARG(ns));
+    (void)snprintf(id, sizeof id, "%.*s", TT_STR_ARG(name));
+    world_create(world, "v1", "Pod", space, json);
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("", "pods", space, id);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_edit(pass, &view, &pod, NULL), 0);
+    yyjson_mut_val *status =
+        TT_JSON_BUILD(pod.doc, "{podIP: %?, phase: %?}", TT_IN(tt_json_get_str(from, "ip")),
+                      TT_IN(tt_json_get_str(from, "phase")));
+    assert_true(tt_json_set(pod.doc, pod.root, "status", status));
+    assert_int_equal(tt_pass_replace(pass, &view, &pod, NULL), 0);
+    world_commit(world, pass);
+}
+
+static void write_list(yyjson_val *list, struct tt_buf *out)
+{
+    size_t i, n;
+    yyjson_val *item;
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        tt_buf_c(out, i > 0 ? "," : "");
+        if (yyjson_is_str(item)) {
+            tt_buf_str(out, tt_json_str_of(item));
+        } else {
+            int64_t number;
+            assert_true(tt_json_to_i64(item, &number));
+            tt_buf_printf(out, "%d", (int)number);
+        }
+    }
+}
+
+static void write_traffic(yyjson_val *policy, const char *side, struct tt_buf *out)
+{
+    size_t i, n, j, m;
+    yyjson_val *traffic;
+    yyjson_val *ports;
+    yyjson_arr_foreach(yyjson_obj_get(policy, side), i, n, traffic)
+    {
+        yyjson_arr_foreach(yyjson_obj_get(traffic, "ports"), j, m, ports)
+        {
+            tt_buf_printf(out, "%.*s %s ", TT_STR_ARG(tt_json_get_str(policy, "name")), side);
+            write_list(yyjson_obj_get(traffic, "peers"), out);
+            tt_buf_printf(out, " %.*s %d-%d", TT_STR_ARG(tt_json_get_str(ports, "protocol")),
+                          (int)tt_json_get_i64(ports, "first", 0),
+                          (int)tt_json_get_i64(ports, "last", 0));
+            tt_buf_c(out, yyjson_obj_get(ports, "pods") != NULL ? " at " : "");
+            write_list(yyjson_obj_get(ports, "pods"), out);
+            tt_buf_char(out, '\n');
+        }
+    }
+}
+
+/* "web 10.244.0.2 ingress 0,1 egress 0" for each pod, then what the policies let through. */
+static void write_isolation(struct world *world, const char *ns, struct tt_buf *out)
+{
+    struct tt_view view;
+    size_t i, n;
+    yyjson_val *item;
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref =
+        world_ref("network.tutti.dev", "networkisolations", ns, "policies");
+    tt_buf_reset(out);
+    tt_buf_c(out, "");
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    if (view.item == NULL) {
+        tt_buf_c(out, "none\n");
+    }
+    yyjson_arr_foreach(view.item != NULL ? tt_json_get(view.root, "pods") : NULL, i, n, item)
+    {
+        assert_true(tt_json_get_str(item, "uid").len > 0);
+        tt_buf_printf(out, "%.*s %.*s ingress ", TT_STR_ARG(tt_json_get_str(item, "name")),
+                      TT_STR_ARG(tt_json_get_str(item, "address")));
+        write_list(yyjson_obj_get(item, "ingress"), out);
+        tt_buf_c(out, " egress ");
+        write_list(yyjson_obj_get(item, "egress"), out);
+        tt_buf_char(out, '\n');
+    }
+    yyjson_arr_foreach(view.item != NULL ? tt_json_get(view.root, "policies") : NULL, i, n, item)
+    {
+        write_traffic(item, "ingress", out);
+        write_traffic(item, "egress", out);
+    }
+    tt_pass_free(pass);
+}
+
+static void assert_isolation(struct world *world, const char *expected)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    write_isolation(world, "default", &text);
+    assert_string_equal(text.ptr, expected);
+}
+
+static void create(struct world *world, const char *kind, const char *ns, yyjson_val *object)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    tt_json_write(&text, object);
+    world_create(world, tt_str_eq_c(tt_str_c(kind), "Namespace") ? "v1" : "networking.k8s.io/v1",
+                 kind, ns, text.ptr);
+}
+
+static int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_isolation_controller_new());
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void check_case(yyjson_val *one)
+{
+    TT_AUTO_BUF struct tt_buf expected;
+    void *world = NULL;
+    size_t i, n;
+    yyjson_val *item;
+    assert_int_equal(setup(&world), 0);
+    print_message("case: %.*s\n", TT_STR_ARG(tt_json_get_str(one, "name")));
+    yyjson_arr_foreach(yyjson_obj_get(one, "namespaces"), i, n, item)
+    {
+        create(world, "Namespace", "", item);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(one, "policies"), i, n, item)
+    {
+        create(world, "NetworkPolicy", "default", item);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(one, "pods"), i, n, item)
+    {
+        add_pod(world, item);
+    }
+    world_settle(world);
+    tt_buf_init(&expected, 1 << 16);
+    yyjson_arr_foreach(yyjson_obj_get(one, "isolation"), i, n, item)
+    {
+        tt_buf_printf(&expected, "%s\n", yyjson_get_str(item));
+    }
+    assert_isolation(world, expected.ptr);
+    assert_int_equal(teardown(&world), 0);
+}
+
+static void policies_amount_to_addresses(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 24);
+    TT_AUTO_BUF struct tt_buf file = {0};
+    yyjson_doc *doc = NULL;
+    size_t i, n;
+    yyjson_val *one;
+    (void)state; /* each case has a world of its own */
+    assert_int_equal(tt_file_read("tests/golden/containers/isolation.json", 1 << 20, &file, NULL),
+                     0);
+    assert_int_equal(tt_json_read(arena, tt_buf_view(&file), &doc, NULL), 0);
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, one)
+    {
+        check_case(one);
+    }
+    assert_true(n > 0);
+}
+
+/* ---- changes ---- */
+
+static const char from_friends[] =
+    "{\"metadata\":{\"name\":\"friends\"},\"spec\":{\"podSelector\":{\"matchLabels\":{\"app\":"
+    "\"db\"}},\"ingress\":[{\"from\":[{\"namespaceSelector\":{\"matchLabels\":{\"team\":\"a\"}}}]}]"
+    "}}";
+
+static void add(struct world *world, const char *json)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_json_read(arena, tt_str_c(json), &doc, NULL), 0);
+    add_pod(world, yyjson_doc_get_root(doc));
+}
+
+static void join_team(struct tt_object *ns)
+{
+    assert_true(tt_json_set_str(ns->doc, ns->root, "metadata.labels.team", TT_STR("a")));
+}
+
+static void be_a_web_server(struct tt_object *pod)
+{
+    assert_true(tt_json_set_str(pod->doc, pod->root, "metadata.labels.app", TT_STR("web")));
+}
+
+static void be_ready(struct tt_object *pod)
+{
+    yyjson_mut_val *ready =
+        TT_JSON_BUILD(pod->doc, "[{type: %, status: %}]", TT_IN("Ready"), TT_IN("True"));
+    assert_true(tt_json_set(pod->doc, pod->root, "status.conditions", ready));
+}
+
+static void what_others_become_counts_at_once(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    add(world, "{\"namespace\":\"other\",\"name\":\"c\",\"ip\":\"10.244.1.2\",\"labels\":{}}");
+    world_settle(world);
+    assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n");
+    world_edit(world, world_ref("", "namespaces", "", "other"), join_team);
+    world_settle(world);
+    assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n"
+                            "friends ingress 10.244.1.2 All 0-0\n");
+    world_edit(world, world_ref("", "pods", "default", "db"), be_a_web_server);
+    world_settle(world);
+    assert_isolation(world, "db 10.244.0.2 ingress  egress \n"
+                            "friends ingress 10.244.1.2 All 0-0\n");
+}
+
+static void without_policies_nothing_is_isolated(void **state)
+{
+    struct world *world = *state;
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    world_settle(world);
+    assert_isolation(world, "none\n");
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
+    world_settle(world);
+    assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n");
+    world_delete(world, world_ref("network.tutti.dev", "networkisolations", "default", "policies"));
+    world_settle(world); /* whoever deletes it opens nothing for long */
+    assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n");
+    world_delete(world, world_ref("networking.k8s.io", "networkpolicies", "default", "friends"));
+    world_settle(world);
+    assert_isolation(world, "none\n");
+}
+
+static void pods_that_become_ready_cost_no_plan(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    world_settle(world);
+    world_edit(world, world_ref("", "pods", "default", "db"), be_ready);
+    assert_false(world_step(world, 0));
+}
+
+static void want_too_many_values(struct tt_object *policy)
+{
+    yyjson_mut_val *selector =
+        TT_JSON_BUILD(policy->doc, "{matchExpressions: [{key: %, operator: %, values: []}]}",
+                      TT_IN("app"), TT_IN("In"));
+    yyjson_mut_val *first = yyjson_mut_arr_get_first(tt_json_mut_get(selector, "matchExpressions"));
+    for (int i = 0; i < 300; i++) {
+        assert_true(yyjson_mut_arr_add_strcpy(policy->doc, tt_json_mut_get(first, "values"), "db"));
+    }
+    assert_true(tt_json_set(policy->doc, policy->root, "spec.podSelector", selector));
+}
+
+static void a_policy_that_cannot_be_read_closes(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
+    world_edit(world, world_ref("networking.k8s.io", "networkpolicies", "default", "friends"),
+               want_too_many_values);
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    world_settle(world);
+    assert_isolation(world, ""); /* it is there, and lists no pod */
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(policies_amount_to_addresses),
+        cmocka_unit_test_setup_teardown(what_others_become_counts_at_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(without_policies_nothing_is_isolated, setup, teardown),
+        cmocka_unit_test_setup_teardown(pods_that_become_ready_cost_no_plan, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_policy_that_cannot_be_read_closes, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,645 @@
+/* The scheduler alone: what frees room wakes it, however many pods there are, and what it keeps
+ * from changes equals what a new leader finds by listing everything. */
+#include "tests/unit/reconciler/containers/nodes.h"
+
+#include <time.h>
+
+#include "base/rng.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/scheduler/resources.h"
+#include "reconciler/engine/condition.h"
+
+enum { NODES = 4, PODS = 24, STEPS = 200 };
+
+static int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_scheduler_controller_new());
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void finish(struct tt_object *object)
+{
+    assert_true(tt_json_set_str(object->doc, object->root, "status.phase", TT_STR("Succeeded")));
+}
+
+static void label(struct tt_object *object)
+{
+    assert_true(tt_json_set_str(object->doc, object->root, "metadata.labels.keep", TT_STR("yes")));
+}
+
+static void uncordon(struct tt_object *object)
+{
+    (void)tt_json_remove_path(object->root, "spec.unschedulable"); /* it may not be there */
+}
+
+static void cordon(struct tt_object *object)
+{
+    assert_true(tt_json_set(object->doc, object->root, "spec.unschedulable",
+                            yyjson_mut_bool(object->doc, true)));
+}
+
+static void room_that_is_freed_is_given_to_who_waits(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "n0", "");
+    add_pod(world, "first", "\"cpu\":\"600m\"", "");
+    world_settle(world);
+    add_pod(world, "second", "\"cpu\":\"600m\"", "");
+    add_pod(world, "third", "\"cpu\":\"600m\"", "");
+    world_settle(world);
+    assert_string_equal(node_of(world, "second"), "");
+    world_edit(world, world_ref("", "pods", "default", "first"), finish);
+    world_settle(world);
+    assert_string_equal(node_of(world, "second"), "n0");
+    leave(world, "second");
+    world_settle(world);
+    assert_string_equal(node_of(world, "third"), "n0");
+    world_edit(world, world_ref("", "nodes", "", "n0"), cordon);
+    leave(world, "third");
+    add_pod(world, "fourth", "\"cpu\":\"600m\"", "");
+    world_settle(world);
+    assert_string_equal(node_of(world, "fourth"), "");
+    world_edit(world, world_ref("", "nodes", "", "n0"), uncordon);
+    world_settle(world);
+    assert_string_equal(node_of(world, "fourth"), "n0");
+}
+
+static void a_device_that_no_node_has_is_waited_for(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "n0", "");
+    add_pod(world, "a", "\"example.com/gpu\":\"1\"", "");
+    add_pod(world, "b", "\"example.com/gpu\":\"1\"", "");
+    world_settle(world);
+    assert_string_equal(node_of(world, "a"), "");
+    assert_true(world_noted(world, "1 had too little free example.com/gpu"));
+    add_node(world, "n1", ",\"example.com/gpu\":\"1\"");
+    world_settle(world);
+    assert_string_equal(node_of(world, "a"), "n1");
+    assert_string_equal(node_of(world, "b"), "");
+    leave(world, "a");
+    world_settle(world);
+    assert_string_equal(node_of(world, "b"), "n1");
+}
+
+/* Thousands of pods a second may be bound: each would cost a look at its node. */
+static void a_pod_bound_to_a_calm_node_costs_no_pass(void **state)
+{
+    enum { NODE_CONTROLLER = 1 };
+    struct world *world = *state;
+    struct tt_str key;
+    world_add(world, tt_node_controller_new());
+    add_node(world, "n1", "");
+    world_settle(world);
+    world_create(world, "v1", "Pod", "default",
+                 "{\"metadata\":{\"name\":\"direct\"},\"spec\":{\"nodeName\":\"n1\","
+                 "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}");
+    world_observe(world);
+    assert_false(tt_key_queue_take(world->queues[NODE_CONTROLLER], world->now_ms, &key));
+}
+
+/* One random thing happens to a pod or a node. */
+static void disturb(struct world *world, struct tt_rng *rng)
+{
+    static const char *const requests[] = {"\"cpu\":\"100m\"", "\"cpu\":\"400m\"",
+                                           "\"memory\":\"400Mi\"", "\"example.com/gpu\":\"1\""};
+    char name[16];
+    (void)snprintf(name, sizeof name, "n%llu", (unsigned long long)tt_rng_below(rng, NODES));
+    if (tt_rng_below(rng, 6) == 0) {
+        world_edit(world, world_ref("", "nodes", "", name),
+                   tt_rng_below(rng, 2) == 0 ? cordon : uncordon);
+        return;
+    }
+    (void)snprintf(name, sizeof name, "p%llu", (unsigned long long)tt_rng_below(rng, PODS));
+    if (strcmp(node_of(world, name), "-") == 0) {
+        add_pod(world, name, requests[tt_rng_below(rng, 4)],
+                tt_rng_below(rng, 8) == 0 ? "\"nodeName\":\"n1\"," : "");
+    } else if (tt_rng_below(rng, 3) == 0) {
+        world_edit(world, world_ref("", "pods", "default", name), finish);
+    } else {
+        leave(world, name);
+    }
+}
+
+static int charge(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct room *used = ctx; /* of each node */
+    struct tt_str node = tt_view_str(pod, "spec.nodeName");
+    struct room room;
+    (void)err;
+    if (node.len > 0 && !tt_str_eq_c(tt_view_str(pod, "status.phase"), "Succeeded")) {
+        room_of_pod(pod, &room);
+        room_add(&used[node.ptr[1] - '0'], &room);
+        room_fini(&room);
+    }
+    return 0;
+}
+
+/* Nodes have one core and 1 GiB. On n1 there may be more: pods are put there by hand. */
+static void assert_nobody_is_overfull(struct world *world)
+{
+    struct room used[NODES] = {{.pods = 0}};
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref pods = {.resource = TT_STR("pods")};
+    assert_int_equal(tt_pass_each(pass, &pods, charge, used, NULL), 0);
+    for (size_t i = 0; i < NODES; i++) {
+        assert_true(i == 1 || (used[i].cpu_milli <= 1000 && used[i].memory <= 1 << 30));
+        room_fini(&used[i]);
+    }
+    tt_pass_free(pass);
+}
+
+static void what_it_keeps_equals_what_listing_finds(void **state)
+{
+    struct world *world = *state;
+    struct tt_rng rng;
+    tt_rng_seed(&rng, 11);
+    for (int i = 0; i < NODES; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "n%d", i);
+        add_node(world, name, i == 2 ? ",\"example.com/gpu\":\"2\"" : "");
+        world_edit(world, world_ref("", "nodes", "", name), cordon);
+    }
+    for (int i = 0; i < STEPS; i++) {
+        disturb(world, &rng);
+        world_settle(world);
+        assert_nobody_is_overfull(world); /* what is thought to be free is */
+        if (i % 10 == 0) {                /* a new leader has nothing to do either */
+            uint64_t index = world->index;
+            world->controllers[0]->reset(world->controllers[0]);
+            world->cursor.next_revision = 1;
+            world_settle(world);
+            assert_int_equal(world->index, index);
+        }
+    }
+}
+
+/* More than one pass could parse; finished ones, too. */
+static void thousands_of_pods_do_not_stop_it(void **state)
+{
+    enum { MANY = 9000 };
+    struct world *world = *state;
+    char *padding = tt_xcalloc(1, 8001);
+    char name[16];
+    char json[9000];
+    memset(padding, 'x', 8000);
+    add_node(world, "n0", ",\"pods\":\"100000\"");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");
+    for (int i = 0; i < MANY; i += 100) {
+        struct tt_pass *pass = world_pass(world);
+        const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Pod"));
+        for (int k = i; k < i + 100; k++) {
+            yyjson_mut_doc *doc;
+            (void)snprintf(
+                json, sizeof json,
+                "{\"metadata\":{\"name\":\"m%d\",\"annotations\":{\"a\":\"%s\"}},\"spec\":{"
+                "\"nodeName\":\"n0\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                k, padding);
+            assert_int_equal(tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE,
+                                           NULL, &doc, NULL),
+                             0);
+            assert_int_equal(tt_pass_create(pass, kind, TT_STR("default"), doc, NULL), 0);
+        }
+        world_commit(world, pass);
+    }
+    tt_free(padding);
+    (void)snprintf(name, sizeof name, "late");
+    add_pod(world, name, "\"cpu\":\"1m\"", "");
+    world_settle(world);
+    assert_string_equal(node_of(world, name), "n0");
+}
+
+static void add_door(struct world *world, const char *name, const char *port)
+{
+    char json[512];
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"containers\":[{\"name\":\"c\","
+                   "\"image\":\"i\",\"ports\":[{\"containerPort\":53,\"hostPort\":53,%s}]}]}}",
+                   name, port);
+    world_create(world, "v1", "Pod", "default", json);
+    world_settle(world);
+}
+
+static void a_port_is_one_of_a_protocol_and_an_address(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "n0", "");
+    add_door(world, "tcp", "\"protocol\":\"TCP\",\"hostIP\":\"10.0.0.1\"");
+    add_door(world, "udp", "\"protocol\":\"UDP\",\"hostIP\":\"0.0.0.0\"");
+    add_door(world, "inside", "\"protocol\":\"TCP\",\"hostIP\":\"127.0.0.1\"");
+    assert_string_equal(node_of(world, "tcp"), "n0");
+    assert_string_equal(node_of(world, "udp"), "n0");
+    assert_string_equal(node_of(world, "inside"), "n0");
+    add_door(world, "same", "\"protocol\":\"TCP\",\"hostIP\":\"10.0.0.1\"");
+    add_door(world, "everywhere", "\"protocol\":\"TCP\"");
+    add_door(world, "one", "\"protocol\":\"UDP\",\"hostIP\":\"10.0.0.1\"");
+    assert_string_equal(node_of(world, "same"), "");
+    assert_string_equal(node_of(world, "everywhere"), "");
+    assert_string_equal(node_of(world, "one"), "");
+}
+
+/* As many containers as fit, each with as many devices and a host port of its own. */
+static char *pod_of_many_names(void)
+{
+    enum { CONTAINERS = 400, NAMES = 64 };
+    struct tt_buf text;
+    tt_buf_init(&text, 4 << 20);
+    tt_buf_c(&text, "{\"metadata\":{\"name\":\"many\"},\"spec\":{\"containers\":[");
+    for (int i = 0; i < CONTAINERS; i++) {
+        tt_buf_printf(&text,
+                      "%s{\"name\":\"c%d\",\"image\":\"i\",\"ports\":[{\"containerPort\":%d,"
+                      "\"hostPort\":%d}],\"resources\":{\"limits\":{",
+                      i > 0 ? "," : "", i, i + 1, i + 1);
+        for (int k = 0; k < NAMES; k++) {
+            tt_buf_printf(&text, "%s\"a.b/%d\":\"1\"", k > 0 ? "," : "", i * NAMES + k);
+        }
+        tt_buf_c(&text, "}}}");
+    }
+    tt_buf_c(&text, "]}}");
+    tt_buf_char(&text, '\0');
+    size_t size;
+    return tt_buf_take(&text, &size);
+}
+
+static void sidecars_take_room_beside_all_others(void **state)
+{
+    struct world *world = *state;
+    struct tt_view view;
+    struct room room;
+    const struct tt_object_ref ref = world_ref("", "pods", "default", "p");
+    world_create(
+        world, "v1", "Pod", "default",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"initContainers\":["
+        "{\"name\":\"a\",\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"350m\"}}},"
+        "{\"name\":\"b\",\"image\":\"i\",\"restartPolicy\":\"Always\",\"resources\":{"
+        "\"requests\":{\"cpu\":\"100m\"}}},"
+        "{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"300m\"}}}],"
+        "\"containers\":[{\"name\":\"d\",\"image\":\"i\",\"resources\":{\"requests\":{"
+        "\"cpu\":\"200m\"}}}]}}");
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    room_of_pod(&view, &room);
+    assert_int_equal(room.cpu_milli, 400); /* c beside b: more than a alone, and than b and d */
+    room_fini(&room);
+    tt_pass_free(pass);
+}
+
+static void a_pod_of_many_names_takes_little_time(void **state)
+{
+    enum { CPU_S_MAX = 2 };
+    struct world *world = *state;
+    char *json = pod_of_many_names();
+    struct tt_pass *pass;
+    struct tt_view view;
+    struct room room;
+    struct room sum = {.pods = 0};
+    const struct tt_object_ref ref = world_ref("", "pods", "default", "many");
+    world_create(world, "v1", "Pod", "default", json);
+    tt_free(json);
+    pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    clock_t began = clock();
+    room_of_pod(&view, &room);
+    for (int i = 0; i < 10; i++) {
+        room_add(&sum, &room);
+        room_take(&sum, &room);
+    }
+    assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
+    assert_int_equal(tt_map_count(room.extras), 400 * 64);
+    assert_int_equal(tt_map_count(sum.extras) + tt_map_count(sum.ports), 0);
+    room_fini(&room);
+    room_fini(&sum);
+    tt_pass_free(pass);
+}
+
+/* A pod with an annotation of `size` bytes; returns how long its stored text is. */
+static size_t add_large_pod(struct world *world, const char *name, size_t size)
+{
+    char *padding = tt_xcalloc(1, size + 1);
+    memset(padding, 'x', size);
+    char *json = tt_xasprintf("{\"metadata\":{\"name\":\"%s\",\"annotations\":{\"a\":\"%s\"}},"
+                              "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                              name, padding);
+    world_create(world, "v1", "Pod", "default", json);
+    tt_free(json);
+    tt_free(padding);
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("", "pods", "default", name);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    size_t stored = view.item->value.bytes.len;
+    tt_pass_free(pass);
+    return stored;
+}
+
+static void shrink(struct tt_object *object)
+{
+    assert_true(tt_json_remove_path(object->root, "metadata.annotations"));
+}
+
+/* Clients leave that room. */
+static void the_largest_pod_of_a_client_is_bound_and_deleted(void **state)
+{
+    enum { ONE = 1 << 10 };
+    struct world *world = *state;
+    add_node(world, "n0", "");
+    size_t rest = add_large_pod(world, "full0", ONE) - ONE;
+    assert_int_equal(add_large_pod(world, "full1", TT_OBJECT_SIZE_MAX - rest), TT_OBJECT_SIZE_MAX);
+    world_settle(world);
+    assert_string_equal(node_of(world, "full1"), "n0");
+    world_delete(world, world_ref("", "pods", "default", "full1"));
+}
+
+static void a_pod_without_room_for_its_node_holds_nobody_up(void **state)
+{
+    enum { ONE = 1 << 10 };
+    struct world *world = *state;
+    add_node(world, "n0", "");
+    size_t rest = add_large_pod(world, "full0", ONE) - ONE;
+    leave(world, "full0");
+    assert_int_equal(add_large_pod(world, "full1", TT_OBJECT_GROWN_MAX - rest),
+                     TT_OBJECT_GROWN_MAX);
+    assert_int_equal(add_large_pod(world, "full2", TT_OBJECT_GROWN_MAX - rest),
+                     TT_OBJECT_GROWN_MAX);
+    add_pod(world, "small", "\"cpu\":\"1m\"", "");
+    for (int i = 0; i < 4; i++) { /* each of them begins a pass, a moment later */
+        world_run(world);
+        world->now_ms += 10;
+    }
+    assert_string_equal(node_of(world, "small"), "n0");
+    assert_string_equal(node_of(world, "full1"), "");
+    assert_true(world_noted(world, "Pod/full1 Warning FailedScheduling"));
+    world_edit(world, world_ref("", "pods", "default", "full2"), shrink);
+    world_run(world);
+    assert_string_equal(node_of(world, "full2"), "n0");
+}
+
+static void large_pods_share_transactions(void **state)
+{
+    struct world *world = *state;
+    char name[24];
+    add_node(world, "n0", "");
+    for (int i = 0; i < 5; i++) {
+        (void)snprintf(name, sizeof name, "large%d", i);
+        (void)add_large_pod(world, name, 750 << 10); /* about that, too */
+    }
+    world_settle(world);
+    for (int i = 0; i < 5; i++) {
+        (void)snprintf(name, sizeof name, "large%d", i);
+        assert_string_equal(node_of(world, name), "n0");
+    }
+}
+
+static void add_class(struct world *world, const char *name, int value, const char *more)
+{
+    char json[256];
+    (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"},\"value\":%d%s}", name,
+                   value, more);
+    world_create(world, "scheduling.k8s.io/v1", "PriorityClass", "", json);
+}
+
+static bool is_ending(struct world *world, const char *name)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("", "pods", "default", name);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    bool ends = tt_view_is_deleting(&view);
+    assert_int_equal(ends, tt_view_condition_true(&view, "DisruptionTarget", NULL));
+    tt_pass_free(pass);
+    return ends;
+}
+
+#define HIGH "\"priorityClassName\":\"high\","
+#define LOW  "\"priorityClassName\":\"low\","
+
+static void a_more_important_pod_ends_the_least_that_helps(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "high", 1000, "");
+    add_class(world, "low", 10, "");
+    add_class(world, "patient", 1000, ",\"preemptionPolicy\":\"Never\"");
+    add_node(world, "n0", "");
+    add_pod(world, "plain", "\"cpu\":\"400m\"", "");
+    add_pod(world, "low0", "\"cpu\":\"300m\"", LOW);
+    add_pod(world, "low1", "\"cpu\":\"300m\"", LOW);
+    world_settle(world);
+    add_pod(world, "waits", "\"cpu\":\"400m\"", "\"priorityClassName\":\"patient\",");
+    world_settle(world);
+    assert_false(is_ending(world, "plain"));
+    add_pod(world, "high", "\"cpu\":\"400m\"", HIGH);
+    world_settle(world);
+    assert_true(is_ending(world, "plain")); /* of no class: priority 0, and enough alone */
+    assert_false(is_ending(world, "low0"));
+    assert_false(is_ending(world, "low1"));
+    assert_string_equal(node_of(world, "high"), "");
+    assert_true(world_noted(world, "Pod/plain Normal Preempted"));
+    leave(world, "plain"); /* as its agent does it in the end */
+    world_settle(world);
+    assert_string_equal(node_of(world, "high"), "n0");
+    assert_string_equal(node_of(world, "waits"), "");
+}
+
+static void what_was_freed_for_a_pod_is_kept_for_it(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "high", 1000, "");
+    add_class(world, "low", 10, "");
+    add_node(world, "n0", "");
+    add_pod(world, "low0", "\"cpu\":\"500m\"", LOW);
+    add_pod(world, "low1", "\"cpu\":\"500m\"", LOW);
+    world_settle(world);
+    add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
+    world_settle(world);
+    assert_true(is_ending(world, "low0") && is_ending(world, "low1"));
+    leave(world, "low0");
+    add_pod(world, "small", "\"cpu\":\"400m\"", "");
+    world_settle(world);
+    assert_string_equal(node_of(world, "small"), "");
+    leave(world, "low1");
+    world_settle(world);
+    assert_string_equal(node_of(world, "high"), "n0");
+    assert_string_equal(node_of(world, "small"), "");
+}
+
+static void a_budget_is_respected_where_there_is_a_choice(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "high", 1000, "");
+    add_node(world, "n0", "");
+    add_node(world, "n1", "");
+    add_pod(world, "kept", "\"cpu\":\"900m\"", "");
+    add_pod(world, "other", "\"cpu\":\"900m\"", "");
+    world_settle(world);
+    world_edit(world, world_ref("", "pods", "default", "kept"), label);
+    world_create(world, "policy/v1", "PodDisruptionBudget", "default",
+                 "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"minAvailable\":1,\"selector\":{"
+                 "\"matchLabels\":{\"keep\":\"yes\"}}}}");
+    add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
+    world_settle(world);
+    assert_false(is_ending(world, "kept"));
+    assert_true(is_ending(world, "other"));
+}
+
+static void allow_one(struct tt_object *object)
+{
+    assert_true(tt_json_set(object->doc, object->root, "status.disruptionsAllowed",
+                            yyjson_mut_sint(object->doc, 1)));
+}
+
+static void a_budget_counts_those_who_would_go_together(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "high", 1000, "");
+    add_node(world, "n0", "");
+    add_node(world, "n1", "");
+    add_pod(world, "kept0", "\"cpu\":\"450m\"", "\"nodeName\":\"n0\",");
+    add_pod(world, "kept1", "\"cpu\":\"450m\"", "\"nodeName\":\"n0\",");
+    add_pod(world, "other0", "\"cpu\":\"450m\"", "\"nodeName\":\"n1\",");
+    add_pod(world, "other1", "\"cpu\":\"450m\"", "\"nodeName\":\"n1\",");
+    world_edit(world, world_ref("", "pods", "default", "kept0"), label);
+    world_edit(world, world_ref("", "pods", "default", "kept1"), label);
+    world_create(world, "policy/v1", "PodDisruptionBudget", "default",
+                 "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"minAvailable\":1,\"selector\":{"
+                 "\"matchLabels\":{\"keep\":\"yes\"}}}}");
+    world_edit(world, world_ref("policy", "poddisruptionbudgets", "default", "b"), allow_one);
+    add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
+    world_settle(world);
+    assert_false(is_ending(world, "kept0") || is_ending(world, "kept1"));
+    assert_true(is_ending(world, "other0") && is_ending(world, "other1"));
+}
+
+/* Others would come in their place at once. */
+static void pods_of_daemonsets_stay(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "high", 1000, "");
+    add_node(world, "n0", "");
+    world_create(world, "v1", "Pod", "default",
+                 "{\"metadata\":{\"name\":\"daemon\",\"ownerReferences\":[{\"apiVersion\":"
+                 "\"apps/v1\",\"kind\":\"DaemonSet\",\"name\":\"d\",\"uid\":\"u\",\"controller\":"
+                 "true}]},\"spec\":{\"nodeName\":\"n0\",\"containers\":[{\"name\":\"c\",\"image\":"
+                 "\"i\",\"resources\":{\"requests\":{\"cpu\":\"500m\"}}}]}}");
+    add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
+    world_settle(world);
+    assert_false(is_ending(world, "daemon"));
+    assert_string_equal(node_of(world, "high"), "");
+}
+
+/* It is told the same as the first time, so that no change of it wakes the scheduler. */
+static void a_pod_whose_room_was_taken_ends_others_once_more(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "high", 1000, "");
+    add_node(world, "n0", "");
+    add_pod(world, "low0", "\"cpu\":\"500m\"", "\"nodeName\":\"n0\",");
+    add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
+    world_run(world);
+    assert_true(is_ending(world, "low0"));
+    add_pod(world, "low1", "\"cpu\":\"500m\"", "\"nodeName\":\"n0\",");
+    leave(world, "low0");
+    world_run(world);
+    assert_true(is_ending(world, "low1"));
+    world->now_ms += 10;
+    world_run(world);
+    leave(world, "low1");
+    world_run(world);
+    assert_string_equal(node_of(world, "high"), "n0");
+}
+
+static void those_who_make_way_go_together_or_not_at_all(void **state)
+{
+    enum {
+        NODES_FULL = 3,
+        SMALL = 300,
+        NEEDED = 40
+    }; /* two such pods fill most of a transaction */
+    struct world *world = *state;
+    char name[16];
+    size_t ending = 0;
+    add_class(world, "high", 1000, "");
+    for (int i = 0; i < NODES_FULL; i++) {
+        (void)snprintf(name, sizeof name, "n%d", i);
+        add_node(world, name, "");
+    }
+    for (int i = 0; i < SMALL; i++) {
+        (void)snprintf(name, sizeof name, "low%d", i);
+        add_pod(world, name, "\"cpu\":\"10m\"", "");
+    }
+    world_settle(world);
+    for (int i = 0; i < NODES_FULL; i++) {
+        (void)snprintf(name, sizeof name, "high%d", i);
+        add_pod(world, name, "\"cpu\":\"400m\"", HIGH);
+    }
+    world_settle(world);
+    for (int i = 0; i < SMALL; i++) {
+        (void)snprintf(name, sizeof name, "low%d", i);
+        ending += is_ending(world, name) ? 1 : 0;
+    }
+    assert_int_equal(ending, NODES_FULL * NEEDED);
+}
+
+#define ON(terms)                                                                                  \
+    "\"affinity\":{\"nodeAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":{"         \
+    "\"nodeSelectorTerms\":[" terms "]}}},"
+
+static void a_pod_goes_where_its_affinity_lets_it(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "n0", "");
+    add_node(world, "n1", "");
+    add_pod(world, "named", "\"cpu\":\"1m\"",
+            ON("{\"matchFields\":[{\"key\":\"metadata.name\",\"operator\":\"In\",\"values\":"
+               "[\"n1\"]}]}"));
+    add_pod(world, "nowhere", "\"cpu\":\"1m\"",
+            ON("{\"matchExpressions\":[{\"key\":\"disk\",\"operator\":\"Exists\"}]}"));
+    add_pod(world, "either", "\"cpu\":\"1m\"",
+            ON("{\"matchExpressions\":[{\"key\":\"disk\",\"operator\":\"Exists\"}]},"
+               "{\"matchExpressions\":[{\"key\":\"disk\",\"operator\":\"DoesNotExist\"}]}"));
+    world_settle(world);
+    assert_string_equal(node_of(world, "named"), "n1");
+    assert_string_equal(node_of(world, "nowhere"), "");
+    assert_string_not_equal(node_of(world, "either"), "");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(room_that_is_freed_is_given_to_who_waits, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_device_that_no_node_has_is_waited_for, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pod_bound_to_a_calm_node_costs_no_pass, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_it_keeps_equals_what_listing_finds, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_more_important_pod_ends_the_least_that_helps, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_was_freed_for_a_pod_is_kept_for_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_budget_is_respected_where_there_is_a_choice, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_budget_counts_those_who_would_go_together, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pods_of_daemonsets_stay, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pod_whose_room_was_taken_ends_others_once_more, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(those_who_make_way_go_together_or_not_at_all, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_pod_goes_where_its_affinity_lets_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(large_pods_share_transactions, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_largest_pod_of_a_client_is_bound_and_deleted, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_pod_without_room_for_its_node_holds_nobody_up, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_port_is_one_of_a_protocol_and_an_address, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(sidecars_take_room_beside_all_others, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pod_of_many_names_takes_little_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(thousands_of_pods_do_not_stop_it, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

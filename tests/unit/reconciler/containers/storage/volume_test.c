@@ -1,0 +1,415 @@
+/* PersistentVolumes and claims as their users see them; the test plays the nodes. */
+#include "tests/unit/reconciler/settle.h"
+
+#include "lib/json/build.h"
+#include "model/kinds/storage/volume.h"
+#include "reconciler/containers/containers.h"
+
+#define NS "default"
+#define CLAIM(more)                                                                                \
+    "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{" \
+    "\"requests\":{\"storage\":\"1Gi\"}}" more "}}"
+#define AT(node)                                                                                   \
+    "\"nodeAffinity\":{\"required\":{\"nodeSelectorTerms\":[{\"matchExpressions\":[{\"key\":"      \
+    "\"kubernetes.io/hostname\",\"operator\":\"In\",\"values\":[\"" node "\"]}]}]}}"
+
+static void add_class(struct world *world, const char *policy)
+{
+    char json[512];
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"local\",\"annotations\":{\"storageclass.kubernetes.io/"
+        "is-default-class\":\"true\"}},\"provisioner\":\"tutti.dev/local\","
+        "\"reclaimPolicy\":\"%s\",\"volumeBindingMode\":\"WaitForFirstConsumer\"}",
+        policy);
+    world_create(world, "storage.k8s.io/v1", "StorageClass", "", json);
+}
+
+static void make_ready(struct tt_object *node)
+{
+    yyjson_mut_doc *doc;
+    assert_int_equal(tt_json_parse(node->arena,
+                                   TT_STR("{\"allocatable\":{\"cpu\":\"8\",\"memory\":\"8Gi\"},"
+                                          "\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\""
+                                          "}]}"),
+                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                     0);
+    assert_true(tt_json_put(node->doc, node->root, TT_STR("status"),
+                            tt_json_copy(node->doc, yyjson_mut_doc_get_root(doc))));
+}
+
+static void add_node(struct world *world, const char *name)
+{
+    char json[128];
+    (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"}}", name);
+    world_create(world, "v1", "Node", "", json);
+    world_edit(world, world_ref("", "nodes", "", name), make_ready);
+}
+
+static void add_pod(struct world *world, const char *name, const char *claim)
+{
+    char json[512];
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"containers\":[{\"name\":\"c\","
+                   "\"image\":\"i\"}],\"volumes\":[{\"name\":\"v\",\"persistentVolumeClaim\":{"
+                   "\"claimName\":\"%s\"}}]}}",
+                   name, claim);
+    world_create(world, "v1", "Pod", NS, json);
+}
+
+static void add_volume(struct world *world, const char *name, const char *size, const char *more)
+{
+    char json[1024];
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+                   "\"capacity\":{\"storage\":\"%s\"},%s}}",
+                   name, size, more);
+    world_create(world, "v1", "PersistentVolume", "", json);
+}
+
+static int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_volume_controller_new());
+    world_add(world, tt_scheduler_controller_new());
+    world_add(world, tt_statefulset_controller_new());
+    add_node(world, "n1");
+    add_node(world, "n2");
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+/* A text of an object; "-": there is no such object. */
+static const char *text(struct world *world, struct tt_object_ref ref, const char *path)
+{
+    static char out[4][128];
+    static int next;
+    char *buf = out[next++ % 4];
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    struct tt_str found = view.item != NULL ? tt_view_str(&view, path) : TT_STR("-");
+    (void)snprintf(buf, sizeof out[0], "%.*s", TT_STR_ARG(found));
+    tt_pass_free(pass);
+    return buf;
+}
+
+static struct tt_object_ref claim(const char *name)
+{
+    return world_ref("", "persistentvolumeclaims", NS, name);
+}
+
+static struct tt_object_ref volume(const char *name)
+{
+    return world_ref("", "persistentvolumes", "", name);
+}
+
+static void leave(struct world *world, const char *pod)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("", "pods", NS, pod);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_remove(pass, &view, NULL), 0);
+    world_commit(world, pass);
+}
+
+static void say_removed(struct tt_object *volume)
+{
+    assert_true(
+        tt_json_set_str(volume->doc, volume->root, "status.reason", TT_STR(TT_VOLUME_REMOVED)));
+}
+
+static void a_claim_gets_its_volume_where_its_first_pod_goes(void **state)
+{
+    struct world *world = *state;
+    char name[64];
+    add_class(world, "Delete");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "Pending");
+    assert_string_equal(text(world, claim("c"), "spec.storageClassName"), "local");
+    add_pod(world, "a", "c");
+    add_pod(world, "b", "c"); /* in the same pass: it follows */
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "Bound");
+    assert_string_equal(text(world, claim("c"), "status.capacity.storage"), "1Gi");
+    (void)snprintf(name, sizeof name, "%s", text(world, claim("c"), "spec.volumeName"));
+    assert_string_equal(text(world, volume(name), "status.phase"), "Bound");
+    const char *node = text(world, world_ref("", "pods", NS, "a"), "spec.nodeName");
+    assert_true(node[0] == 'n');
+    assert_string_equal(text(world, world_ref("", "pods", NS, "b"), "spec.nodeName"), node);
+    /* The claim stays while a pod uses it, the volume until its node has removed the directory. */
+    world_delete(world, claim("c"));
+    leave(world, "a");
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "Bound");
+    assert_string_equal(text(world, volume(name), "metadata.deletionTimestamp"), "");
+    leave(world, "b");
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "-");
+    assert_string_equal(text(world, volume(name), "status.phase"), "Released");
+    assert_true(text(world, volume(name), "metadata.deletionTimestamp")[0] != '\0');
+    world_edit(world, volume(name), say_removed);
+    world_settle(world);
+    assert_string_equal(text(world, volume(name), "status.phase"), "-");
+}
+
+static void what_is_to_be_kept_outlives_its_claim(void **state)
+{
+    struct world *world = *state;
+    char name[64];
+    add_class(world, "Retain");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    add_pod(world, "a", "c");
+    world_settle(world);
+    (void)snprintf(name, sizeof name, "%s", text(world, claim("c"), "spec.volumeName"));
+    leave(world, "a");
+    world_delete(world, claim("c"));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "-");
+    assert_string_equal(text(world, volume(name), "status.phase"), "Released");
+    assert_string_equal(text(world, volume(name), "metadata.deletionTimestamp"), "");
+    /* A new claim of the same name is another one. */
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    add_pod(world, "a", "c");
+    world_settle(world);
+    assert_string_not_equal(text(world, claim("c"), "spec.volumeName"), name);
+    assert_string_equal(text(world, volume(name), "status.phase"), "Released");
+}
+
+static void volumes_made_by_hand_are_taken_by_size_and_kept(void **state)
+{
+    struct world *world = *state;
+    add_volume(world, "small", "500Mi", "\"hostPath\":{\"path\":\"/s\"}");
+    add_volume(world, "large", "10Gi", "\"hostPath\":{\"path\":\"/l\"}");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(",\"storageClassName\":\"\""));
+    add_pod(world, "a", "c");
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "spec.volumeName"), "large");
+    leave(world, "a");
+    world_delete(world, claim("c"));
+    world_settle(world);
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(",\"storageClassName\":\"\""));
+    add_pod(world, "a", "c");
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "Pending");
+    assert_true(world_noted(world, "persistentvolumeclaim \"c\" has no volume yet"));
+    add_volume(
+        world, "right", "1Gi",
+        "\"persistentVolumeReclaimPolicy\":\"Delete\",\"local\":{\"path\":\"/r\"}," AT("n2"));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "spec.volumeName"), "right");
+    assert_string_equal(text(world, world_ref("", "pods", NS, "a"), "spec.nodeName"), "n2");
+    leave(world, "a");
+    world_delete(world, claim("c"));
+    world_settle(world);
+    assert_string_equal(text(world, volume("right"), "status.phase"), "Failed"); /* not ours */
+    assert_string_equal(text(world, volume("large"), "status.phase"), "Released");
+    world_delete(world, volume("right"));
+    world_settle(world);
+    assert_string_equal(text(world, volume("right"), "status.phase"), "-");
+}
+
+static void pods_wait_for_claims_that_are_not_there(void **state)
+{
+    struct world *world = *state;
+    add_pod(world, "a", "c");
+    world_settle(world);
+    assert_true(
+        world_noted(world, "0/2 nodes are available: persistentvolumeclaim \"c\" not found"));
+    add_class(world, "Delete");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "Bound");
+}
+
+static void drop_finalizers(struct tt_object *object)
+{
+    (void)yyjson_mut_obj_remove_key(tt_json_mut_get(object->root, "metadata"), "finalizers");
+}
+
+static void data_stays_while_a_pod_writes_there(void **state)
+{
+    struct world *world = *state;
+    char name[64];
+    add_class(world, "Delete");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    add_pod(world, "a", "c");
+    world_settle(world);
+    (void)snprintf(name, sizeof name, "%s", text(world, claim("c"), "spec.volumeName"));
+    world_edit(world, claim("c"), drop_finalizers); /* somebody does not want to wait */
+    world_delete(world, claim("c"));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "status.phase"), "-");
+    assert_string_equal(text(world, volume(name), "metadata.deletionTimestamp"), "");
+    leave(world, "a");
+    world_settle(world);
+    assert_true(text(world, volume(name), "metadata.deletionTimestamp")[0] != '\0');
+}
+
+static void drop_spec(struct tt_object *claim)
+{
+    (void)yyjson_mut_obj_remove_key(claim->root, "spec");
+}
+
+static void want_too_many_labels(struct tt_object *claim)
+{
+    yyjson_mut_val *selector =
+        TT_JSON_BUILD(claim->doc, "{matchExpressions: [{key: %, operator: %, values: []}]}",
+                      TT_IN("disk"), TT_IN("In"));
+    yyjson_mut_val *first = yyjson_mut_arr_get_first(tt_json_mut_get(selector, "matchExpressions"));
+    for (int i = 0; i < 300; i++) {
+        assert_true(
+            yyjson_mut_arr_add_strcpy(claim->doc, tt_json_mut_get(first, "values"), "some-disk"));
+    }
+    assert_true(tt_json_set(claim->doc, claim->root, "spec.selector", selector));
+}
+
+static void a_claim_that_makes_no_sense_stops_no_other(void **state)
+{
+    static const char *const odd[] = {"a", "b"};
+    struct world *world = *state;
+    for (size_t i = 0; i < 2; i++) {
+        char json[256];
+        (void)snprintf(
+            json, sizeof json,
+            "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+            "\"storageClassName\":\"\",\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}",
+            odd[i]);
+        world_create(world, "v1", "PersistentVolumeClaim", NS, json);
+    }
+    world_edit(world, claim("a"), drop_spec);
+    world_edit(world, claim("b"), want_too_many_labels);
+    add_volume(world, "v", "1Gi", "\"hostPath\":{\"path\":\"/v\"}");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(",\"storageClassName\":\"\""));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "spec.volumeName"), "v");
+    assert_true(world_noted(world, "PersistentVolumeClaim/b Warning ProvisioningFailed"));
+}
+
+static void ask_twice(struct tt_object *set)
+{
+    yyjson_mut_val *claims = tt_json_mut_get(set->root, "spec.volumeClaimTemplates");
+    assert_true(
+        yyjson_mut_arr_append(claims, tt_json_copy(set->doc, yyjson_mut_arr_get_first(claims))));
+}
+
+static const char stateful_set[] =
+    "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"selector\":{\"matchLabels\":{\"app\":"
+    "\"x\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"x\"}},\"spec\":{"
+    "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"volumeMounts\":[{\"name\":"
+    "\"data\",\"mountPath\":\"/d\"}]}],\"volumes\":[{\"name\":\"data\","
+    "\"emptyDir\":{}}]}},\"volumeClaimTemplates\":["
+    "{\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+    "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}]}}";
+
+static void a_stateful_set_keeps_its_claims(void **state)
+{
+    struct world *world = *state;
+    char name[64];
+    add_class(world, "Delete");
+    world_create(world, "apps/v1", "StatefulSet", NS, stateful_set);
+    world_settle(world);
+    assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "Bound");
+    assert_string_equal(text(world, claim("data-s-0"), "metadata.labels.app"), "x");
+    (void)snprintf(name, sizeof name, "%s",
+                   text(world, world_ref("", "pods", NS, "s-0"), "spec.nodeName"));
+    leave(world, "s-0");
+    world_settle(world);
+    assert_string_equal(text(world, world_ref("", "pods", NS, "s-0"), "spec.nodeName"), name);
+}
+
+static bool is_valid(struct world *world, struct tt_object_ref ref)
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    struct tt_object object;
+    struct tt_issues issues;
+    tt_issues_init(&issues, pass->arena);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
+    int r = tt_object_validate(&object, &issues, NULL);
+    tt_pass_free(pass);
+    return r == TT_OK;
+}
+
+/* The API refuses it, but what is stored may be older. */
+static void two_templates_of_one_name_are_one_claim(void **state)
+{
+    const struct tt_object_ref set = world_ref("apps", "statefulsets", NS, "s");
+    struct world *world = *state;
+    add_class(world, "Delete");
+    world_create(world, "apps/v1", "StatefulSet", NS, stateful_set);
+    assert_true(is_valid(world, set));
+    world_edit(world, set, ask_twice);
+    assert_false(is_valid(world, set));
+    world_settle(world);
+    assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "Bound");
+}
+
+static void a_claim_made_anew_does_not_keep_the_old_data(void **state)
+{
+    struct world *world = *state;
+    char name[64];
+    add_class(world, "Delete");
+    world_create(world, "apps/v1", "StatefulSet", NS, stateful_set);
+    world_settle(world);
+    (void)snprintf(name, sizeof name, "%s", text(world, claim("data-s-0"), "spec.volumeName"));
+    world_delete(world, claim("data-s-0"));
+    leave(world, "s-0");
+    world_settle(world);
+    world->now_ms += 60000; /* the set looks again */
+    world_settle(world);
+    assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "Bound");
+    assert_string_not_equal(text(world, claim("data-s-0"), "spec.volumeName"), name);
+    assert_true(text(world, volume(name), "metadata.deletionTimestamp")[0] != '\0');
+}
+
+static void allow_no_claims(struct tt_object *quota)
+{
+    assert_true(tt_json_set_str(quota->doc, quota->root, "status.used.persistentvolumeclaims",
+                                TT_STR("0")));
+}
+
+static void a_claim_that_a_quota_refuses_is_mentioned(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "Delete");
+    world_create(
+        world, "v1", "ResourceQuota", NS,
+        "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"persistentvolumeclaims\":\"0\"}}}");
+    world_edit(world, world_ref("", "resourcequotas", NS, "q"), allow_no_claims);
+    world_create(world, "apps/v1", "StatefulSet", NS, stateful_set);
+    world_settle(world);
+    assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "-");
+    assert_true(
+        world_noted(world, "StatefulSet/s Warning FailedCreate Error creating claim data-s-0: "));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_claim_gets_its_volume_where_its_first_pod_goes, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(what_is_to_be_kept_outlives_its_claim, setup, teardown),
+        cmocka_unit_test_setup_teardown(volumes_made_by_hand_are_taken_by_size_and_kept, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pods_wait_for_claims_that_are_not_there, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_stateful_set_keeps_its_claims, setup, teardown),
+        cmocka_unit_test_setup_teardown(two_templates_of_one_name_are_one_claim, setup, teardown),
+        cmocka_unit_test_setup_teardown(data_stays_while_a_pod_writes_there, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_claim_that_a_quota_refuses_is_mentioned, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_claim_made_anew_does_not_keep_the_old_data, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_claim_that_makes_no_sense_stops_no_other, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

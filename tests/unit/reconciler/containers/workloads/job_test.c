@@ -1,0 +1,456 @@
+/* Jobs and CronJobs as their users see them; the test plays the nodes. */
+#include "tests/unit/reconciler/settle.h"
+
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/workloads/indexes.h"
+
+#define NS "default"
+
+static int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_job_controller_new());
+    world_add(world, tt_cronjob_controller_new());
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void add_job(struct world *world, const char *spec)
+{
+    char json[1024];
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"work\"},\"spec\":{%s\"template\":{\"spec\":{"
+        "\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}",
+        spec);
+    world_create(world, "batch/v1", "Job", NS, json);
+    world_settle(world);
+}
+
+/* What happens to the pods that run; ends at most `left` of them. */
+struct ending {
+    struct tt_pass *pass;
+    const char *phase;
+    int64_t exit_code;
+    size_t skip; /* first, so many go on */
+    size_t left;
+    size_t running; /* before */
+};
+
+static int end_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct ending *ending = ctx;
+    struct tt_object object;
+    (void)err;
+    if (tt_view_is_deleting(pod)) {
+        return tt_pass_remove(ending->pass, pod, NULL);
+    }
+    if (!tt_str_eq_c(tt_view_str(pod, "status.phase"), "Pending")) {
+        return 0;
+    }
+    ending->running++;
+    if (ending->running <= ending->skip || ending->left == 0) {
+        return 0;
+    }
+    ending->left--;
+    assert_int_equal(tt_pass_edit(ending->pass, pod, &object, NULL), 0);
+    yyjson_mut_val *statuses = yyjson_mut_arr(object.doc);
+    yyjson_mut_val *status = yyjson_mut_arr_add_obj(object.doc, statuses);
+    assert_true(tt_json_set_str(object.doc, object.root, "status.phase", tt_str_c(ending->phase)));
+    assert_true(tt_json_set(object.doc, status, "state.terminated.exitCode",
+                            yyjson_mut_sint(object.doc, ending->exit_code)));
+    assert_true(tt_json_set(object.doc, object.root, "status.containerStatuses", statuses));
+    return tt_pass_replace(ending->pass, pod, &object, NULL);
+}
+
+/* Returns how many ran before. */
+static size_t end_some(struct world *world, struct ending ending)
+{
+    const struct tt_object_ref pods = {.resource = TT_STR("pods")};
+    ending.pass = world_pass(world);
+    assert_int_equal(tt_pass_each(ending.pass, &pods, end_pod, &ending, NULL), 0);
+    world_commit(world, ending.pass);
+    world_settle(world);
+    return ending.running;
+}
+
+static size_t end_pods(struct world *world, const char *phase, int64_t exit_code, size_t count)
+{
+    return end_some(world, (struct ending){.phase = phase, .exit_code = exit_code, .left = count});
+}
+
+static const char *job_text(struct world *world, const char *path, char out[64])
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("batch", "jobs", NS, "work");
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    struct tt_str text = tt_view_str(&view, path);
+    int64_t number = tt_view_i64(&view, path, -1);
+    if (text.len > 0) {
+        (void)snprintf(out, 64, "%.*s", TT_STR_ARG(text));
+    } else {
+        (void)snprintf(out, 64, "%lld", (long long)number);
+    }
+    tt_pass_free(pass);
+    return out;
+}
+
+static bool job_is(struct world *world, const char *type, const char *reason)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("batch", "jobs", NS, "work");
+    struct tt_view view;
+    yyjson_val *condition;
+    size_t i, n;
+    bool found = false;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    yyjson_arr_foreach(tt_json_get(view.root, "status.conditions"), i, n, condition)
+    {
+        found |= tt_str_eq_c(tt_json_get_str(condition, "type"), type) &&
+                 tt_str_eq_c(tt_json_get_str(condition, "status"), "True") &&
+                 tt_str_eq_c(tt_json_get_str(condition, "reason"), reason);
+    }
+    tt_pass_free(pass);
+    return found;
+}
+
+static void a_job_runs_until_enough_have_succeeded(void **state)
+{
+    struct world *world = *state;
+    char text[64];
+    add_job(world, "\"completions\":3,\"parallelism\":2,");
+    assert_int_equal(end_pods(world, "Succeeded", 0, 1), 2);
+    assert_string_equal(job_text(world, "status.succeeded", text), "1");
+    assert_int_equal(end_pods(world, "Succeeded", 0, 2), 2);
+    assert_string_equal(job_text(world, "status.succeeded", text), "3");
+    assert_true(job_is(world, "Complete", "CompletionsReached"));
+    assert_int_equal(end_pods(world, "Succeeded", 0, 9), 0); /* no more pods */
+}
+
+static void failures_are_counted_once_and_waited_after(void **state)
+{
+    struct world *world = *state;
+    char text[64];
+    add_job(world, "\"backoffLimit\":1,");
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
+    assert_string_equal(job_text(world, "status.failed", text), "1");
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 0); /* it waits */
+    world->now_ms += 11000;
+    world_settle(world);
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
+    assert_string_equal(job_text(world, "status.failed", text), "2");
+    assert_true(job_is(world, "Failed", "BackoffLimitExceeded"));
+}
+
+static void an_indexed_job_numbers_its_pods(void **state)
+{
+    struct world *world = *state;
+    char text[64];
+    add_job(world, "\"completions\":4,\"parallelism\":4,\"completionMode\":\"Indexed\",");
+    assert_int_equal(end_pods(world, "Succeeded", 0, 3), 4);
+    assert_string_equal(job_text(world, "status.succeeded", text), "3");
+    assert_true(strlen(job_text(world, "status.completedIndexes", text)) >= 3); /* any three */
+    assert_int_equal(end_pods(world, "Succeeded", 0, 1), 1);
+    assert_string_equal(job_text(world, "status.completedIndexes", text), "0-3");
+}
+
+static void shrink(struct tt_object *job)
+{
+    assert_true(tt_json_set(job->doc, job->root, "spec.completions", yyjson_mut_sint(job->doc, 2)));
+    assert_true(tt_json_set(job->doc, job->root, "spec.parallelism", yyjson_mut_sint(job->doc, 2)));
+}
+
+static void an_indexed_job_made_smaller_still_runs_each_index(void **state)
+{
+    struct world *world = *state;
+    char text[64];
+    add_job(world, "\"completions\":5,\"parallelism\":5,\"completionMode\":\"Indexed\",");
+    (void)end_some(world, (struct ending){.phase = "Succeeded", .skip = 2, .left = 2});
+    assert_string_equal(job_text(world, "status.completedIndexes", text), "2,3");
+    world_edit(world, world_ref("batch", "jobs", NS, "work"), shrink);
+    world_settle(world);
+    assert_false(job_is(world, "SuccessCriteriaMet", "CompletionsReached"));
+    assert_string_equal(job_text(world, "status.completedIndexes", text), "-1"); /* absent */
+    assert_string_equal(job_text(world, "status.active", text), "2"); /* the fifth is deleted */
+    assert_int_equal(end_pods(world, "Succeeded", 0, 2), 2);
+    assert_string_equal(job_text(world, "status.completedIndexes", text), "0,1");
+    assert_true(job_is(world, "Complete", "CompletionsReached"));
+}
+
+static void an_index_fails_alone(void **state)
+{
+    struct world *world = *state;
+    char text[64];
+    add_job(world, "\"completions\":2,\"parallelism\":1,\"completionMode\":\"Indexed\","
+                   "\"backoffLimitPerIndex\":1,");
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
+    assert_string_equal(job_text(world, "status.failedIndexes", text), "0");
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(end_pods(world, "Succeeded", 0, 1), 1);
+    assert_true(job_is(world, "Failed", "FailedIndexes"));
+}
+
+static void a_policy_tells_what_a_failure_means(void **state)
+{
+    struct world *world = *state;
+    char text[64];
+    add_job(world,
+            "\"parallelism\":2,\"completions\":2,\"podFailurePolicy\":{\"rules\":[{"
+            "\"action\":\"Ignore\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[3]}},{"
+            "\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[7]}}]},");
+    assert_int_equal(end_pods(world, "Failed", 3, 1), 2);
+    assert_string_equal(job_text(world, "status.failed", text), "-1"); /* absent */
+    assert_int_equal(end_pods(world, "Failed", 7, 1), 1);
+    assert_true(job_is(world, "FailureTarget", "PodFailurePolicy"));
+    (void)end_pods(world, "Failed", 7, 0); /* what was deleted is gone now */
+    assert_true(job_is(world, "Failed", "PodFailurePolicy"));
+}
+
+static int restart_init(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct tt_pass *pass = ctx;
+    struct tt_object object;
+    (void)err;
+    assert_int_equal(tt_pass_edit(pass, pod, &object, NULL), 0);
+    yyjson_mut_val *statuses = yyjson_mut_arr(object.doc);
+    yyjson_mut_val *status = yyjson_mut_arr_add_obj(object.doc, statuses);
+    assert_true(
+        tt_json_put_i64(object.doc, status, TT_STR("restartCount"), 6) &&
+        tt_json_set(object.doc, object.root, "status.initContainerStatuses", statuses) &&
+        tt_json_set_str(object.doc, object.root, "spec.restartPolicy", TT_STR("OnFailure")));
+    return tt_pass_replace(pass, pod, &object, NULL);
+}
+
+static void restarts_of_init_containers_are_failures(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref pods = {.resource = TT_STR("pods")};
+    add_job(world, "");
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_each(pass, &pods, restart_init, pass, NULL), 0);
+    world_commit(world, pass);
+    world_settle(world);
+    assert_true(job_is(world, "FailureTarget", "BackoffLimitExceeded"));
+}
+
+static void resume(struct tt_object *job)
+{
+    assert_true(tt_json_set(job->doc, job->root, "spec.suspend", yyjson_mut_bool(job->doc, false)));
+}
+
+static void a_job_rests_and_goes_on_and_ends_in_time(void **state)
+{
+    struct world *world = *state;
+    add_job(world, "\"suspend\":true,\"activeDeadlineSeconds\":60,\"ttlSecondsAfterFinished\":5,");
+    assert_true(job_is(world, "Suspended", "JobSuspended"));
+    assert_int_equal(end_pods(world, "Succeeded", 0, 0), 0);
+    world->now_ms += 90000; /* its time has not begun */
+    world_edit(world, world_ref("batch", "jobs", NS, "work"), resume);
+    world_settle(world);
+    assert_int_equal(end_pods(world, "Succeeded", 0, 0), 1);
+    world->now_ms += 61000;
+    world_settle(world);
+    (void)end_pods(world, "Succeeded", 0, 0);
+    assert_true(job_is(world, "Failed", "DeadlineExceeded"));
+    world->now_ms += 6000;
+    world_settle(world);
+    struct tt_version *version = tt_store_version(world->store);
+    assert_null(tt_version_get(version, TT_STR("o/batch/jobs/" NS "/work")));
+    tt_version_unref(version);
+}
+
+static void a_job_has_to_select_its_own_pods_and_no_others(void **state)
+{
+    static const char *const selectors[] = {"", "\"selector\":{},",
+                                            "\"selector\":{\"matchLabels\":{\"app\":\"y\"}},",
+                                            "\"selector\":{\"matchLabels\":{\"app\":\"x\"}},"};
+    struct world *world = *state;
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("batch/v1"), TT_STR("Job"));
+    for (size_t i = 0; i < 4; i++) {
+        char json[512];
+        yyjson_mut_doc *doc;
+        (void)snprintf(json, sizeof json,
+                       "{\"metadata\":{\"name\":\"work\"},\"spec\":{\"manualSelector\":true,%s"
+                       "\"template\":{\"metadata\":{\"labels\":{\"app\":\"x\"}},\"spec\":{"
+                       "\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\","
+                       "\"image\":\"i\"}]}}}}",
+                       selectors[i]);
+        assert_int_equal(
+            tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+            0);
+        /* The last one is refused only since its namespace is not there. */
+        assert_int_equal(tt_pass_create(pass, kind, TT_STR(NS), doc, NULL),
+                         i < 3 ? TT_EINVALID : TT_ENOTFOUND);
+    }
+    tt_pass_free(pass);
+}
+
+static size_t count_jobs(struct world *world)
+{
+    struct tt_version *version = tt_store_version(world->store);
+    size_t count =
+        (size_t)tt_version_count_range(version, TT_STR("o/batch/jobs/"), TT_STR("o/batch/jobs0"));
+    tt_version_unref(version);
+    return count;
+}
+
+static void a_cron_job_makes_one_job_for_each_time(void **state)
+{
+    struct world *world = *state;
+    world_create(
+        world, "batch/v1", "CronJob", NS,
+        "{\"metadata\":{\"name\":\"tick\"},\"spec\":{\"schedule\":\"* * * * *\","
+        "\"concurrencyPolicy\":\"Forbid\",\"jobTemplate\":{\"spec\":{\"template\":{\"spec\":"
+        "{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}}}");
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 0);
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 1);
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 1); /* the first one still runs */
+    assert_int_equal(end_pods(world, "Succeeded", 0, 1), 1);
+    assert_int_equal(count_jobs(world), 2);
+    for (int i = 0; i < 5; i++) {
+        (void)end_pods(world, "Succeeded", 0, 1);
+        world->now_ms += 60000;
+        world_settle(world);
+    }
+    assert_int_equal(count_jobs(world), 4); /* three that ended are kept */
+}
+
+/* As `kubectl create job --from=cronjob/tick` does, under the name of the time that comes next. */
+static void make_by_hand(struct world *world)
+{
+    char json[1024];
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("batch", "cronjobs", NS, "tick");
+    struct tt_view cron;
+    assert_int_equal(tt_pass_get(pass, &ref, &cron, NULL), 0);
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"tick-%llu\",\"ownerReferences\":[{\"apiVersion\":\"batch/v1\","
+        "\"kind\":\"CronJob\",\"name\":\"tick\",\"uid\":\"%.*s\",\"controller\":true}]},"
+        "\"spec\":{\"template\":{\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i\"}]}}}}",
+        (unsigned long long)(world->now_ms / 60000 + 1), TT_STR_ARG(tt_view_uid(&cron)));
+    tt_pass_free(pass);
+    world_create(world, "batch/v1", "Job", NS, json);
+    world_settle(world);
+}
+
+static void a_job_made_by_hand_stands_for_that_of_its_time(void **state)
+{
+    struct world *world = *state;
+    world_create(
+        world, "batch/v1", "CronJob", NS,
+        "{\"metadata\":{\"name\":\"tick\"},\"spec\":{\"schedule\":\"* * * * *\","
+        "\"concurrencyPolicy\":\"Replace\",\"jobTemplate\":{\"spec\":{\"template\":{\"spec\":"
+        "{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}}}");
+    make_by_hand(world);
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 1);
+    assert_int_equal(end_pods(world, "Succeeded", 0, 0), 1); /* it runs on */
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 1); /* the next one took its place */
+}
+
+static void run_ahead(struct tt_object *cron)
+{
+    assert_true(tt_json_set_str(cron->doc, cron->root, "status.lastScheduleTime",
+                                TT_STR("2033-01-01T00:00:00Z")));
+}
+
+static void a_clock_that_ran_ahead_does_not_stop_a_cron_job(void **state)
+{
+    struct world *world = *state;
+    world_create(
+        world, "batch/v1", "CronJob", NS,
+        "{\"metadata\":{\"name\":\"tick\"},\"spec\":{\"schedule\":\"* * * * *\",\"jobTemplate\":{"
+        "\"spec\":{\"template\":{\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i\"}]}}}}}}");
+    world_edit(world, world_ref("batch", "cronjobs", NS, "tick"), run_ahead);
+    world_settle(world);
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 1);
+}
+
+static void mend(struct tt_object *cron)
+{
+    assert_true(tt_json_remove_path(cron->root, "spec.jobTemplate.spec.manualSelector"));
+}
+
+static void a_refused_job_is_told_of_and_made_later(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "batch/v1", "CronJob", NS,
+                 "{\"metadata\":{\"name\":\"tick\"},\"spec\":{\"schedule\":\"* * * * *\","
+                 "\"jobTemplate\":{\"spec\":{\"manualSelector\":true,\"template\":{\"spec\":{"
+                 "\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]"
+                 "}}}}}}");
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 0);
+    assert_true(world_noted(world, "CronJob/tick Warning FailedCreate"));
+    world_edit(world, world_ref("batch", "cronjobs", NS, "tick"), mend);
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 1);
+}
+
+static void sets_of_indexes_come_back_as_they_were_written(void **state)
+{
+    static const char *const texts[] = {"", "0", "0,2-5", "1,2", "0,2,4-9", "9"};
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 12, 1 << 16);
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        struct indexes set;
+        TT_AUTO_BUF struct tt_buf buf;
+        tt_buf_init(&buf, 100);
+        assert_true(indexes_init(&set, arena, 10));
+        indexes_read(&set, tt_str_c(texts[i]));
+        indexes_write(&set, &buf);
+        assert_true(tt_str_eq_c(tt_buf_view(&buf), texts[i]));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_job_runs_until_enough_have_succeeded, setup, teardown),
+        cmocka_unit_test_setup_teardown(failures_are_counted_once_and_waited_after, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_indexed_job_numbers_its_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_indexed_job_made_smaller_still_runs_each_index, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_index_fails_alone, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_policy_tells_what_a_failure_means, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_job_rests_and_goes_on_and_ends_in_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_job_has_to_select_its_own_pods_and_no_others, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_cron_job_makes_one_job_for_each_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_job_made_by_hand_stands_for_that_of_its_time, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(restarts_of_init_containers_are_failures, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_clock_that_ran_ahead_does_not_stop_a_cron_job, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_refused_job_is_told_of_and_made_later, setup, teardown),
+        cmocka_unit_test(sets_of_indexes_come_back_as_they_were_written),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

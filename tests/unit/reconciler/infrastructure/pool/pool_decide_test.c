@@ -1,0 +1,172 @@
+/* What a pool of servers does next, case by case. Members are letters:
+ *
+ *   c i j   being made: creating, installing, joining      s  serving
+ *   f  failing      X  failed      l  leaving
+ *   ?  its machine cannot be made, and may be elsewhere
+ *   an upper-case letter but X: likewise, of another template      !  before it: it has failed once
+ */
+#include "reconciler/infrastructure/pool/pool_decide.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <ctype.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { MEMBERS_MAX = 16 };
+
+static const struct {
+    const char *what;
+    size_t replicas;
+    const char *members;
+    bool wants_new;
+    int64_t leaving;
+} cases[] = {
+    {"an empty pool is filled", 2, "", true, POOL_NOBODY},
+    {"all at a time", 3, "cc", true, POOL_NOBODY},
+    {"and is waited for", 3, "cij", false, POOL_NOBODY},
+    {"a full one is left alone", 2, "ss", false, POOL_NOBODY},
+    {"one that may come back is waited for", 2, "sf", false, POOL_NOBODY},
+    {"a failed one is replaced", 2, "sX", true, POOL_NOBODY},
+    {"it stays while the new one is made", 2, "sXc", false, POOL_NOBODY},
+    {"and installed", 2, "sXi", false, POOL_NOBODY},
+    {"and joins", 2, "sXj", false, POOL_NOBODY},
+    {"then it goes", 2, "sXs", false, 1},
+    {"and nothing follows", 2, "sls", false, POOL_NOBODY},
+    {"one that comes back in time is kept, and the new one is not needed", 2, "s!sc", false, 2},
+    {"one that comes back late goes, not its successor", 2, "s!ss", false, 1},
+    {"of two that failed one is replaced", 2, "XXc", false, POOL_NOBODY},
+    {"after the other", 2, "XXs", true, 1},
+    {"also when successors fail", 2, "sXX", true, 2},
+    {"one that fails before it has served is waited for", 1, "Xi", false, POOL_NOBODY},
+    {"a single one is replaced the same way", 1, "Xs", false, 0},
+    {"a new template replaces one", 2, "SS", true, POOL_NOBODY},
+    {"after the other, which serves until then", 2, "SSj", false, POOL_NOBODY},
+    {"once the new one serves", 2, "SSs", true, 1},
+    {"what was being made from the old one is given up", 2, "ssC", false, 2},
+    {"also before another is made", 2, "SfC", false, 2},
+    {"fewer are wanted", 1, "sss", false, 2},
+    {"those that have yet to serve go first", 1, "scs", false, 1},
+    {"one that cannot be made is made elsewhere", 2, "s?", true, POOL_NOBODY},
+    {"and stays while that one is made", 2, "s?c", false, POOL_NOBODY},
+    {"until it serves", 2, "s?s", false, 1},
+    {"none is wanted, nor one that cannot be made", 0, "?", false, 0},
+    {"none is wanted", 0, "s", false, 0},
+    {"not even a failed one", 0, "X", false, 0},
+};
+
+static size_t read_members(const char *text, struct pool_member *members)
+{
+    static const char letters[] = "cijsfXl?";
+    size_t count = 0;
+    for (; *text != '\0'; text++) {
+        struct pool_member member = {.failed_ms = *text == '!'};
+        text += *text == '!';
+        bool is_upper = isupper((unsigned char)*text) && *text != 'X';
+        char letter = (char)(is_upper ? tolower((unsigned char)*text) : *text);
+        const char *at = strchr(letters, letter);
+        assert_non_null(at);
+        member.is_stuck = letter == '?';
+        member.step = member.is_stuck ? POOL_CREATING : (enum pool_step)(at - letters);
+        member.is_outdated = is_upper;
+        member.has_served = member.step >= POOL_SERVING;
+        members[count++] = member;
+        assert_true(count <= MEMBERS_MAX);
+    }
+    return count;
+}
+
+static void each_pool_has_its_next_step(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct pool_member members[MEMBERS_MAX + 1];
+        const struct pool_wish wish = {cases[i].replicas, 1, true};
+        size_t count = read_members(cases[i].members, members);
+        struct pool_choice choice = pool_decide(&wish, members, count);
+        if (choice.wants_new != cases[i].wants_new || choice.leaving != cases[i].leaving) {
+            fail_msg("%s (%s): new %d, leaving %d", cases[i].what, cases[i].members,
+                     choice.wants_new, (int)choice.leaving);
+        }
+    }
+}
+
+/* Whatever fails and comes back: never fewer that serve for a decision of ours, never ever more
+ * members. */
+static void no_decision_takes_one_that_is_needed(void **state)
+{
+    static const char letters[] = "cijsfXSF";
+    (void)state;
+    for (unsigned seed = 0; seed < 8 * 8 * 8 * 8; seed++) {
+        char text[5] = {0};
+        for (unsigned i = 0, rest = seed; i < 4; i++, rest /= 8) {
+            text[i] = letters[rest % 8];
+        }
+        struct pool_member members[MEMBERS_MAX + 1];
+        const struct pool_wish wish = {.replicas = 2, .preparing_max = 1};
+        size_t count = read_members(text, members), serving = 0;
+        struct pool_choice choice = pool_decide(&wish, members, count);
+        for (size_t i = 0; i < count; i++) {
+            serving += members[i].step == POOL_SERVING && (int64_t)i != choice.leaving;
+        }
+        bool takes_one =
+            choice.leaving != POOL_NOBODY && members[choice.leaving].step == POOL_SERVING;
+        if (takes_one && serving < wish.replicas) {
+            fail_msg("%s: %d leaves, %zu serve", text, (int)choice.leaving, serving);
+        }
+        if (choice.wants_new && choice.leaving == POOL_NOBODY && count >= 2 * wish.replicas + 1) {
+            fail_msg("%s: it grows", text);
+        }
+    }
+}
+
+static void where_nothing_can_be_made_nobody_tries_without_end(void **state)
+{
+    struct pool_member members[MEMBERS_MAX + 1];
+    const struct pool_wish wish = {.replicas = 2, .preparing_max = 1};
+    size_t count = read_members("s??", members);
+    struct pool_choice choice = pool_decide(&wish, members, count);
+    (void)state;
+    assert_false(choice.wants_new);
+    assert_int_equal(choice.leaving, POOL_NOBODY);
+}
+
+static void a_member_takes_its_steps_in_order(void **state)
+{
+    static const struct {
+        struct pool_sight is;
+        enum pool_step step;
+    } steps[] = {
+        {{.is_known = true}, POOL_CREATING},
+        {{.is_known = true, .is_server_ready = true}, POOL_INSTALLING},
+        {{.is_known = true, .is_server_ready = true, .is_installed = true}, POOL_JOINING},
+        {{.is_known = true, .is_server_ready = true, .is_installed = true, .is_joined = true},
+         POOL_SERVING},
+        {{.is_known = true, .has_served = true, .is_joined = true}, POOL_SERVING},
+        {{.is_known = true, .has_served = true, .is_server_ready = true}, POOL_FAILING},
+        {{.is_known = true, .has_served = true, .is_patience_over = true}, POOL_FAILED},
+        {{.has_served = true, .is_patience_over = true}, POOL_SERVING}, /* nobody knows */
+        {{.has_served = true, .was_failing = true, .is_patience_over = true}, POOL_FAILING},
+        {{.has_served = true, .had_failed = true}, POOL_FAILED},
+        {{.is_known = true, .has_served = true, .is_joined = true, .is_leaving = true},
+         POOL_LEAVING},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        assert_int_equal(pool_step(&steps[i].is), steps[i].step);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_pool_has_its_next_step),
+        cmocka_unit_test(no_decision_takes_one_that_is_needed),
+        cmocka_unit_test(where_nothing_can_be_made_nobody_tries_without_end),
+        cmocka_unit_test(a_member_takes_its_steps_in_order)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,156 @@
+/* What AWS answers, as it answers it, and what is read from that. */
+#include "base/egress.h"
+#include "lib/curl/url.h"
+#include "lib/json/json.h"
+#include "reconciler/provider/aws/aws_server.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+static int set_up(void **state)
+{
+    *state = tt_arena_new(1 << 12, 1 << 20);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    tt_arena_free(*state);
+    return 0;
+}
+
+static const struct xml_node *tree_of(void **state, const char *text)
+{
+    const struct xml_node *root = NULL;
+    assert_int_equal(xml_read(*state, tt_str_c(text), &root, NULL), TT_OK);
+    return root;
+}
+
+#define assert_text(got, expected) assert_true(tt_str_eq_c((got), (expected)))
+
+static void a_tree_has_elements_and_their_text(void **state)
+{
+    const struct xml_node *root = tree_of(
+        state, "<?xml version=\"1.0\"?>\n<a x=\"1\"><b> one &amp; two\n</b><c><d>1</d><d>2</d></c>"
+               "<c/><!-- no --></a>");
+    assert_text(root->name, "a");
+    assert_text(xml_text(root, "b"), "one & two");
+    assert_text(xml_text(root, "c.d"), "1");
+    assert_text(xml_first(root, "c")->next->text, "2");
+    assert_text(xml_text(root, "c.e"), "");
+    assert_null(xml_get(root, "c.d.e"));
+    assert_null(xml_first(NULL, "c"));
+}
+
+static void what_is_no_xml_or_would_grow_is_refused(void **state)
+{
+    static const char *const wrong[] = {"", "{}", "<a>", "<a></b>", "<a/><b/>", "<a>&none;</a>"};
+    const struct xml_node *root = NULL;
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
+        assert_int_equal(xml_read(*state, tt_str_c(wrong[i]), &root, NULL), TT_EPROTO);
+    }
+    struct tt_str laughs = TT_STR("<!DOCTYPE a [<!ENTITY b \"ha\">]><a>&b;</a>");
+    assert_int_equal(xml_read(*state, laughs, &root, NULL), TT_ETOOLARGE);
+    TT_AUTO_BUF struct tt_buf deep;
+    tt_buf_init(&deep, 1 << 10);
+    for (int i = 0; i <= XML_DEPTH_MAX; i++) {
+        tt_buf_c(&deep, "<a>");
+    }
+    assert_int_equal(xml_read(*state, tt_buf_view(&deep), &root, NULL), TT_ETOOLARGE);
+    assert_null(root);
+}
+
+#define INSTANCE(id, is, begun)                                                                    \
+    "<item><instancesSet><item><instanceId>" id "</instanceId><instanceState><name>" is            \
+    "</name></instanceState><launchTime>2026-01-" begun "T00:00:00Z</launchTime>"                  \
+    "<privateIpAddress>10.0.0.1</privateIpAddress></item></instancesSet></item>"
+
+static struct aws_instances instances(void **state, const char *items)
+{
+    struct aws_instances there;
+    const char *text = tt_arena_printf(*state, "<r><reservationSet>%s</reservationSet></r>", items);
+    aws_instances_read(tree_of(state, text), &there);
+    return there;
+}
+
+static void the_oldest_instance_alive_is_kept(void **state)
+{
+    struct aws_instances there = instances(state, "");
+    assert_int_equal(there.count + there.ending + there.kept.id.len + there.dead.id.len, 0);
+    there = instances(state, INSTANCE("i-3", "running", "03") INSTANCE("i-1", "stopped", "01")
+                                 INSTANCE("i-2", "pending", "02"));
+    assert_int_equal(there.count, 3);
+    assert_text(there.kept.id, "i-1");
+    assert_int_equal(there.kept.state, AWS_INSTANCE_STOPPED);
+    assert_text(there.surplus, "i-2");
+    there = instances(state, INSTANCE("i-1", "terminated", "01") INSTANCE("i-3", "running", "03")
+                                 INSTANCE("i-2", "shutting-down", "02"));
+    assert_int_equal(there.count, 1);
+    assert_int_equal(there.ending, 1);
+    assert_int_equal(there.surplus.len, 0);
+    assert_text(there.kept.id, "i-3");
+    assert_text(there.kept.private_address, "10.0.0.1");
+    assert_text(there.dead.id, "i-2");
+}
+
+static void a_group_lets_in_what_rules_allow_and_nothing_else(void **state)
+{
+    static const char text[] =
+        "[{\"protocol\":\"TCP\",\"ports\":[80,443],\"from\":[\"10.0.0.0/8\",\"192.0.2.7\"]},"
+        "{\"protocol\":\"UDP\",\"ports\":[53]},{\"protocol\":\"TCP\",\"ports\":[80],"
+        "\"from\":[\"10.0.0.0/8\"]}]";
+    static struct aws_rules wanted, is;
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_json_read(*state, TT_STR(text), &doc, NULL), TT_OK);
+    aws_rules_wanted(yyjson_doc_get_root(doc), *state, &wanted);
+    assert_int_equal(wanted.count, 6);
+    assert_text(wanted.list[1].source, "192.0.2.7/32");
+    assert_text(wanted.list[4].protocol, "udp");
+    assert_text(wanted.list[4].source, "0.0.0.0/0");
+    assert_text(wanted.list[5].source, "::/0");
+    assert_string_equal(wanted.list[5].kind, "Ipv6Ranges.1.CidrIpv6");
+    aws_rules_read(tree_of(state, "<item><ipPermissions><item><ipProtocol>tcp</ipProtocol>"
+                                  "<fromPort>80</fromPort><toPort>80</toPort><ipRanges>"
+                                  "<item><cidrIp>10.0.0.0/8</cidrIp></item></ipRanges></item>"
+                                  "<item><ipProtocol>-1</ipProtocol><groups><item><groupId>sg-1"
+                                  "</groupId></item></groups></item></ipPermissions></item>"),
+                   &is);
+    assert_int_equal(is.count, 2);
+    aws_rules_without(&wanted, &is);
+    assert_int_equal(wanted.count, 5);
+    wanted.list[0] = is.list[0];
+    wanted.count = 1;
+    aws_rules_without(&is, &wanted);
+    assert_int_equal(is.count, 1);
+    assert_string_equal(is.list[0].kind, "Groups.1.GroupId");
+}
+
+static void only_hosts_that_the_operator_names_are_called(void **state)
+{
+    const char *hosts = "api.example.com, *.shop.example:8443";
+    (void)state;
+    assert_true(tt_egress_allows(TT_STR("https://API.example.com/a"), hosts));
+    assert_true(tt_egress_allows(TT_STR("https://a.shop.example:8443?b"), hosts));
+    assert_false(tt_egress_allows(TT_STR("https://a.shop.example"), hosts));
+    assert_false(tt_egress_allows(TT_STR("https://.shop.example:8443"), ""));
+    assert_false(tt_egress_allows(TT_STR("http://api.example.com/"), hosts));
+    assert_false(tt_egress_allows(TT_STR("https://api.example.com@evil/"), hosts));
+    assert_false(tt_egress_allows(TT_STR("https://api.example.com"), NULL));
+    assert_true(tt_egress_allows(TT_STR("http://10.9.8.7:3001/a"), "b, http://10.9.8.7:3001"));
+    assert_false(tt_egress_allows(TT_STR("https://10.9.8.7:3001/a"), "b, http://10.9.8.7:3001"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_tree_has_elements_and_their_text),
+        cmocka_unit_test(what_is_no_xml_or_would_grow_is_refused),
+        cmocka_unit_test(the_oldest_instance_alive_is_kept),
+        cmocka_unit_test(a_group_lets_in_what_rules_allow_and_nothing_else),
+        cmocka_unit_test(only_hosts_that_the_operator_names_are_called)};
+    return cmocka_run_group_tests(tests, set_up, tear_down);
+}

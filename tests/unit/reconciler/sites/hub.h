@@ -1,0 +1,97 @@
+/* A world with a Site, a Deployment that names a ConfigMap, and a Placement of all there is.
+ *
+ * Ownership: the world is the test's, from setup to teardown. Thread: the test's. Errors:
+ * assertions of cmocka. */
+#ifndef TESTS_UNIT_RECONCILER_SITES_HUB_H
+#define TESTS_UNIT_RECONCILER_SITES_HUB_H
+
+#include "reconciler/engine/condition.h"
+#include "reconciler/sites/sites.h"
+#include "tests/unit/reconciler/settle.h"
+
+#define SITES "site.tutti.dev/v1"
+
+/* What sites say is gathered for a moment. */
+static inline void settle(struct world *world)
+{
+    for (int i = 0; i < 6; i++) {
+        world->now_ms += 250;
+        world_run(world);
+    }
+    world_settle(world);
+}
+
+static inline int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_site_controller_new());
+    world_add(world, tt_placement_controller_new());
+    world_create(world, SITES, "Site", "",
+                 "{\"metadata\":{\"name\":\"north\",\"labels\":{\"kind\":\"shop\"}}}");
+    world_create(world, "v1", "ConfigMap", "shop",
+                 "{\"metadata\":{\"name\":\"conf\"},\"data\":{\"a\":\"1\"}}");
+    world_create(world, "apps/v1", "Deployment", "shop",
+                 "{\"metadata\":{\"name\":\"web\",\"labels\":{\"app\":\"web\"}},\"spec\":{"
+                 "\"replicas\":0,\"selector\":{\"matchLabels\":{\"app\":\"web\"}},\"template\":{"
+                 "\"metadata\":{\"labels\":{\"app\":\"web\"}},\"spec\":{\"containers\":[{"
+                 "\"name\":\"web\",\"image\":\"web:1\",\"envFrom\":[{\"configMapRef\":{"
+                 "\"name\":\"conf\"}}]}]}}}}");
+    world_create(world, SITES, "Placement", "shop",
+                 "{\"metadata\":{\"name\":\"all\"},\"spec\":{\"selector\":{},\"replicas\":2,"
+                 "\"sites\":{\"matchLabels\":{\"kind\":\"shop\"}}}}");
+    settle(world);
+    *state = world;
+    return 0;
+}
+
+static inline int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static inline struct tt_object_ref delivery(const char *name)
+{
+    return world_ref("site.tutti.dev", "deliveries", "site-north", name);
+}
+
+/* What stands there as text: "" when there is nothing; "-" when there is no such object. */
+static inline void check(struct world *world, struct tt_object_ref ref, const char *dotted,
+                         const char *expected)
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    yyjson_val *value = tt_json_get(view.root, dotted);
+    if (view.item == NULL) {
+        tt_buf_c(&text, "-");
+    } else if (value != NULL) {
+        tt_json_write(&text, value);
+    } else {
+        tt_buf_c(&text, "");
+    }
+    tt_buf_append(&text, "", 1);
+    tt_pass_free(pass);
+    assert_string_equal(text.ptr, expected);
+}
+
+static inline void say(struct tt_object *delivery, const char *state, int64_t ready)
+{
+    int64_t generation = tt_json_mut_get_i64(delivery->root, "metadata.generation", 0);
+    assert_true(tt_json_set(delivery->doc, delivery->root, "status.observedGeneration",
+                            yyjson_mut_sint(delivery->doc, generation)));
+    assert_true(tt_json_set(delivery->doc, delivery->root, "status.readyReplicas",
+                            yyjson_mut_sint(delivery->doc, ready)));
+    assert_true(tt_json_set_str(delivery->doc, delivery->root, "status.state", tt_str_c(state)));
+}
+
+static inline void beat(struct tt_object *site)
+{
+    assert_true(tt_json_set(site->doc, site->root, "status.beat", yyjson_mut_sint(site->doc, 1)));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+#endif
