@@ -1,6 +1,8 @@
-# ./dev format: every C source in the one layout.
+# ./dev format: formats all C sources in place.
 
 dev_format() {
+    local files
     need format
-    c_files | grep -v '^tests/lint/fixtures/' | xargs -r "$(clang_tool clang-format)" -i
+    mapfile -t files < <(c_files)
+    format_files -i "${files[@]}"
 }

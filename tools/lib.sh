@@ -1,5 +1,7 @@
 # Helpers of every ./dev command. Sourced, never run.
 
+SKIP=77 # the exit code of a skipped test
+
 say() {
     printf '%s\n' "dev: $*" >&2
 }
@@ -86,19 +88,19 @@ build_dir() {
     esac
 }
 
-has_target() {
-    ninja -C "$1" -t query "$2" >/dev/null 2>&1
+# build_targets PRESET TARGET...
+build_targets() {
+    ninja -C "$(build_dir "$1")" --quiet "${@:2}"
 }
 
-# build_targets PRESET TARGET...: builds those of the targets that exist.
-build_targets() {
-    local preset=$1 dir target existing=()
+# format_files -i|--dry-run FILE...: formats the files or checks their format. Returns 77 without
+# clang-format 14, because other versions format differently.
+format_files() {
+    local mode=$1
     shift
-    dir=$(build_dir "$preset")
-    for target in "$@"; do
-        if has_target "$dir" "$target"; then
-            existing+=("$target")
-        fi
-    done
-    [ ${#existing[@]} -eq 0 ] || ninja -C "$dir" --quiet "${existing[@]}"
+    if ! command -v clang-format-14 >/dev/null; then
+        say "format: skipped, needs clang-format-14"
+        return "$SKIP"
+    fi
+    printf '%s\n' "$@" | xargs -r -P "$(nproc)" -n 100 clang-format-14 -Werror "$mode"
 }

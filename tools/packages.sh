@@ -26,7 +26,7 @@ packages_of() {
         echo openssl curl containerd runc crun umoci busybox-static procps iproute2 nftables
         ;;
     test)
-        echo python3 procps openssl strace zsh fish man-db
+        echo python3 mold procps openssl strace zsh fish man-db
         command -v kubectl >/dev/null || echo kubectl
         ;;
     servers)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One stage of ./dev test, as a process of its own (tools/test.sh says why).
+# Runs one stage of ./dev test. With --background, runs several stages at the lowest priority.
 set -euo pipefail
 TT_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 export TT_ROOT
@@ -7,4 +7,12 @@ cd "$TT_ROOT"
 source tools/lib.sh
 source tools/packages.sh
 source tools/test.sh
-"stage_$1"
+if [ "$1" = --background ]; then
+    shift
+    renice -n 19 $$ >/dev/null
+    # Where the kernel groups processes by session, only the group's priority counts between groups.
+    { echo 19 >/proc/self/autogroup; } 2>/dev/null || true
+    run_stages "$@"
+else
+    "stage_$1"
+fi

@@ -12,7 +12,7 @@
 # Providers need Go, terraform micromamba; without them these fail. What was had once stays in
 # .cache: a second time takes no time.
 
-TERRAFORM_BUILD_S=120 # how long one may take, its modules included
+TERRAFORM_BUILD_S=1800 # limit for one build and its downloads; detects hangs only
 
 terraform_need_go() {
     command -v go >/dev/null || die "$1 is built with Go, which is not installed"

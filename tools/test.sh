@@ -1,223 +1,311 @@
-# ./dev test: all stages, each with its budget on two cores, and one line of sums at the end.
+# ./dev test: builds and runs tests, and prints the totals on its last line.
 #
-# A stage runs in a shell of its own under a limit of three times its budget, which ends what hangs
-# and leaves a slow or busy machine its time. It appends a line "passed failed skipped" per group of
-# tests to the tally; a stage without tests counts nothing.
+# Every stage rebuilds what it runs. Each group of tests appends "passed failed skipped" to the tally
+# file. Only individual tests have time limits, and those limits detect hangs, not slow machines.
+#
+# TT_FULL=1 (./dev test --full) selects the long variant of each stage and of each test.
 
-TEST_STAGES=(lint builds unit simulator integration) # delivery only when it is named
-
-stage_budget_min() {
-    case $1 in
-    lint) echo 6 ;;
-    builds) echo 12 ;;
-    unit) echo 6 ;;
-    simulator) echo 9 ;;
-    integration) echo 20 ;;
-    delivery) echo 30 ;;
-    *) usage_error "no such stage: $1" ;;
-    esac
-}
+TEST_STAGES=(lint unit simulator fuzz integration delivery)
 
 tally() {
     printf '%s %s %s\n' "$1" "$2" "$3" >>"$TT_TALLY"
 }
 
-# tally_run NAME COMMAND...: counts a command as one test.
+# tally_run NAME COMMAND...: counts a command as one test. Exit code 77 means skipped.
 tally_run() {
-    local name=$1
+    local name=$1 status=0
     shift
-    if "$@"; then
-        tally 1 0 0
-    else
+    "$@" || status=$?
+    case $status in
+    0) tally 1 0 0 ;;
+    "$SKIP") tally 0 0 1 ;;
+    *)
         say "$name: FAILED"
         tally 0 1 0
         return 1
-    fi
+        ;;
+    esac
 }
 
-# ctest_label PRESET LABELS [JOBS]: runs the tests with these labels, one after the other where they
-# ask, otherwise as many at a time as there are cores or as told.
-ctest_label() {
-    local dir report status=0 fixed=() jobs
-    jobs=${3:-$(nproc)}
-    dir=$(build_dir "$1")
-    # ThreadSanitizer cannot start where the kernel randomises addresses widely.
-    if [ "$1" = tsan ] && setarch -R true 2>/dev/null; then
-        fixed=(setarch -R)
+is_full() {
+    [ -n "${TT_FULL:-}" ]
+}
+
+# build_preset PRESET TARGET...: configures the preset and builds the targets.
+build_preset() {
+    local preset=$1 start=$SECONDS arguments=()
+    shift
+    if [ "$preset" = fuzz ]; then
+        need fuzz
+        arguments=("-DCMAKE_C_COMPILER=$(clang_tool clang)")
     fi
-    [ -f "$dir/CTestTestfile.cmake" ] || return 0
+    configure "$preset" "${arguments[@]}" || return 1
+    build_targets "$preset" "$@" || return 1
+    say "build $preset: $((SECONDS - start)) s"
+}
+
+# run_ctest PRESET JOBS SELECTION...: runs the selected tests and counts their cases.
+run_ctest() {
+    local preset=$1 jobs=$2 report status=0 prefix=()
+    shift 2
+    # ThreadSanitizer cannot start when the kernel uses many bits for address randomisation.
+    if [ "$preset" = tsan ] && setarch -R true 2>/dev/null; then
+        prefix=(setarch -R)
+    fi
     report=$(mktemp)
-    "${fixed[@]}" ctest --test-dir "$dir" -L "$2" -j "$jobs" --no-tests=ignore \
-        --output-on-failure --output-junit "$report" || status=1
+    "${prefix[@]}" ctest --test-dir "$(build_dir "$preset")" -j "$jobs" "$@" --no-tests=error \
+        --output-on-failure --output-junit "$report" --test-output-truncation head \
+        --test-output-size-passed 100000 || status=1
     python3 tests/support/tally.py "$report" >>"$TT_TALLY" || status=1
     rm -f "$report"
     return "$status"
 }
 
+# Unit tests wait for timers and peers about half of the time, integration tests most of the time.
+unit_jobs() {
+    echo $((2 * $(nproc)))
+}
+
+integration_jobs() {
+    echo $((3 * $(nproc)))
+}
+
+# Sets EXCLUDED to the ctest options that leave out the long tests, unless --full was given.
+set_excluded() {
+    EXCLUDED=(-LE '^full$')
+    ! is_full || EXCLUDED=()
+}
+
+# install_peer NAME: installs a program that integration tests declare with NEEDS. Tests skip
+# themselves when a program that is not in Debian cannot be installed.
+install_peer() {
+    local providers=$TT_ROOT/.cache/terraform/tests
+    case $1 in
+    bind) source tools/bind.sh && bind_install ;;
+    haproxy) source tools/haproxy.sh && haproxy_install ;;
+    sshd) need_idle servers sshd ssh.service && need ansible ;;
+    redis) need_idle database redis-server redis-server.service ;;
+    libvirt) (source tools/guest.sh && guest_install) || say "tests of libvirt will be skipped" ;;
+    moto) (source tools/moto.sh && moto_install) || say "tests of AWS will be skipped" ;;
+    terraform)
+        source tools/terraform.sh
+        (terraform_programs "$providers") || say "tests of Terraform providers will be skipped"
+        (terraform_cli) || say "comparisons with the terraform CLI will be skipped"
+        ;;
+    openstack)
+        source tools/terraform.sh
+        (terraform_openstack "$providers") || say "the test of OpenStack will be skipped"
+        ;;
+    *) die "a test needs '$1', which tools/test.sh cannot install" ;;
+    esac
+}
+
+# install_peers PRESET SELECTION...: installs what the selected integration tests need.
+install_peers() {
+    local dir peer
+    dir=$(build_dir "$1")
+    shift
+    need run
+    for peer in $(ctest --test-dir "$dir" --show-only=json-v1 "$@" |
+        grep -o '"needs:[a-z]*"' | tr -d '"' | sort -u); do
+        install_peer "${peer#needs:}"
+    done
+}
+
+# run_integration PRESET SELECTION...
+run_integration() {
+    local preset=$1
+    shift
+    install_peers "$preset" "$@"
+    PATH=$PATH:$TT_ROOT/.cache/terraform/cli/bin run_ctest "$preset" "$(integration_jobs)" "$@"
+}
+
 stage_lint() {
     source tools/lint.sh
     need lint
-    local check status=0
-    for check in "${LINT_CHECKS[@]}"; do
+    local check status=0 checks=("${LINT_CHECKS[@]}")
+    ! is_full || checks+=("${LINT_SLOW_CHECKS[@]}")
+    for check in "${checks[@]}"; do
         tally_run "lint $check" lint_one "$check" || status=1
     done
     return "$status"
 }
 
-# build_preset PRESET all or TARGET...: no more of each preset than the tests need.
-build_preset() {
-    local preset=$1 start=$SECONDS arguments=()
-    shift
-    [ "$preset" != fuzz ] || arguments=("-DCMAKE_C_COMPILER=$(clang_tool clang)")
-    configure "$preset" "${arguments[@]}" || return 1
-    if [ "$1" = all ]; then
-        ninja -C "$(build_dir "$preset")" --quiet || return 1
-    else
-        build_targets "$preset" "$@" || return 1
-    fi
-    touch "$(build_dir "$preset")/tests.built"
-    say "build $preset: $((SECONDS - start)) s"
+# Builds the programs of the stages unit and fuzz ahead of them.
+stage_prebuild() {
+    build_preset asan unit_tests sim fuzzers
 }
 
-stage_builds() {
-    local status=0
-    need build fuzz
-    tally_run "build release" build_preset release tuttid tuttictl sim_tests || status=1
-    tally_run "build dev" build_preset dev all || status=1
-    tally_run "build asan" build_preset asan unit_tests sanitizer_tests || status=1
-    tally_run "build tsan" build_preset tsan unit_tests sanitizer_tests || status=1
-    if [ -d tests/fuzz ]; then
-        tally_run "build fuzz" build_preset fuzz fuzzers || status=1
-    fi
-    return "$status"
-}
-
-# Half of the time of most unit tests is waiting, for limits of time and for peers: twice as many at
-# a time as there are cores keep the cores busy.
 stage_unit() {
-    local preset jobs status=0
-    jobs=$((2 * $(nproc)))
-    ctest_label dev '^unit$' "$jobs" || status=1
-    for preset in asan tsan; do
-        ctest_label "$preset" '^(unit|sanitizer)$' "$jobs" || status=1
+    local preset status=0 presets=(asan)
+    ! is_full || presets+=(dev tsan)
+    for preset in "${presets[@]}"; do
+        build_preset "$preset" unit_tests sim || return 1
+        run_ctest "$preset" "$(unit_jobs)" -L '^(unit|sanitizer)$' || status=1
     done
     return "$status"
 }
 
 stage_simulator() {
-    local status=0
-    ctest_label release '^sim$' || status=1
-    ctest_label fuzz '^fuzz$' || status=1
-    return "$status"
+    set_excluded
+    build_preset release sim &&
+        run_ctest release "$(nproc)" -L '^sim$' "${EXCLUDED[@]}"
 }
 
-# Its last part installs a cluster on three machines; the stage delivery tries all that may come
-# later.
+# Replays and mutates each corpus under AddressSanitizer; --full runs libFuzzer instead.
+stage_fuzz() {
+    local preset=asan
+    ! is_full || preset=fuzz
+    build_preset "$preset" fuzzers && run_ctest "$preset" "$(nproc)" -L '^fuzz$'
+}
+
 stage_integration() {
-    local status=0
-    need run test ansible
-    source tools/bind.sh
-    bind_install
-    source tools/haproxy.sh
-    haproxy_install
-    need_idle servers sshd ssh.service
-    need_idle database redis-server redis-server.service
-    source tools/guest.sh
-    (guest_install) || say "the test of virtual machines is skipped"
-    source tools/moto.sh
-    (moto_install) || say "tests of AWS are skipped"
-    source tools/terraform.sh
-    (TERRAFORM_BUILD_S=400 && terraform_programs "$TT_ROOT/.cache/terraform/tests") ||
-        say "tests of Terraform's providers are skipped"
-    (TERRAFORM_BUILD_S=500 && terraform_openstack "$TT_ROOT/.cache/terraform/tests") ||
-        say "the test of OpenStack is skipped"
-    (terraform_cli) || say "nothing is compared with terraform itself"
-    PATH=$PATH:$TT_ROOT/.cache/terraform/cli/bin
-    ctest_label dev '^integration$' || status=1
-    source tools/delivery.sh
-    delivery_run install again || status=1
-    return "$status"
+    set_excluded
+    build_preset release integration_programs &&
+        run_integration release -L '^integration$' "${EXCLUDED[@]}"
 }
 
+# Installs a cluster on three test machines; --full also upgrades, restores and monitors it.
 stage_delivery() {
+    build_preset release tuttid tuttictl || return 1
     source tools/delivery.sh
-    delivery_all
-}
-
-# The presets whose tests or programs a stage runs.
-stage_presets() {
-    case $1 in
-    unit) echo dev asan tsan ;;
-    simulator) echo release fuzz ;;
-    integration) echo dev release ;;
-    delivery) echo release ;;
-    esac
-}
-
-# lacks_build STAGE...: whether one of them would find nothing to run, as in a fresh clone, where
-# "0 failed" would say nothing. What was built once is run as it is.
-lacks_build() {
-    local stage preset
-    for stage in "$@"; do
-        [ "$stage" != builds ] || return 1
-        for preset in $(stage_presets "$stage"); do
-            [ -f "$(build_dir "$preset")/tests.built" ] || return 0
-        done
-    done
-    return 1
-}
-
-# run_stage NAME: in a process of its own, so that the limit ends it with all it started.
-run_stage() {
-    local stage=$1 start=$SECONDS budget_s status=0
-    budget_s=$(($(stage_budget_min "$stage") * 60))
-    say "stage $stage"
-    timeout --kill-after=20 $((3 * budget_s)) "$TT_ROOT/tools/stage.sh" "$stage" &
-    local limiter=$!
-    # timeout leads a process group of its own, which an interrupt from the terminal does not reach.
-    trap 'kill -TERM "$limiter"; exit 130' INT TERM
-    wait "$limiter" || status=$?
-    trap - INT TERM
-    if [ "$status" -ge 124 ]; then
-        say "stage $stage: stopped at $((3 * budget_s)) s"
-        tally 0 1 0
+    if is_full; then
+        delivery_all
+    else
+        delivery_run install again
     fi
-    local spent=$((SECONDS - start)) note=""
-    [ "$spent" -le "$budget_s" ] || note=", over its budget of $budget_s s"
-    say "stage $stage: $([ "$status" -eq 0 ] && echo passed || echo FAILED) in $spent s$note"
+}
+
+# run_stage NAME: runs a stage as a process of its own, in which `set -e` applies.
+run_stage() {
+    local start=$SECONDS result=passed
+    say "stage $1"
+    "$TT_ROOT/tools/stage.sh" "$1" || result=FAILED
+    say "stage $1: $result in $((SECONDS - start)) s"
+    [ "$result" = passed ]
+}
+
+run_stages() {
+    local stage status=0
+    for stage in "$@"; do
+        run_stage "$stage" || status=1
+    done
     return "$status"
 }
 
-# A stage that broke without counting anything is one failure.
-finish_tests() {
-    local status=$1
+# Runs all stages. The integration tests mostly wait, so the stages that only compute and do not
+# depend on wall-clock time run beside them, at the lowest priority.
+run_all_stages() {
+    local log background status=0
+    need lint
+    build_preset release integration_programs sim || return 1
+    log=$(mktemp)
+    setsid "$TT_ROOT/tools/stage.sh" --background prebuild lint >"$log" 2>&1 </dev/null &
+    background=$!
+    # shellcheck disable=SC2064 # the process group is known now
+    trap "kill -TERM -- -$background; exit 130" INT TERM
+    run_stages integration delivery || status=1
+    wait "$background" || status=1
+    trap - INT TERM
+    cat "$log" && rm -f "$log"
+    run_stages unit fuzz simulator || status=1
+    return "$status"
+}
+
+# Prints the names of the tests in the dev preset that match NAME: the tests whose name ends in
+# NAME or that are below the folder NAME, or, if there are none, those whose name contains NAME.
+tests_matching() {
+    local name=${1#./} all
+    name=${name#tests/} name=${name%/} name=${name%.c} name=${name%.py} name=${name%_test}
+    all=$(ctest --test-dir build/dev -N -L '^(unit|integration)$' |
+        sed -n 's/^ *Test *#[0-9]*: //p')
+    [[ $name =~ ^[a-z0-9_/]+$ ]] || return 1
+    grep -E "(^|/)$name(_test)?(/|\$)" <<<"$all" || grep -F "$name" <<<"$all"
+}
+
+# run_tests TEST...: builds the tests with these exact names in the dev preset and runs them.
+run_tests() {
+    local name unit=() integration=() targets=() status=0
+    for name in "$@"; do
+        case $name in
+        unit/*) unit+=("$name") && targets+=("$(tr / _ <<<"${name#unit/}")") ;;
+        *) integration+=("$name") ;;
+        esac
+    done
+    [ ${#integration[@]} -eq 0 ] || targets+=(integration_programs)
+    build_targets dev "${targets[@]}" || return 1
+    local verbose=()
+    [ $# -gt 1 ] || verbose=(--verbose)
+    if [ ${#unit[@]} -gt 0 ]; then
+        run_ctest dev "$(unit_jobs)" -R "$(any_of "${unit[@]}")" "${verbose[@]}" || status=1
+    fi
+    if [ ${#integration[@]} -gt 0 ]; then
+        run_integration dev -R "$(any_of "${integration[@]}")" "${verbose[@]}" || status=1
+    fi
+    return "$status"
+}
+
+# Prints a regular expression that matches exactly the given names.
+any_of() {
+    local IFS='|'
+    echo "^($*)\$"
+}
+
+# Configures the dev preset if needed, so that it lists the tests that exist now.
+refresh_dev() {
+    [ -f build/dev/build.ninja ] || configure dev
+    ninja -C build/dev --quiet build.ninja >/dev/null || configure dev
+}
+
+# run_selection WORD...: runs the named stages and the tests that match the other words.
+run_selection() {
+    local word found stages=() names=() status=0
+    for word in "$@"; do
+        if [[ " ${TEST_STAGES[*]} " == *" $word "* ]]; then
+            stages+=("$word")
+            continue
+        fi
+        refresh_dev
+        found=$(tests_matching "$word") ||
+            usage_error "no test or stage matches '$word'; the stages are: ${TEST_STAGES[*]}"
+        mapfile -t -O ${#names[@]} names <<<"$found"
+    done
+    [ ${#names[@]} -eq 0 ] || run_tests "${names[@]}" || status=1
+    run_stages "${stages[@]}" || status=1
+    return "$status"
+}
+
+# with_tally COMMAND...: runs a command that counts tests, and prints the totals. A command that
+# fails without counting a failure, such as a broken build, is one failure.
+with_tally() {
+    local status=0 start=$SECONDS
+    TT_TALLY=$(mktemp)
+    export TT_TALLY
+    trap 'rm -f "$TT_TALLY"' EXIT
+    "$@" || status=1
+    say "total: $((SECONDS - start)) s"
     awk -v status="$status" '
         { passed += $1; failed += $2; skipped += $3 }
         END {
             if (status && !failed) failed = 1
-            printf "%d passed, %d failed (%d skipped)\n", passed, failed, skipped
+            printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped
             exit failed > 0
         }' "$TT_TALLY"
 }
 
 dev_test() {
-    local stage status=0 start=$SECONDS
-    [ $# -gt 0 ] || set -- "${TEST_STAGES[@]}"
-    for stage in "$@"; do
-        stage_budget_min "$stage" >/dev/null
+    local word words=()
+    for word in "$@"; do
+        case $word in
+        --full) export TT_FULL=1 ;;
+        -*) usage_error "test has no option '$word'" ;;
+        *) words+=("$word") ;;
+        esac
     done
-    if lacks_build "$@"; then
-        say "not built yet: the stage builds comes first"
-        set -- builds "$@"
+    need build test
+    if [ ${#words[@]} -eq 0 ]; then
+        with_tally run_all_stages
+    else
+        with_tally run_selection "${words[@]}"
     fi
-    need build lint test
-    TT_TALLY=$(mktemp)
-    export TT_TALLY
-    for stage in "$@"; do
-        run_stage "$stage" || status=1
-    done
-    say "all stages: $((SECONDS - start)) s"
-    finish_tests "$status" || status=1
-    rm -f "$TT_TALLY"
-    return "$status"
 }

@@ -1,46 +1,37 @@
-# libFuzzer targets, one per *_fuzz.c: only in the fuzz preset (TT_FUZZ, clang). ctest -L fuzz runs each for about ten seconds;
-# run one by hand for longer: build/fuzz/fuzz/<name> -max_total_time=3600 CORPUS_DIR
-if(NOT TT_FUZZ)
-  return()
-endif()
+# One program for each *_fuzz.c, with its seed inputs in corpus/<name>/.
+#
+# In the fuzz preset (clang) the programs use libFuzzer, and the tests run each for ten seconds. For a
+# longer run: build/fuzz/fuzz/<name> -max_total_time=3600 CORPUS_DIR
+# In the other presets replay.c takes the place of libFuzzer.
 add_custom_target(fuzzers)
+add_library(fuzz_replay OBJECT EXCLUDE_FROM_ALL replay.c)
+target_link_libraries(fuzz_replay PRIVATE tt_flags tt_base)
 file(GLOB fuzzers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_fuzz.c)
 foreach(fuzzer ${fuzzers})
   get_filename_component(name ${fuzzer} NAME_WE)
   add_executable(${name} ${fuzzer})
-  target_compile_options(${name} PRIVATE -fsanitize=fuzzer)
-  target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-  target_link_libraries(${name} PRIVATE tt_flags)
-  # Only what is fuzzed: the first word of the name says which part it is.
-  if(name MATCHES "^store_")
-    tt_link(${name} store base proto)
-  elseif(name MATCHES "^list_")
-    tt_link(${name} api/routes base)
-  elseif(name MATCHES "^workflow_")
-    tt_link(${name} lib/asl lib/json base)
-  elseif(name MATCHES "^json_")
-    tt_link(${name} lib/json base)
-  elseif(name MATCHES "^haproxy_")
-    tt_link(${name} reconciler/provider lib/json base)
-  elseif(name MATCHES "^terraform_")
-    tt_link(${name} reconciler/terraform lib/json base proto)
-  elseif(name MATCHES "^manifest_")
-    tt_link(${name} ctl api/client model lib/json base proto)
-  else()
-    tt_link(${name} agent raft store api/auth api/client lib/http lib/tls lib/json model base proto)
-  endif()
+  # The libraries are static, so a program contains only what it calls.
+  target_link_libraries(${name} PRIVATE tt_flags tt_server tt_agent)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
   add_dependencies(fuzzers ${name})
-  # Seeds are read from corpus/<name>/; what is found goes to the first directory, in the build.
-  set(found ${CMAKE_BINARY_DIR}/fuzz/${name}.found)
-  file(MAKE_DIRECTORY ${found})
-  set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-  if(NOT IS_DIRECTORY ${corpus})
-    set(corpus)
+  file(GLOB seeds CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}/*)
+  if(TT_FUZZ)
+    target_compile_options(${name} PRIVATE -fsanitize=fuzzer)
+    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+    # libFuzzer writes new inputs to the first directory.
+    set(directories ${CMAKE_BINARY_DIR}/fuzz/${name}.found)
+    file(MAKE_DIRECTORY ${directories})
+    set(crashes ${directories}/crash-)
+    if(seeds)
+      list(APPEND directories ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
+    endif()
+    add_test(NAME fuzz/${name} COMMAND ${name} -max_total_time=10 -rss_limit_mb=2048 -timeout=60
+      -artifact_prefix=${crashes} ${directories})
+  else()
+    target_link_libraries(${name} PRIVATE fuzz_replay)
+    add_test(NAME fuzz/${name} COMMAND ${name} ${seeds})
   endif()
-  add_test(NAME fuzz/${name} COMMAND ${name} -max_total_time=10 -rss_limit_mb=2048 -timeout=10
-    -artifact_prefix=${found}/crash- ${found} ${corpus})
-  set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 120)
+  set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 600)
   if(name MATCHES "^manifest_")
     set_tests_properties(fuzz/${name} PROPERTIES ENVIRONMENT
       "LSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/support/lsan.txt:print_suppressions=0")
