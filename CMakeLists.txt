@@ -40,4 +40,13 @@ target_link_options(tutti-cni PRIVATE -Wl,--as-needed) # starts four times per p
 set_property(TARGET tutti-cni APPEND PROPERTY BUILD_RPATH /usr/lib/tutti)
 add_dependencies(tuttid tutti-node tutti-cni) # tuttid executes tutti-node, which installs tutti-cni
 
+# The reference for kinds and commands. The schemas are part of tuttid.
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+set(reference ${CMAKE_BINARY_DIR}/reference)
+add_custom_command(OUTPUT ${reference}/README.md
+  COMMAND ${CMAKE_COMMAND} -E rm -rf ${reference}
+  COMMAND Python3::Interpreter -B ${CMAKE_SOURCE_DIR}/tools/markdown_reference.py ${CMAKE_BINARY_DIR} ${reference}
+  DEPENDS tuttid tuttictl tools/markdown_reference.py tools/reference.py VERBATIM)
+add_custom_target(generated_reference DEPENDS ${reference}/README.md)
+
 add_subdirectory(tests)

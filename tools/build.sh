@@ -1,9 +1,8 @@
-# ./dev build: the programs, optimised, into build/.
+# ./dev build: builds the optimised programs and the generated reference in build/.
 
 dev_build() {
     need build
     configure release
-    build_targets release tuttid tuttictl
-    [ -x build/tuttid ] && [ -x build/tuttictl ] || die "the programs were not built"
-    say "built build/tuttid and build/tuttictl"
+    build_targets release tuttid tuttictl generated_reference
+    say "built build/tuttid and build/tuttictl; the reference is in build/reference/"
 }

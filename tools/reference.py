@@ -11,6 +11,7 @@ import subprocess
 import sys
 
 OPTION = re.compile(r"^  (?:-(\w), |    )--([\w-]+)(?: (\S+))? +(.*)$")
+EXIT_CODES_PAGE = "../docs/reference/exit-codes.md"
 EXIT_CODE = re.compile(r"^\| (\d) \| ([^|]+) \|")
 
 
@@ -44,10 +45,10 @@ def commands_of(program):
 
 
 def exit_codes():
-    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../docs/guides/tuttictl.md")
+    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), EXIT_CODES_PAGE)
     with open(path, encoding="utf-8") as handle:
         found = [match.groups() for match in map(EXIT_CODE.match, handle) if match]
-    assert found, "docs/guides/tuttictl.md has no table of exit codes"
+    assert found, f"{path} has no table of exit codes"
     return found
 
 

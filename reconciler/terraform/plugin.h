@@ -4,7 +4,7 @@
  *   whatever happens, or tf_plugin_stop → `ended`, once: the plugin is gone when it returns
  *
  * The socket lies in the process's own directory, which nobody but the server's user can enter; so
- * it is spoken to in the clear (docs/adr/0180-providers-behind-a-private-socket.md).
+ * it is spoken to in the clear (docs/adr/0180-connect-to-terraform-providers-over-private-socket-without-tls.md).
  * Ownership: the config's texts are copied, the rest is kept. Thread: the loop's. Errors: told by
  * `ended`; TT_ECONFLICT for another checksum. */
 #ifndef RECONCILER_TERRAFORM_PLUGIN_H

@@ -258,7 +258,7 @@ def lost_disk(trial):
 def majority(trial):
     """Two of three servers are lost for good: the runbook's commands bring the cluster back."""
     with open(f"{ROOT}/docs/ops/recovery.md", encoding="utf-8") as handle:
-        section = handle.read().split("## The majority is lost for good")[1].split("\n## ")[0]
+        section = handle.read().split("## Permanent loss of quorum")[1].split("\n## ")[0]
     for name in ("s2", "s3"):
         trial.nodes.all[name].replace()
         trial.nodes.all[name].boot()

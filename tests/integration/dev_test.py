@@ -20,7 +20,7 @@ class DevTest(unittest.TestCase):
                               capture_output=True, text=True, timeout=60, check=False)  # fmt: skip
 
     def test_help_of_each_command_only_prints(self):
-        for command in ("down", "run", "test", "lint", "format", "build", "cluster"):
+        for command in ("down", "run", "check", "test", "lint", "format", "build", "cluster"):
             for word in ("--help", "-h"):
                 done = self.dev(command, word)
                 self.assertEqual(done.returncode, 0, done.stderr)
@@ -32,6 +32,7 @@ class DevTest(unittest.TestCase):
         start = ["cluster", "start", "--dir", target]
         for words in (
             ["nothing"], ["down", "now"], ["run", "fast"], ["build", "debug"], ["format", "x.c"],
+            ["test", "--ful"], ["check", "no-such-revision"], ["check", "HEAD", "HEAD"],
             ["test", "unti"], ["lint", "one"], ["lint", "tidy", "nope"], ["bench"], ["bench", "x"],
             ["cluster"], ["cluster", "start"], ["cluster", "restart", "--dir", target],
             [*start, "--servers", "0"], [*start, "--servers", "10"], [*start, "--servers", "03"],

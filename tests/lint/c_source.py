@@ -22,6 +22,11 @@ def blank(match):
     return " " + "\n" * text.count("\n")
 
 
+def code_of(text):
+    """Returns the source without its comments and literals."""
+    return STRIP.sub(blank, text)
+
+
 class Token:
     """One word of the source and its line."""
 
@@ -48,7 +53,7 @@ class Function:
 
 def tokens_of(text):
     """Tokens without comments, literals and directives."""
-    plain = STRIP.sub(blank, text)
+    plain = code_of(text)
     plain = DIRECTIVE.sub(lambda match: "\n" * match.group(0).count("\n"), plain)
     tokens = []
     line = 1

@@ -132,7 +132,8 @@ READ_IN_VAIN = {
     "PodSpec.sizeLimit": "kept in memory only",
 }
 # In the page for people: from here on it lists what a Warning is for.
-PAGE, PAGE_FROM = "docs/guides/containers/containers.md", "## What is stored without effect"
+PAGE = "docs/guides/containers/containers.md"
+PAGE_FROM = "## Fields that are stored but have no effect"
 KINDS_PAGE = "docs/reference/api.md"
 NOTHING_TO_DO = SAME_AS | FOR_OTHERS.keys() | HOLDS_ANYWAY.keys()
 OF_ALL_KINDS = {"kind", "apiVersion", "metadata", "status"}

@@ -5,6 +5,7 @@ that documents point at what is there.
 Usage: structure.py [ROOT]. Prints file:line: rule: text per finding; the exit code says if there
 was one. There is no list of exceptions, on purpose.
 """
+import collections
 import os
 import re
 import sys
@@ -17,9 +18,12 @@ FUNCTION_LINE_MAX = 70
 PARAMETER_MAX = 6
 NESTING_MAX = 4
 COMPLEXITY_MAX = 15
+FOLDER_FILE_MAX = 45
 
-HEADER_WORDS = ("ownership", "thread", "errors")
-SKIPPED_DIRS = frozenset(["build", "fixtures"])
+LAYERS = "tests/lint/layers.txt"
+GLOSSARY = "docs/glossary.md"
+HEADER_WORDS = ("Ownership", "Thread", "Errors")
+SKIPPED_DIRS = frozenset(["build", "dist", "fixtures", "__pycache__"])
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*"([^"]+)"', re.M)
 BANNED = frozenset(
     "strcpy strcat strncpy strncat sprintf vsprintf strtok strtok_r atoi atol atoll gets alloca "
@@ -29,7 +33,10 @@ ALLOCATION = frozenset("malloc calloc realloc free strdup strndup asprintf vaspr
 CLOCK = frozenset(
     "time gettimeofday clock_gettime uv_hrtime rand random srand srandom getrandom".split()
 )
-LINK = re.compile(r"\[[^\]]*\]\(([^)\s#]+)[^)]*\)")
+LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)[^)]*\)")
+CODE_BLOCK = re.compile(r"^```.*?^```", re.M | re.S)
+DOCUMENT_PATH = re.compile(r"(?<![\w/])docs/[\w/-]+\.md\b")
+RETIRED = re.compile(r"\b(wish|mend|heed|doer|headcount|forecast)(s|es|ed|ing)?\b", re.I)
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 
 
@@ -39,8 +46,12 @@ class Tree:
     def __init__(self, root):
         self.root = root
         self.findings = []
-        self.layers = read_layers(os.path.join(root, "tests/lint/layers.txt"))
+        self.layers = read_layers(os.path.join(root, LAYERS))
         self.includes = {}
+
+    def read(self, path):
+        with open(os.path.join(self.root, path), encoding="utf-8") as handle:
+            return handle.read()
 
     def report(self, path, line, rule, text):
         self.findings.append(f"{path}:{line}: {rule}: {text}")
@@ -57,12 +68,11 @@ def read_layers(path):
     return layers
 
 
-def sources(root):
+def files_of(root):
     for folder, dirs, files in os.walk(root):
         dirs[:] = sorted(d for d in dirs if d not in SKIPPED_DIRS and not d.startswith("."))
         for name in sorted(files):
-            if os.path.splitext(name)[1] in LINE_MAX:
-                yield os.path.relpath(os.path.join(folder, name), root)
+            yield os.path.relpath(os.path.join(folder, name), root)
 
 
 def folder_of(tree, path):
@@ -202,10 +212,10 @@ def check_opening(tree, path, text):
     if not text.startswith("/* "):
         tree.report(path, 1, "header-comment", "a header opens with its purpose")
         return
-    opening = text[: text.find("*/")].lower()
-    missing = [word for word in HEADER_WORDS if not re.search(rf"\b{word}\b", opening)]
+    opening = text[: text.find("*/")]
+    missing = [word for word in HEADER_WORDS if f"\n * {word}:" not in opening]
     if missing and not path.startswith("tests/"):
-        tree.report(path, 1, "header-comment", f"a header says its {', '.join(missing)}")
+        tree.report(path, 1, "header-comment", f"needs a line each for: {', '.join(missing)}")
 
 
 def check_c(tree, path, text):
@@ -217,35 +227,89 @@ def check_c(tree, path, text):
     check_pointers(tree, path, tokens)
     check_functions(tree, path, functions, callbacks_of(tokens))
     check_globals(tree, path, outside)
+    check_vocabulary(tree, path, c_source.code_of(text))
+
+
+def check_layer_order(tree):
+    """Checks that each library uses only those listed before it, which rules out cycles."""
+    order = list(tree.layers)
+    tops = list(dict.fromkeys(layer.split("/")[0] for layer in order))
+    for layer, allowed in tree.layers.items():
+        for other in allowed:
+            is_above = other in order[: order.index(layer)]
+            if is_above and tops.index(other.split("/")[0]) <= tops.index(layer.split("/")[0]):
+                continue
+            if other != "*":
+                tree.report(LAYERS, 1, "layer-order", f"{other} must be listed above {layer}")
+
+
+def check_folder_sizes(tree):
+    """Checks the number of files in each product folder other than base/."""
+    for folder, count in collections.Counter(map(os.path.dirname, files_of(tree.root))).items():
+        is_product = folder_of(tree, f"{folder}/") not in (None, "base", "tests")
+        if is_product and count > FOLDER_FILE_MAX:
+            tree.report(folder, 1, "folder-size", f"{count} files, at most {FOLDER_FILE_MAX}")
+
+
+def check_vocabulary(tree, path, text):
+    """Checks a document, or the identifiers of a source file, for retired words."""
+    for number, line in enumerate(text.split("\n"), 1):
+        words = re.sub(r"(?<=[a-z])(?=[A-Z])|_", " ", line)
+        if match := RETIRED.search(words):
+            tree.report(path, number, "retired-word", f'"{match.group()}": see {GLOSSARY}')
+
+
+def anchors_of(text):
+    """Returns the anchors that GitHub and GitLab generate for the headings of a document."""
+    headings = re.findall(r"^#+ (.+)$", CODE_BLOCK.sub("", text), re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def check_links(tree, path, text):
+    """Checks that each relative link leads to an existing file and heading."""
+    text = CODE_BLOCK.sub(c_source.blank, text)
+    for match in LINK.finditer(text):
+        target, _, anchor = match.group(1).partition("#")
+        if "://" in target or target.startswith("mailto:"):
+            continue
+        line = text.count("\n", 0, match.start()) + 1
+        found = os.path.join(os.path.dirname(path), target) if target else path
+        if not os.path.exists(os.path.join(tree.root, found)):
+            tree.report(path, line, "dead-link", f"{target} does not exist")
+        elif anchor and found.endswith(".md") and anchor not in anchors_of(tree.read(found)):
+            tree.report(path, line, "dead-link", f"{match.group(1)} matches no heading")
+
+
+def check_document_paths(tree, path, text):
+    """Checks the paths of documents that are named in plain text, as in help and comments."""
+    for match in DOCUMENT_PATH.finditer(text):
+        if not os.path.exists(os.path.join(tree.root, match.group())):
+            line = text.count("\n", 0, match.start()) + 1
+            tree.report(path, line, "dead-link", f"{match.group()} does not exist")
 
 
 def check_tree(root):
     """Returns the findings of the tree under root."""
     tree = Tree(root)
-    for path in sources(root):
-        with open(os.path.join(root, path), encoding="utf-8") as handle:
-            text = handle.read()
-        check_lines(tree, path, text)
-        if path.endswith((".c", ".h")):
+    for path in files_of(root):
+        extension = os.path.splitext(path)[1]
+        if extension not in (*LINE_MAX, ".md"):
+            continue
+        text = tree.read(path)
+        if extension == ".md":
+            check_links(tree, path, text)
+            if path not in (GLOSSARY, "CHANGELOG.md"):
+                check_vocabulary(tree, path, text)
+        else:
+            check_lines(tree, path, text)
+        if extension in (".c", ".h"):
             check_c(tree, path, text)
+        if not path.startswith("tests/lint/"):
+            check_document_paths(tree, path, text)
     check_cycles(tree)
-    check_documents(tree)
+    check_layer_order(tree)
+    check_folder_sizes(tree)
     return tree.findings
-
-
-def check_documents(tree):
-    """What a document points at inside the tree must be there."""
-    for folder, dirs, files in os.walk(tree.root):
-        dirs[:] = sorted(d for d in dirs if d not in SKIPPED_DIRS and not d.startswith("."))
-        for name in sorted(f for f in files if f.endswith(".md")):
-            path = os.path.join(folder, name)
-            with open(path, encoding="utf-8") as handle:
-                for number, line in enumerate(handle, 1):
-                    for target in LINK.findall(line):
-                        if "://" in target or os.path.exists(os.path.join(folder, target)):
-                            continue
-                        own = os.path.relpath(path, tree.root)
-                        tree.report(own, number, "dead-link", f"{target} is not there")
 
 
 def main():

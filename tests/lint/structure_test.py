@@ -8,7 +8,7 @@ import unittest
 
 import structure
 
-HEADER = "/* Purpose. Ownership, thread, errors: none. */\n"
+HEADER = "/* Purpose.\n * Ownership: none.\n * Thread: any.\n * Errors: none. */\n"
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
@@ -57,12 +57,12 @@ class StructureTest(unittest.TestCase):
         self.expect("raft/x.c", "\n" * 801, "file-size")
 
     def test_a_header_of_251_lines(self):
-        self.expect("raft/x.h", HEADER + "\n" * 249)
-        self.expect("raft/x.h", HEADER + "\n" * 250, "file-size")
+        self.expect("raft/x.h", HEADER + "\n" * 246)
+        self.expect("raft/x.h", HEADER + "\n" * 247, "file-size")
 
     def test_a_header_without_its_purpose(self):
         self.expect("raft/x.h", "int f(void);\n", "header-comment")
-        self.expect("raft/x.h", HEADER.replace("thread, ", ""), "header-comment")
+        self.expect("raft/x.h", HEADER.replace("\n * Thread", " Thread"), "header-comment")
         self.expect("raft/x.h", HEADER)
 
     def test_seven_parameters(self):
@@ -150,10 +150,37 @@ class StructureTest(unittest.TestCase):
         self.expect("raft/x.c", f"/* {word}: later */\n", "unfinished")
 
     def test_a_link_to_nothing(self):
-        self.write("docs/y.md", "text")
-        good = "[y](y.md) [part](y.md#z) [here](#z) [web](https://example.org/y.md) [up](../docs)\n"
+        self.write("docs/y.md", "# Z\n```\n# Code\n```\n")
+        good = "# Z\n[y](y.md) [part](y.md#z) [here](#z) [web](https://example.org/y.md) [up](..)\n"
         self.expect("docs/x.md", good)
         self.expect("docs/x.md", "[z](z.md)\n", "dead-link")
+
+    def test_a_link_to_a_missing_heading(self):
+        self.write("docs/y.md", "# Step 1: `run`\n```\n# Code\n```\n")
+        self.expect("docs/x.md", "[y](y.md#step-1-run)\n")
+        self.expect("docs/x.md", "[y](y.md#code)\n", "dead-link")
+
+    def test_a_missing_document_in_help_text(self):
+        self.expect("ctl/x.c", function('    puts("see docs/y.md");\n'), "dead-link")
+
+    def test_a_retired_word(self):
+        self.expect("raft/x.c", function('    read_field("appliedWish");\n'))
+        self.expect("raft/x.c", function("    read_wish();\n"), "retired-word")
+
+    def test_a_retired_word_in_a_document(self):
+        self.expect("docs/x.md", "The controller mends the drift.\n", "retired-word")
+
+    def test_a_crowded_folder(self):
+        for number in range(structure.FOLDER_FILE_MAX):
+            self.write(f"raft/node/{number}.json", "{}")
+            self.write(f"base/{number}.json", "{}")
+        self.expect("base/x.c", "")
+        self.write("raft/node/x.c", "")
+        self.assertIn("raft/node:1: folder-size", structure.check_tree(self.root)[0])
+
+    def test_a_cycle_between_top_level_folders(self):
+        self.write("tests/lint/layers.txt", "a/x:\nb: a/x\na/y: b\n")
+        self.assertIn("layer-order", structure.check_tree(self.root)[0])
 
 
 if __name__ == "__main__":
