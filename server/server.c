@@ -377,7 +377,7 @@ static int open_engine(struct server *server, struct tt_err *err)
         tt_replication_controller_new(),
         tt_daemonset_controller_new(),
         tt_statefulset_controller_new(),
-        tt_budget_controller_new(),
+        tt_disruption_controller_new(),
         tt_job_controller_new(),
         tt_cronjob_controller_new(),
         tt_scheduler_controller_new(),
@@ -388,7 +388,7 @@ static int open_engine(struct server *server, struct tt_err *err)
         tt_event_controller_new(),
         tt_quota_controller_new(),
         tt_account_controller_new(server->authority),
-        tt_range_controller_new(server->options.pods),
+        tt_pod_cidr_controller_new(server->options.pods),
         tt_definition_controller_new(),
         tt_endpoint_controller_new(),
         tt_api_service_controller_new(tt_replica_cluster(server->replica)),
@@ -428,12 +428,12 @@ static int open_outer_engine(struct server *server, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    server->outer_controllers[0] = tt_record_set_controller_new();
+    server->outer_controllers[0] = tt_record_controller_new();
     server->outer_controllers[1] = tt_server_controller_new();
     server->outer_controllers[2] = tt_stack_controller_new();
     server->outer_controllers[3] = tt_balancer_controller_new();
     server->outer_controllers[4] = tt_software_controller_new();
-    server->outer_controllers[5] = tt_http_task_controller_new();
+    server->outer_controllers[5] = tt_http_controller_new();
     server->outer_controllers[6] = tt_pool_controller_new();
     server->outer_controllers[7] = tt_firewall_controller_new();
     server->outer_controllers[8] = tt_bucket_controller_new();
@@ -452,7 +452,7 @@ static int open_workflow_engine(struct server *server, struct tt_err *err)
 {
     server->workflow_controllers[0] = tt_execution_controller_new();
     server->workflow_controllers[1] = tt_expiry_controller_new(tt_executions_kept_max());
-    server->workflow_controllers[2] = tt_machine_controller_new();
+    server->workflow_controllers[2] = tt_state_machine_controller_new();
     server->workflow_controllers[3] = tt_event_log_controller_new(server->options.data_dir);
     struct tt_engine_config config = engine_config(server, "workflows");
     config.controllers = server->workflow_controllers;

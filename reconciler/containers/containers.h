@@ -16,7 +16,7 @@ struct tt_controller *tt_replicaset_controller_new(void);
 struct tt_controller *tt_replication_controller_new(void); /* the older form of the same */
 struct tt_controller *tt_daemonset_controller_new(void);
 struct tt_controller *tt_statefulset_controller_new(void);
-struct tt_controller *tt_budget_controller_new(void); /* how many pods may be evicted */
+struct tt_controller *tt_disruption_controller_new(void); /* how many pods may be evicted */
 struct tt_controller *tt_job_controller_new(void);
 struct tt_controller *tt_cronjob_controller_new(void); /* reads the machine's time zones */
 struct tt_controller *tt_scheduler_controller_new(void);
@@ -28,6 +28,6 @@ struct tt_controller *tt_endpoint_controller_new(void);
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
 struct tt_controller *tt_isolation_controller_new(void); /* what NetworkPolicies amount to */
 /* all: where the addresses of pods come from; /8 to /24, and each node gets a /24 of it. */
-struct tt_controller *tt_range_controller_new(struct tt_cidr all);
+struct tt_controller *tt_pod_cidr_controller_new(struct tt_cidr all);
 
 #endif

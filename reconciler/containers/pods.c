@@ -168,11 +168,11 @@ int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc
     }
     int r = tt_pass_create(pass, kind, owner->ref.ns, pod, err);
     if (r == TT_OK) {
-        tt_pass_note(pass, owner, TT_NOTE_NORMAL, "SuccessfulCreate", "Created pod: %.*s",
-                     TT_STR_ARG(tt_pass_written_name(pass)));
+        tt_pass_event(pass, owner, TT_EVENT_NORMAL, "SuccessfulCreate", "Created pod: %.*s",
+                      TT_STR_ARG(tt_pass_written_name(pass)));
     } else if (r != TT_EBUSY) {
-        tt_pass_note(pass, owner, TT_NOTE_WARNING, "FailedCreate", "Error creating: %s",
-                     tt_err_cause(err));
+        tt_pass_event(pass, owner, TT_EVENT_WARNING, "FailedCreate", "Error creating: %s",
+                      tt_err_cause(err));
     }
     return r;
 }
@@ -186,8 +186,8 @@ int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct t
         r = tt_pass_delete(pass, &view, -1, err);
     }
     if (r == TT_OK) {
-        tt_pass_note(pass, owner, TT_NOTE_NORMAL, "SuccessfulDelete", "Deleted pod: %.*s",
-                     TT_STR_ARG(view.ref.name));
+        tt_pass_event(pass, owner, TT_EVENT_NORMAL, "SuccessfulDelete", "Deleted pod: %.*s",
+                      TT_STR_ARG(view.ref.name));
     }
     return r;
 }

@@ -125,8 +125,8 @@ static bool is_done(struct accounts *self, struct tt_pass *pass)
            says(&view, tt_str(self->now.text, self->now.size));
 }
 
-static int plan_accounts(struct tt_controller *controller, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_accounts(struct tt_controller *controller, struct tt_pass *pass,
+                              struct tt_str key, struct tt_err *err)
 {
     struct accounts *self = TT_CONTAINER_OF(controller, struct accounts, base);
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = key};
@@ -136,7 +136,7 @@ static int plan_accounts(struct tt_controller *controller, struct tt_pass *pass,
     if (tt_str_eq_c(key, MARKER)) {
         const struct tt_object_ref all = {.resource = TT_STR("namespaces")};
         struct sweep sweep = {self, pass};
-        pass->recheck_ms = LOOK_MS;
+        pass->requeue_after_ms = LOOK_MS;
         r = is_done(self, pass) ? TT_OK : tt_pass_each(pass, &all, ensure_other, &sweep, err);
     }
     if (r == TT_OK) {
@@ -168,8 +168,8 @@ struct tt_controller *tt_account_controller_new(struct tt_cell *authority)
     self->base.name = "account";
     self->base.always_key = MARKER;
     self->base.observe = observe_accounts;
-    self->base.plan = plan_accounts;
-    self->base.is_machinery = true;
+    self->base.reconcile = reconcile_accounts;
+    self->base.skips_webhooks = true;
     self->authority = authority;
     return &self->base;
 }

@@ -10,7 +10,7 @@
 #include "reconciler/core/core.h"
 #include "reconciler/engine/condition.h"
 
-enum { DELETE_MAX = 100, RECHECK_MS = 1000 };
+enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000 };
 
 struct definition_plan {
     struct tt_pass *pass;      /* borrowed */
@@ -37,7 +37,7 @@ static int plan_deletion(struct definition_plan *plan, struct tt_err *err)
     bool was_there;
     int r = tt_pass_each(plan->pass, &objects, delete_one, plan, err);
     if (r != TT_OK || plan->left > 0) {
-        plan->pass->recheck_ms = RECHECK_MS; /* finalizers end */
+        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* finalizers end */
         return r;
     }
     r = tt_pass_edit(plan->pass, &plan->definition, &object, err);
@@ -115,8 +115,8 @@ static int plan_status(struct definition_plan *plan, struct tt_err *err)
               : TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
 }
 
-static int plan_definition(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                           struct tt_err *err)
+static int reconcile_definition(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                                struct tt_err *err)
 {
     (void)self; /* nothing is remembered between passes */
     struct definition_plan plan = {.pass = pass};
@@ -148,6 +148,6 @@ struct tt_controller *tt_definition_controller_new(void)
     controller->name = "definition";
     controller->needs_all_kinds = true;
     controller->observe = observe_definition;
-    controller->plan = plan_definition;
+    controller->reconcile = reconcile_definition;
     return controller;
 }

@@ -35,8 +35,8 @@ static uint64_t left_ms(const struct tt_view *event, uint64_t now_ms)
     return age_ms < TT_EVENT_TTL_MS ? TT_EVENT_TTL_MS - age_ms : 0;
 }
 
-static int plan_event(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                      struct tt_err *err)
+static int reconcile_event(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                           struct tt_err *err)
 {
     (void)self; /* nothing is remembered between passes */
     struct tt_object_ref ref = {.resource = TT_STR("events")};
@@ -47,8 +47,8 @@ static int plan_event(struct tt_controller *self, struct tt_pass *pass, struct t
     if (r != TT_OK || event.item == NULL) {
         return r;
     }
-    pass->recheck_ms = left_ms(&event, pass->now_ms);
-    return pass->recheck_ms > 0 ? TT_OK : tt_pass_delete(pass, &event, -1, err);
+    pass->requeue_after_ms = left_ms(&event, pass->now_ms);
+    return pass->requeue_after_ms > 0 ? TT_OK : tt_pass_delete(pass, &event, -1, err);
 }
 
 /* Every Event that is not yet known is looked at once: planning finds out when it is due. */
@@ -67,6 +67,6 @@ struct tt_controller *tt_event_controller_new(void)
     struct tt_controller *controller = TT_NEW(struct tt_controller);
     controller->name = "event";
     controller->observe = observe_event;
-    controller->plan = plan_event;
+    controller->reconcile = reconcile_event;
     return controller;
 }

@@ -22,7 +22,7 @@
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 
-enum { WRITES_MAX = 100, RECHECK_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
+enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
 
 struct gc_controller {
     struct tt_controller base; /* what the engine sees; freed with self */
@@ -55,17 +55,17 @@ static void tell_unresolved(struct gc_plan *plan, const struct tt_view *dependen
                             yyjson_val *reference, const struct tt_kind *kind)
 {
     bool misplaced = kind != NULL && kind->namespaced;
-    tt_pass_note(plan->pass, dependent, TT_NOTE_WARNING,
-                 misplaced ? "OwnerRefInvalidNamespace" : "OwnerRefUnresolvable",
-                 "ownerRef [%.*s/%.*s, name: %.*s, uid: %.*s] %s%.*s%s: it keeps this object from "
-                 "being collected; correct or remove it",
-                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "apiVersion"))),
-                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "kind"))),
-                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "name"))),
-                 TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "uid"))),
-                 misplaced ? "does not exist in namespace \""
-                           : "cannot be followed (unknown kind, or another object has this uid)",
-                 TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
+    tt_pass_event(plan->pass, dependent, TT_EVENT_WARNING,
+                  misplaced ? "OwnerRefInvalidNamespace" : "OwnerRefUnresolvable",
+                  "ownerRef [%.*s/%.*s, name: %.*s, uid: %.*s] %s%.*s%s: it keeps this object from "
+                  "being collected; correct or remove it",
+                  TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "apiVersion"))),
+                  TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "kind"))),
+                  TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "name"))),
+                  TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "uid"))),
+                  misplaced ? "does not exist in namespace \""
+                            : "cannot be followed (unknown kind, or another object has this uid)",
+                  TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
 }
 
 static int judge_owner(struct gc_plan *plan, const struct tt_view *dependent, yyjson_val *reference,
@@ -237,7 +237,8 @@ static int plan_owner(struct gc_plan *plan, const char *finalizer, struct tt_err
         return r;
     }
     if (plan->left > 0) {
-        plan->pass->recheck_ms = RECHECK_MS; /* their deletion comes back as changes, too */
+        plan->pass->requeue_after_ms =
+            REQUEUE_AFTER_MS; /* their deletion comes back as changes, too */
         return TT_OK;
     }
     struct tt_object object;
@@ -255,8 +256,8 @@ static int plan_owner(struct gc_plan *plan, const char *finalizer, struct tt_err
                : tt_pass_replace(plan->pass, &plan->object, &object, err);
 }
 
-static int plan_gc(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                   struct tt_err *err)
+static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                        struct tt_err *err)
 {
     struct gc_plan plan = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
     const struct tt_item *item = tt_version_get(pass->version, key);
@@ -396,7 +397,7 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max)
     self->base.reset = reset_gc;
     self->base.observe = observe_gc;
     self->base.observe_effect = observe_effect;
-    self->base.plan = plan_gc;
+    self->base.reconcile = reconcile_gc;
     self->base.free = free_gc;
     self->owners_max = owners_max;
     reset_gc(&self->base);

@@ -11,7 +11,7 @@
 #include "reconciler/core/core.h"
 #include "reconciler/engine/condition.h"
 
-enum { DELETE_MAX = 100, RECHECK_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
+enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
 
 /* A finalizer and how many objects it holds. */
 struct holder {
@@ -176,7 +176,7 @@ static int plan_deletion(struct namespace_plan *plan, const struct tt_view *ns, 
         return r;
     }
     if (plan->left > 0) {
-        plan->pass->recheck_ms = RECHECK_MS; /* pods stop, finalizers end */
+        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* pods stop, finalizers end */
         return plan->pass->write_count == 0 ? tell(plan, ns, err) : TT_OK;
     }
     if (tt_json_get(ns->root, "spec.finalizers") == NULL) {
@@ -185,8 +185,8 @@ static int plan_deletion(struct namespace_plan *plan, const struct tt_view *ns, 
     return finish(plan, ns, err);
 }
 
-static int plan_namespace(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                               struct tt_err *err)
 {
     (void)self; /* nothing is remembered between passes */
     struct namespace_plan plan = {.pass = pass, .name = key};
@@ -218,6 +218,6 @@ struct tt_controller *tt_namespace_controller_new(void)
     controller->name = "namespace";
     controller->needs_all_kinds = true;
     controller->observe = observe_namespace;
-    controller->plan = plan_namespace;
+    controller->reconcile = reconcile_namespace;
     return controller;
 }

@@ -120,8 +120,8 @@ static int write_sums(struct quota_plan *plan, struct tt_err *err)
     return tt_pass_update_status(plan->pass, &plan->quota, &object, err);
 }
 
-static int plan_quota(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                      struct tt_err *err)
+static int reconcile_quota(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                           struct tt_err *err)
 {
     struct quota_plan plan = {.pass = pass};
     struct tt_object_ref ref = {.resource = TT_STR("resourcequotas")};
@@ -136,7 +136,7 @@ static int plan_quota(struct tt_controller *base, struct tt_pass *pass, struct t
     if (r == TT_OK) {
         r = write_sums(&plan, err);
     }
-    pass->recheck_ms = pass->write_count > 0 ? SOON_MS : NOW_AND_THEN_MS;
+    pass->requeue_after_ms = pass->write_count > 0 ? SOON_MS : NOW_AND_THEN_MS;
     return r;
 }
 
@@ -223,7 +223,7 @@ struct tt_controller *tt_quota_controller_new(void)
     self->base.name = "quota";
     self->base.reset = reset_quota;
     self->base.observe = observe_quota;
-    self->base.plan = plan_quota;
+    self->base.reconcile = reconcile_quota;
     self->base.free = free_quota;
     reset_quota(&self->base);
     return &self->base;

@@ -15,7 +15,8 @@ bool tt_view_condition_true(const struct tt_view *view, const char *type, uint64
 
 /* Writes one (model/object/condition.h), and an Event (a warning, unless the status is True) when it
  * has another reason than before: a person is told once. */
-bool tt_pass_tell(struct tt_pass *pass, const struct tt_view *about, struct tt_object *object,
-                  const struct tt_condition *condition) TT_MUST_USE;
+bool tt_pass_set_condition(struct tt_pass *pass, const struct tt_view *about,
+                           struct tt_object *object,
+                           const struct tt_condition *condition) TT_MUST_USE;
 
 #endif

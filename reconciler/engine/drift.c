@@ -254,7 +254,7 @@ static void wait_for_turn(struct tt_pass *pass, const struct tt_view *view)
     uint64_t since_ms = pass->now_ms;
     (void)tt_time_parse(tt_view_str(view, FOUND ".since"), &since_ms); /* else it is new */
     uint64_t part_ms = pass->now_ms > since_ms ? (pass->now_ms - since_ms) / WAIT_PART : 0;
-    tt_pass_recheck_in(pass, tt_u64_min(tt_u64_max(part_ms, WAIT_MS_MIN), WAIT_MS_MAX));
+    tt_pass_requeue_after(pass, tt_u64_min(tt_u64_max(part_ms, WAIT_MS_MIN), WAIT_MS_MAX));
 }
 
 int tt_drift_take_turn(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
@@ -283,7 +283,8 @@ int tt_drift_take_turn(struct tt_pass *pass, const struct tt_view *view, struct 
     tt_json_str(&count.names, NULL, view->item->key);
     tt_json_array_end(&count.names);
     tt_json_object_end(&count.names);
-    tt_pass_note(pass, view, TT_NOTE_NORMAL, "Repaired", "%.*s: it is put back", TT_STR_ARG(what));
+    tt_pass_event(pass, view, TT_EVENT_NORMAL, "Repaired", "%.*s: it is put back",
+                  TT_STR_ARG(what));
     return tt_json_set_str(object->doc, object->root, TURN,
                            tt_str(text, tt_time_format(pass->now_ms, text)))
                ? tt_pass_put_row(pass, TT_STR(TABLE), tt_str_c(pass->controller), &row, err)

@@ -54,14 +54,14 @@ struct lead_msg {
 };
 
 struct run {
-    struct tt_propose_op op;  /* its commit; answered on the loop, once */
-    struct tt_engine *engine; /* borrowed */
-    struct lane *lane;        /* borrowed */
-    char *key;                /* owned */
-    size_t key_size;          /* bytes */
-    uint64_t recheck_ms;      /* of the pass */
-    bool again;               /* the plan was cut short: plan again after the commit */
-    struct tt_pass *noted;    /* owned: what to tell when it is committed; NULL: nothing */
+    struct tt_propose_op op;   /* its commit; answered on the loop, once */
+    struct tt_engine *engine;  /* borrowed */
+    struct lane *lane;         /* borrowed */
+    char *key;                 /* owned */
+    size_t key_size;           /* bytes */
+    uint64_t requeue_after_ms; /* of the pass */
+    bool again;                /* the plan was cut short: plan again after the commit */
+    struct tt_pass *noted;     /* owned: what to tell when it is committed; NULL: nothing */
 };
 
 /* A key whose plan waits for webhooks: it stays active, and is planned again with the same chance,
@@ -291,8 +291,8 @@ static void finish(struct tt_engine *engine, struct lane *lane, struct tt_str ke
     if (again && !tt_key_queue_add(lane->queue, key, now)) {
         engine->resync_due = true;
     }
-    if (!again && run != NULL && run->recheck_ms > 0 &&
-        !tt_key_queue_add_at(lane->queue, key, now + run->recheck_ms)) {
+    if (!again && run != NULL && run->requeue_after_ms > 0 &&
+        !tt_key_queue_add_at(lane->queue, key, now + run->requeue_after_ms)) {
         engine->resync_due = true;
     }
     tt_key_queue_done(lane->queue, key, TT_KEY_DONE, now);
@@ -339,7 +339,7 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
     run->lane = lane;
     run->key = tt_str_xdup(key);
     run->key_size = key.len;
-    run->recheck_ms = pass->recheck_ms;
+    run->requeue_after_ms = pass->requeue_after_ms;
     run->again = again;
     run->op.command = command;
     run->op.term = engine->term;
@@ -351,9 +351,9 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
         run_free(run);
         return TT_FAIL(err, r, "propose: %s", tt_err_name(r));
     }
-    if (pass->note_count > 0) {
+    if (pass->event_count > 0) {
         run->noted = TT_TAKE(*pass_ref); /* done runs later, on this loop */
-        tt_pass_keep_notes(run->noted);
+        tt_pass_keep_events(run->noted);
     }
     return TT_OK;
 }
@@ -394,7 +394,7 @@ static void webhooks_answered(struct tt_asking *asking)
 static int waiting_get(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                        struct waiting **waiting, struct tt_err *err)
 {
-    if (engine->config.webhooks == NULL || lane->controller->is_machinery) {
+    if (engine->config.webhooks == NULL || lane->controller->skips_webhooks) {
         return TT_OK;
     }
     int r = tt_webhooks_follow(&engine->webhooks, engine->seen, err);
@@ -424,7 +424,7 @@ static int ask_webhooks(struct lane *lane, struct waiting *waiting, struct tt_pa
 {
     TT_ASSERT(waiting != NULL); /* without it nobody has a question */
     waiting->chance = pass->chance;
-    pass->note_count = 0; /* nothing of this plan happens */
+    pass->event_count = 0; /* nothing of this plan happens */
     int r = lane->asking_count < ASKING_MAX ? tt_ask(&waiting->asking, err) : tt_ask_busy(err);
     lane->asking_count += r == TT_OK;
     return r;
@@ -457,7 +457,7 @@ static void conclude(struct tt_engine *engine, struct lane *lane, struct tt_str 
     tt_err_init(&err);
     if ((*pass)->write_count == 0) {
         tt_recorder_take(engine->recorder, *pass);
-        const struct run idle = {.recheck_ms = (*pass)->recheck_ms};
+        const struct run idle = {.requeue_after_ms = (*pass)->requeue_after_ms};
         finish(engine, lane, key, &idle, TT_OK);
         return;
     }
@@ -477,14 +477,14 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     tt_loop_mark(engine->loop, lane->controller->name);
     if (lane->controller->needs_all_kinds &&
         !tt_definitions_are_known(engine->config.registry, engine->seen)) {
-        const struct run later = {.recheck_ms = KINDS_WAIT_MS};
+        const struct run later = {.requeue_after_ms = KINDS_WAIT_MS};
         finish(engine, lane, key, &later, TT_OK);
         waiting_free(waiting);
         return;
     }
     int r = waiting_get(engine, lane, key, &waiting, &err);
     TT_AUTO(tt_pass) pass = new_pass(engine, lane, key, waiting);
-    r = r ? r : lane->controller->plan(lane->controller, pass, key, &err);
+    r = r ? r : lane->controller->reconcile(lane->controller, pass, key, &err);
     if (pass->is_pending && (r == TT_OK || r == TT_EBUSY)) {
         r = ask_webhooks(lane, waiting, pass, &err);
         if (r == TT_OK) {

@@ -1,7 +1,7 @@
 /* The engine of all reconcilers: follows the store on the leader, feeds key queues, runs passes.
  *
  *   store version published → changes since the last one → each controller's observe → key queues →
- *   plan (pure) on the version observed last → one transaction → done, retry with back-off, recheck
+ *   plan (pure) on the version observed last → one transaction → done, retry with back-off, requeue
  * Controllers take turns, a pass each: however much one has to do, the others go on.
  *
  * Only the leader reconciles: gaining leadership lists everything (the truth is level-triggered),
@@ -43,12 +43,12 @@ struct tt_controller {
                            struct tt_observer *observer);
     /* Plans what one key needs now; pure but for `self`. TT_OK with no writes: all is as it should
      * be. */
-    int (*plan)(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                struct tt_err *err);
+    int (*reconcile)(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err);
     void (*free)(struct tt_controller *self); /* NULL: one tt_free is enough */
     /* What it writes is how things are, and nobody's wish: webhooks are not asked about it, or one
      * that is down would keep its own way back shut. */
-    bool is_machinery;
+    bool skips_webhooks;
     uint32_t runs_max; /* its commits that may be out at a time; 0: 16 */
 };
 void tt_controller_free(struct tt_controller *controller); /* NULL is fine */

@@ -44,7 +44,7 @@ static void make_uid(struct tt_pass *pass, char ret_uid[TT_UUID_TEXT_SIZE])
     tt_rng_uuid(&pass->uids, ret_uid);
 }
 
-void tt_pass_keep_notes(struct tt_pass *pass)
+void tt_pass_keep_events(struct tt_pass *pass)
 {
     tt_arena_free(TT_TAKE(pass->peeked));
     tt_arena_free(TT_TAKE(pass->arena));
@@ -56,8 +56,8 @@ void tt_pass_free(struct tt_pass *pass)
     if (pass == NULL) {
         return;
     }
-    tt_pass_keep_notes(pass);
-    tt_arena_free(pass->told);
+    tt_pass_keep_events(pass);
+    tt_arena_free(pass->event_arena);
     tt_kinds_unref(pass->kinds);
     tt_version_unref(pass->version);
     tt_free(pass);
@@ -660,10 +660,10 @@ int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str 
     return plan_write(pass, &write, err);
 }
 
-void tt_pass_recheck_in(struct tt_pass *pass, uint64_t ms)
+void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms)
 {
-    if (ms > 0 && (pass->recheck_ms == 0 || ms < pass->recheck_ms)) {
-        pass->recheck_ms = ms;
+    if (ms > 0 && (pass->requeue_after_ms == 0 || ms < pass->requeue_after_ms)) {
+        pass->requeue_after_ms = ms;
     }
 }
 

@@ -26,7 +26,7 @@ enum {
     TT_PASS_SIZE_MAX =
         TT_TXN_SIZE_MAX - (256 << 10), /* of writes; the rest is for rows relied on */
     TT_PASS_ARENA_MAX = 64 << 20,
-    TT_PASS_NOTES_MAX = 128, /* what is beyond is not told */
+    TT_PASS_EVENTS_MAX = 128, /* what is beyond is not told */
 };
 
 /* How objects that are stored sealed (Secrets) are read and written back: wired by the composition
@@ -85,7 +85,7 @@ struct tt_pass {
     struct tt_pass_chance chance;    /* as at its start */
     struct tt_reviews *reviews;      /* borrowed; of webhooks (api/admission/review.h); or NULL */
     bool is_pending;                 /* webhooks are to be asked: what is planned does not count */
-    uint64_t recheck_ms; /* plan again after this long; 0 = only when something changes */
+    uint64_t requeue_after_ms; /* plan again after this long; 0 = only when something changes */
     /* the plan, in the order of commit; no key twice */
     struct tt_pass_write writes[TT_PASS_WRITES_MAX];
     size_t write_count;                                                 /* of writes in use */
@@ -99,10 +99,9 @@ struct tt_pass {
     struct tt_str key;      /* what it plans; borrowed */
     uint64_t term;          /* of the leader that plans; 0 in tests of plans */
     const char *component;  /* who plans, for Events; static */
-    struct tt_event_note
-        notes[TT_PASS_NOTES_MAX]; /* what the plan means, for people; texts in `told` */
-    size_t note_count;            /* of notes in use */
-    struct tt_arena *told;        /* owned; NULL: none yet */
+    struct tt_event_note events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
+    size_t event_count;
+    struct tt_arena *event_arena; /* owned; NULL before the first event */
 };
 
 /* refs version and kinds. */
@@ -110,9 +109,9 @@ struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
                             const struct tt_clock *clock, uint64_t seed);
 /* Before the plan: it is to come out as that of an earlier pass. */
 void tt_pass_repeat(struct tt_pass *pass, const struct tt_pass_chance *chance);
-/* Nothing is left of it but its notes, which are told once it is committed: what a large object was
- * planned with does not wait for that. */
-void tt_pass_keep_notes(struct tt_pass *pass);
+/* Frees everything except the events, which are recorded after the commit, so that the memory of a
+ * large pass is not held until then. */
+void tt_pass_keep_events(struct tt_pass *pass);
 void tt_pass_free(struct tt_pass *pass);
 TT_DEFINE_AUTO(tt_pass)
 
@@ -193,12 +192,12 @@ int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
 int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                        struct tt_err *err) TT_MUST_USE; /* fine when there is none */
 /* Plans again after this long, or earlier if that was asked for before; 0: no need. */
-void tt_pass_recheck_in(struct tt_pass *pass, uint64_t ms);
-/* Says what the plan does about an object: an Event once the plan is committed. A plan that fails
- * has its notes told too. */
-enum tt_note_type { TT_NOTE_NORMAL, TT_NOTE_WARNING };
-void tt_pass_note(struct tt_pass *pass, const struct tt_view *about, enum tt_note_type type,
-                  const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
+void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
+/* Records an Event about an object once the pass has committed. The events of a pass whose
+ * reconcile function fails are recorded as well. */
+enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
+void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
+                   const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
 /* Forgets all writes but the first so many: for those that only make sense together. */
 void tt_pass_take_back(struct tt_pass *pass, size_t write_count);
 /* The plan has a write of this key: a second one has to wait for the next pass. */

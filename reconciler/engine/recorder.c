@@ -43,8 +43,8 @@ static void publish_stats(struct tt_recorder *recorder)
 
 void tt_recorder_take(struct tt_recorder *recorder, const struct tt_pass *pass)
 {
-    for (size_t i = 0; i < pass->note_count; i++) {
-        tt_event_book_note(recorder->book, &pass->notes[i], pass->now_ms);
+    for (size_t i = 0; i < pass->event_count; i++) {
+        tt_event_book_note(recorder->book, &pass->events[i], pass->now_ms);
     }
     publish_stats(recorder);
     arm(recorder);

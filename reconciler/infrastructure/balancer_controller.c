@@ -169,7 +169,7 @@ static void judge(struct balancer_plan *plan, struct server *server)
         .is_applied = tt_drift_is_applied(plan->pass, server->view, start_of(plan)),
         .drift = tt_drift_policy_of(server->view->root)};
     if (server->is.is_there && late_ms > 0 && !server->is.is_late) {
-        tt_pass_recheck_in(plan->pass, left_ms(plan, late_ms));
+        tt_pass_requeue_after(plan->pass, left_ms(plan, late_ms));
     }
 }
 
@@ -287,8 +287,8 @@ static bool take_turn(struct balancer_plan *plan, struct server *server, struct 
         return true;
     }
     plan->mended++;
-    tt_pass_note(plan->pass, server->view, TT_NOTE_NORMAL, "Repaired", "%.*s: it is put back",
-                 TT_STR_ARG(what_happened(server)));
+    tt_pass_event(plan->pass, server->view, TT_EVENT_NORMAL, "Repaired", "%.*s: it is put back",
+                  TT_STR_ARG(what_happened(server)));
     return tt_json_set_str(object->doc, object->root, TURN,
                            tt_str(text, tt_time_format(plan->pass->now_ms, text)));
 }
@@ -318,7 +318,7 @@ static int tell_server(struct balancer_plan *plan, struct server *server, struct
     const struct tt_condition ready = condition_of(plan, server);
     int64_t generation = tt_view_i64(server->view, "metadata.generation", 0);
     if (!tell_drift(plan, server, object) ||
-        !tt_pass_tell(plan->pass, server->view, object, &ready) ||
+        !tt_pass_set_condition(plan->pass, server->view, object, &ready) ||
         !tt_json_set(object->doc, object->root, "status.observedGeneration",
                      yyjson_mut_sint(object->doc, generation))) {
         return no_room(err);
@@ -469,7 +469,7 @@ static int write(struct balancer_plan *plan, struct tt_err *err)
     }
     if (plan->write.state == TT_EFFECT_DONE && plan->seen_ms <= plan->write.ended_ms &&
         left_ms(plan, again_ms) > 0) {
-        tt_pass_recheck_in(plan->pass, left_ms(plan, again_ms));
+        tt_pass_requeue_after(plan->pass, left_ms(plan, again_ms));
         return TT_OK;
     }
     yyjson_mut_val *request =
@@ -494,7 +494,7 @@ static int watch(struct balancer_plan *plan, struct tt_err *err)
         return TT_OK; /* its end wakes this key */
     }
     if (plan->watch.state == TT_EFFECT_DONE && left_ms(plan, again_ms) > 0) {
-        tt_pass_recheck_in(plan->pass, left_ms(plan, again_ms));
+        tt_pass_requeue_after(plan->pass, left_ms(plan, again_ms));
         return TT_OK;
     }
     yyjson_mut_val *request =
@@ -549,7 +549,7 @@ static int tell(struct balancer_plan *plan, struct tt_err *err)
     {
         up += tt_str_eq_c(tt_json_get_str(item, "state"), "Up");
     }
-    bool ok = tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+    bool ok = tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
               tt_json_set(doc, root, "status.servers",
                           yyjson_mut_sint(doc, (int64_t)yyjson_arr_size(servers))) &&
               tt_json_set(doc, root, "status.up", yyjson_mut_sint(doc, up)) &&
@@ -596,8 +596,8 @@ static int plan_balancer(struct balancer_plan *plan, struct tt_err *err)
     return r == TT_OK ? tell(plan, err) : r;
 }
 
-static int balancer_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                              struct tt_err *err)
 {
     struct balancer_plan plan = {.pass = pass};
     const struct tt_object_ref ref = {
@@ -641,6 +641,6 @@ struct tt_controller *tt_balancer_controller_new(void)
     controller->name = "loadbalancer";
     controller->component = "loadbalancer-controller";
     controller->observe = balancer_observe;
-    controller->plan = balancer_plan;
+    controller->reconcile = reconcile_balancer;
     return controller;
 }

@@ -122,12 +122,12 @@ static bool tell_changes(struct bucket_plan *plan)
         return true;
     }
     if (is_made) {
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Made", "the bucket, empty");
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Made", "the bucket, empty");
     }
     yyjson_arr_foreach(mended, i, count, aspect)
     {
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Changed", "its %.*s",
-                     TT_STR_ARG(tt_json_str_of(aspect)));
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Changed", "its %.*s",
+                      TT_STR_ARG(tt_json_str_of(aspect)));
     }
     return tt_json_set_str(plan->object.doc, plan->object.root, "status.changedTime", when);
 }
@@ -190,10 +190,10 @@ static int tell(struct bucket_plan *plan, struct tt_err *err)
     int64_t generation = tt_view_i64(&plan->view, "metadata.generation", 0);
     const struct tt_condition ready = condition_of(plan);
     bool ok = tell_changes(plan) && tell_drift(plan) && note_owned(plan) &&
-              tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+              tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
               tt_json_set(doc, plan->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
-    tt_pass_recheck_in(plan->pass, left_ms(plan));
+    tt_pass_requeue_after(plan->pass, left_ms(plan));
     return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
 }
 
@@ -248,8 +248,8 @@ static int plan_bucket(struct bucket_plan *plan, struct tt_err *err)
     return tell(plan, err);
 }
 
-static int bucket_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                       struct tt_err *err)
+static int reconcile_bucket(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
 {
     struct bucket_plan plan = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("s3buckets")};
@@ -284,6 +284,6 @@ struct tt_controller *tt_bucket_controller_new(void)
     controller->name = "s3bucket";
     controller->component = "s3bucket-controller";
     controller->observe = bucket_observe;
-    controller->plan = bucket_plan;
+    controller->reconcile = reconcile_bucket;
     return controller;
 }

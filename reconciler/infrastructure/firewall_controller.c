@@ -91,7 +91,7 @@ static int tell(struct rule *rule, struct tt_err *err)
     struct tt_object *object = &rule->object;
     const struct tt_condition ready = condition_of(rule);
     int64_t generation = tt_view_i64(&rule->view, "metadata.generation", 0);
-    bool ok = tt_pass_tell(rule->pass, &rule->view, object, &ready) &&
+    bool ok = tt_pass_set_condition(rule->pass, &rule->view, object, &ready) &&
               tt_drift_write(rule->pass, &rule->view, object, &rule->drift) &&
               tt_json_set(object->doc, object->root, "status.servers",
                           yyjson_mut_sint(object->doc, rule->chosen)) &&
@@ -121,8 +121,8 @@ static int see_rule(void *ctx, const struct tt_view *view, struct tt_err *err)
     return r == TT_OK ? tell(&rule, err) : r;
 }
 
-static int firewall_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_firewall(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                              struct tt_err *err)
 {
     const struct tt_object_ref rules = {
         .group = TT_STR(GROUP), .resource = TT_STR("firewallrules"), .ns = key};
@@ -147,6 +147,6 @@ struct tt_controller *tt_firewall_controller_new(void)
     controller->name = "firewallrule";
     controller->component = "firewallrule-controller";
     controller->observe = firewall_observe;
-    controller->plan = firewall_plan;
+    controller->reconcile = reconcile_firewall;
     return controller;
 }

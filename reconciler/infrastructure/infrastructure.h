@@ -8,13 +8,13 @@
 
 #include "reconciler/engine/engine.h"
 
-struct tt_controller *tt_record_set_controller_new(void); /* DNSRecordSet */
-struct tt_controller *tt_server_controller_new(void);     /* Server */
-struct tt_controller *tt_stack_controller_new(void);      /* Stack */
-struct tt_controller *tt_software_controller_new(void);   /* Software */
-struct tt_controller *tt_pool_controller_new(void);       /* ServerPool */
-struct tt_controller *tt_firewall_controller_new(void);   /* FirewallRule */
-struct tt_controller *tt_balancer_controller_new(void);   /* LoadBalancer and its backends */
-struct tt_controller *tt_bucket_controller_new(void);     /* S3Bucket */
+struct tt_controller *tt_record_controller_new(void);   /* DNSRecordSet */
+struct tt_controller *tt_server_controller_new(void);   /* Server */
+struct tt_controller *tt_stack_controller_new(void);    /* Stack */
+struct tt_controller *tt_software_controller_new(void); /* Software */
+struct tt_controller *tt_pool_controller_new(void);     /* ServerPool */
+struct tt_controller *tt_firewall_controller_new(void); /* FirewallRule */
+struct tt_controller *tt_balancer_controller_new(void); /* LoadBalancer and its backends */
+struct tt_controller *tt_bucket_controller_new(void);   /* S3Bucket */
 
 #endif

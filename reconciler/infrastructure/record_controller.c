@@ -149,7 +149,7 @@ static int tell(struct record_plan *plan, const char *status, const char *reason
     yyjson_mut_doc *doc = plan->object.doc;
     yyjson_mut_val *root = plan->object.root;
     bool ok =
-        tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+        tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
         tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, plan->generation));
     return ok ? TT_OK : no_room(err);
 }
@@ -422,8 +422,8 @@ static int carry_out(struct record_plan *plan, enum record_action action, struct
     case RECORD_IN_PLACE:
         return in_place(plan, err);
     case RECORD_ABANDON:
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_WARNING, "RecordsLeft",
-                     "the records stay in the zone: somebody else has changed them");
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_WARNING, "RecordsLeft",
+                      "the records stay in the zone: somebody else has changed them");
         return let_go(plan, err);
     case RECORD_LET_GO:
         return let_go(plan, err);
@@ -512,7 +512,7 @@ static int plan_by_answer(struct record_plan *plan, struct tt_err *err)
         uint64_t pause = write_waits_ms(plan);
         left = pause > 0 && pause < left ? pause : left;
     }
-    tt_pass_recheck_in(plan->pass, left);
+    tt_pass_requeue_after(plan->pass, left);
     return r;
 }
 
@@ -532,8 +532,8 @@ static int plan_record_set(struct record_plan *plan, struct tt_err *err)
     return plan_by_answer(plan, err);
 }
 
-static int record_set_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                           struct tt_err *err)
+static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                                struct tt_err *err)
 {
     struct record_plan plan = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("dnsrecordsets")};
@@ -566,12 +566,12 @@ static void record_set_observe(struct tt_controller *self, const struct tt_chang
     }
 }
 
-struct tt_controller *tt_record_set_controller_new(void)
+struct tt_controller *tt_record_controller_new(void)
 {
     struct tt_controller *controller = TT_NEW(struct tt_controller);
     controller->name = "dnsrecordset";
     controller->component = "dns-controller";
     controller->observe = record_set_observe;
-    controller->plan = record_set_plan;
+    controller->reconcile = reconcile_record_set;
     return controller;
 }

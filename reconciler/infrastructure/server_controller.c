@@ -224,8 +224,8 @@ static bool tell_made(struct server_plan *plan, struct tt_str address)
         tt_str_eq(when, tt_view_str(&plan->view, "status.madeTime"))) {
         return true;
     }
-    tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Made", "a machine at %.*s",
-                 TT_STR_ARG(address));
+    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Made", "a machine at %.*s",
+                  TT_STR_ARG(address));
     return tt_json_set_str(plan->object.doc, plan->object.root, "status.madeTime", when);
 }
 
@@ -287,7 +287,8 @@ static bool tell_running(struct server_plan *plan)
     struct tt_str address = tt_json_get_str(plan->run.result, "address");
     const struct tt_condition ready = running(plan);
     return tell_made(plan, address) && tell_machine(plan) && tell_host_keys(plan) &&
-           tell_drift(plan) && tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+           tell_drift(plan) &&
+           tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
            tt_json_set_str(plan->object.doc, plan->object.root, "status.address", address);
 }
 
@@ -303,7 +304,7 @@ static bool tell_down(struct server_plan *plan)
                                        plan->is.drift == TT_DRIFT_IGNORE ? "Gone" : "Drifted",
                                        tt_str_c(message)};
     return message != NULL && tell_drift(plan) &&
-           tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
+           tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
 }
 
 /* Unknown: whoever relies on the machine takes it to be as it was. */
@@ -322,7 +323,7 @@ static bool tell_failure(struct server_plan *plan)
                                                  : plan->is.is_going    ? "NotDeleted"
                                                                         : "NotMade",
                                        .message = plan->run.message};
-    return tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
+    return tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
 }
 
 static int tell(struct server_plan *plan, struct tt_err *err)
@@ -335,7 +336,7 @@ static int tell(struct server_plan *plan, struct tt_err *err)
               note_made(plan) &&
               tt_json_set(doc, plan->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
-    tt_pass_recheck_in(plan->pass, left_ms(plan));
+    tt_pass_requeue_after(plan->pass, left_ms(plan));
     return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
 }
 
@@ -395,8 +396,8 @@ static int plan_server(struct server_plan *plan, struct tt_err *err)
     return tell(plan, err);
 }
 
-static int server_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                       struct tt_err *err)
+static int reconcile_server(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
 {
     struct server_plan plan = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("servers")};
@@ -468,7 +469,7 @@ struct tt_controller *tt_server_controller_new(void)
                                         .component = "server-controller",
                                         .reset = server_reset,
                                         .observe = server_observe,
-                                        .plan = server_plan,
+                                        .reconcile = reconcile_server,
                                         .free = server_free};
     return &self->base;
 }

@@ -90,7 +90,7 @@ static bool tell_installing(struct software_plan *plan, struct software *softwar
     const struct tt_condition ready = {"Ready", "False", "Installing",
                                        TT_STR("it is being installed")};
     return software->is.is_same ||
-           tt_pass_tell(plan->pass, &software->view, &software->object, &ready);
+           tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready);
 }
 
 /* Relies on both objects: nothing is installed for a wish that changes meanwhile. */
@@ -168,7 +168,7 @@ static bool tell_anew(struct software_plan *plan, struct software *software)
     if (message.len == 0 || tt_str_eq(when, tt_view_str(&software->view, "status.installedTime"))) {
         return true;
     }
-    tt_pass_note(plan->pass, &software->view, TT_NOTE_NORMAL, "Ran", "%.*s", TT_STR_ARG(message));
+    tt_pass_event(plan->pass, &software->view, TT_EVENT_NORMAL, "Ran", "%.*s", TT_STR_ARG(message));
     return tt_json_set_str(object->doc, object->root, "status.installedTime", when);
 }
 
@@ -205,10 +205,11 @@ static int tell(struct software_plan *plan, struct software *software, struct tt
     bool ok =
         (!is_installed || (tell_anew(plan, software) &&
                            tt_json_set_str(object->doc, object->root, "status.hash", hash))) &&
-        tell_output(software) && tt_pass_tell(plan->pass, &software->view, object, &ready) &&
+        tell_output(software) &&
+        tt_pass_set_condition(plan->pass, &software->view, object, &ready) &&
         tt_json_set(object->doc, object->root, "status.observedGeneration",
                     yyjson_mut_sint(object->doc, generation));
-    tt_pass_recheck_in(plan->pass, left_ms(plan, software));
+    tt_pass_requeue_after(plan->pass, left_ms(plan, software));
     return ok ? save(plan, software, err) : no_room(err);
 }
 
@@ -218,7 +219,7 @@ static int tell_no_server(struct software_plan *plan, struct software *software,
                                        plan->server.item == NULL
                                            ? TT_STR("there is no Server of that name")
                                            : TT_STR("the Server is not ready")};
-    return tt_pass_tell(plan->pass, &software->view, &software->object, &ready)
+    return tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready)
                ? save(plan, software, err)
                : no_room(err);
 }
@@ -288,8 +289,8 @@ static int see_software(void *ctx, const struct tt_view *view, struct tt_err *er
     return r == TT_OK ? plan_software(plan, &software, err) : r;
 }
 
-static int software_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_software(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                              struct tt_err *err)
 {
     struct software_plan plan = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("servers")};
@@ -333,6 +334,6 @@ struct tt_controller *tt_software_controller_new(void)
     controller->name = "software";
     controller->component = "software-controller";
     controller->observe = software_observe;
-    controller->plan = software_plan;
+    controller->reconcile = reconcile_software;
     return controller;
 }

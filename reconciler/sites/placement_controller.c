@@ -133,13 +133,13 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
 }
 
 /* Time in which no server ran, or another led, is not held against a site. */
-static int plan_namespace(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                               struct tt_err *err)
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
     struct placement_memory *memory = &self->memory;
     memory->since_ms = memory->since_ms > 0 ? memory->since_ms : pass->now_ms;
-    int r = placement_plan(memory, pass, key, err);
+    int r = placement_reconcile(memory, pass, key, err);
     /* Behind a change of many sites others often follow: they reach each site together, and cost it
      * one commit. The last plan of a series has only its end to tell. */
     self->pause_ms = tt_u64_min(pass->write_count, PAUSE_MS_MAX);
@@ -179,7 +179,7 @@ struct tt_controller *tt_placement_controller_new(void)
     self->base.component = "placement-controller";
     self->base.reset = placement_reset;
     self->base.observe = placement_observe;
-    self->base.plan = plan_namespace;
+    self->base.reconcile = reconcile_namespace;
     self->base.free = placement_free;
     remember(self);
     return &self->base;

@@ -127,8 +127,10 @@ static int stand(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val 
         peek_told(plan, site, placed->plural, tt_json_get_str(work, "metadata.name"), &delivery);
     if (r == TT_OK) {
         uint64_t again_ms = lost_judge(placement, site, delivery.root, &plan->clock, ret_standing);
-        bool is_first = plan->pass->recheck_ms == 0 || again_ms < plan->pass->recheck_ms;
-        plan->pass->recheck_ms = again_ms > 0 && is_first ? again_ms : plan->pass->recheck_ms;
+        bool is_first =
+            plan->pass->requeue_after_ms == 0 || again_ms < plan->pass->requeue_after_ms;
+        plan->pass->requeue_after_ms =
+            again_ms > 0 && is_first ? again_ms : plan->pass->requeue_after_ms;
     }
     return r;
 }
@@ -171,8 +173,8 @@ static int decide(struct placement_plan *plan, struct tt_err *err)
         .ctx = plan};
     int r = placement_decide(&input, &plan->wishes, err);
     if (r != TT_OK && plan->wishes.followed < plan->rows.placements.count) {
-        tt_pass_note(plan->pass, &plan->rows.placements.views[plan->wishes.followed],
-                     TT_NOTE_WARNING, "NotPlaced", "%s", tt_err_cause(err));
+        tt_pass_event(plan->pass, &plan->rows.placements.views[plan->wishes.followed],
+                      TT_EVENT_WARNING, "NotPlaced", "%s", tt_err_cause(err));
     }
     return r;
 }
@@ -307,13 +309,13 @@ static void note_move(struct placement_plan *plan, const struct placement_wish *
     bool is_refused = tt_str_eq_c(tt_view_str(delivery, "status.state"), "Refused");
     const struct tt_view *placement = &plan->rows.placements.views[wish->placement];
     if (is_moved(wish) && !was_moved) {
-        tt_pass_note(plan->pass, placement, TT_NOTE_WARNING, "SiteLost",
-                     "%.*s %s: the other sites do its part of %.*s", TT_STR_ARG(wish->site),
-                     is_refused ? "refuses" : "is not heard", TT_STR_ARG(wish->name));
+        tt_pass_event(plan->pass, placement, TT_EVENT_WARNING, "SiteLost",
+                      "%.*s %s: the other sites do its part of %.*s", TT_STR_ARG(wish->site),
+                      is_refused ? "refuses" : "is not heard", TT_STR_ARG(wish->name));
     } else if (was_moved && !is_moved(wish)) {
-        tt_pass_note(plan->pass, placement, TT_NOTE_NORMAL, "SiteBack",
-                     "%.*s is back, and does its part of %.*s", TT_STR_ARG(wish->site),
-                     TT_STR_ARG(wish->name));
+        tt_pass_event(plan->pass, placement, TT_EVENT_NORMAL, "SiteBack",
+                      "%.*s is back, and does its part of %.*s", TT_STR_ARG(wish->site),
+                      TT_STR_ARG(wish->name));
     }
 }
 
@@ -663,7 +665,7 @@ static int judge(struct placement_plan *plan, size_t at, struct tt_err *err)
                                      "tuttictl site confirm %.*s %.*s=%s",
                                      hold->lost, hold->had, TT_STR_ARG(hold->site),
                                      TT_STR_ARG(hold->site), TT_STR_ARG(plan->ns), hold->sign);
-        tt_pass_note(plan->pass, site, TT_NOTE_WARNING, "Held", "%s", plan->held);
+        tt_pass_event(plan->pass, site, TT_EVENT_WARNING, "Held", "%s", plan->held);
     }
     return TT_OK;
 }
@@ -752,8 +754,8 @@ static int plan_all(struct placement_plan *plan, struct tt_err *err)
     return r == TT_OK ? tell_all(plan, err) : r;
 }
 
-int placement_plan(struct placement_memory *memory, struct tt_pass *pass, struct tt_str key,
-                   struct tt_err *err)
+int placement_reconcile(struct placement_memory *memory, struct tt_pass *pass, struct tt_str key,
+                        struct tt_err *err)
 {
     struct placement_plan plan = {.pass = pass,
                                   .ns = key,

@@ -13,7 +13,7 @@ struct placement_memory {
     struct settled *settled; /* owned by the controller */
 };
 /* key: a namespace. */
-int placement_plan(struct placement_memory *memory, struct tt_pass *pass, struct tt_str key,
-                   struct tt_err *err);
+int placement_reconcile(struct placement_memory *memory, struct tt_pass *pass, struct tt_str key,
+                        struct tt_err *err);
 
 #endif

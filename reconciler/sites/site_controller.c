@@ -19,11 +19,11 @@ static bool hear(struct tt_pass *pass, const struct tt_view *site, struct tt_obj
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(pass->now_ms, text));
     int64_t beat = tt_view_i64(site, "status.beat", 0);
-    pass->recheck_ms = SILENT_MS;
+    pass->requeue_after_ms = SILENT_MS;
     return tt_json_set(object->doc, object->root, "status.heardBeat",
                        yyjson_mut_sint(object->doc, beat)) &&
            tt_json_set_str(object->doc, object->root, "status.heardTime", now) &&
-           tt_pass_tell(pass, site, object, &ready);
+           tt_pass_set_condition(pass, site, object, &ready);
 }
 
 static bool miss(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
@@ -36,10 +36,10 @@ static bool miss(struct tt_pass *pass, const struct tt_view *site, struct tt_obj
     uint64_t heard_ms = 0;
     bool was_heard = tt_time_parse(tt_view_str(site, "status.heardTime"), &heard_ms);
     if (was_heard && heard_ms + SILENT_MS > pass->now_ms) {
-        pass->recheck_ms = heard_ms + SILENT_MS - pass->now_ms;
+        pass->requeue_after_ms = heard_ms + SILENT_MS - pass->now_ms;
         return true;
     }
-    return was_heard ? tt_pass_tell(pass, site, object, &joined)
+    return was_heard ? tt_pass_set_condition(pass, site, object, &joined)
                      : tt_object_set_condition(object, &invited, pass->now_ms, false);
 }
 
@@ -64,8 +64,8 @@ static int make_namespace(struct tt_pass *pass, struct tt_str site, struct tt_er
                           TT_STR(""), doc, err);
 }
 
-static int site_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                     struct tt_err *err)
+static int reconcile_site(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                          struct tt_err *err)
 {
     const struct tt_object_ref ref = {
         .group = TT_STR(GROUP), .resource = TT_STR("sites"), .name = key};
@@ -109,6 +109,6 @@ struct tt_controller *tt_site_controller_new(void)
     controller->name = "site";
     controller->component = "site-controller";
     controller->observe = site_observe;
-    controller->plan = site_plan;
+    controller->reconcile = reconcile_site;
     return controller;
 }

@@ -230,12 +230,12 @@ static int tell(struct provider_plan *plan, struct tt_err *err)
     int64_t generation = tt_view_i64(&plan->view, "metadata.generation", 0);
     bool ok = tt_json_set(doc, plan->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation)) &&
-              tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
+              tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
     if (ok && plan->run.code == TT_OK) {
         int64_t types = tt_json_get_i64(plan->run.result, "types", 0);
         ok = tt_json_set(doc, plan->object.root, "status.types", yyjson_mut_sint(doc, types));
     }
-    plan->pass->recheck_ms = left_ms(plan);
+    plan->pass->requeue_after_ms = left_ms(plan);
     return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
 }
 
@@ -264,7 +264,7 @@ static int plan_provider(struct provider_plan *plan, struct tt_err *err)
     }
     int r = is_of_program(plan) ? write_definitions(plan, &wrote, err) : TT_OK;
     if (r != TT_OK || wrote) {
-        plan->pass->recheck_ms = SOON_MS;
+        plan->pass->requeue_after_ms = SOON_MS;
         return r;
     }
     r = find_missing(plan, err);
@@ -274,8 +274,8 @@ static int plan_provider(struct provider_plan *plan, struct tt_err *err)
     return is_answered(plan) ? tell(plan, err) : describe(plan, err);
 }
 
-static int provider_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_provider(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                              struct tt_err *err)
 {
     struct provider_plan plan = {.pass = pass};
     const struct tt_object_ref ref = {
@@ -306,6 +306,6 @@ struct tt_controller *tt_provider_controller_new(void)
     controller->name = "provider";
     controller->component = "provider-controller";
     controller->observe = provider_observe;
-    controller->plan = provider_plan;
+    controller->reconcile = reconcile_provider;
     return controller;
 }

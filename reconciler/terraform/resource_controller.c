@@ -358,8 +358,8 @@ static int tell(struct resource_plan *plan, struct tt_err *err)
              tell_part(plan, "action", "status.pending");
     }
     ok = ok && note_import(plan) && tell_drift(plan) &&
-         tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
-    tt_pass_recheck_in(plan->pass, left_ms(plan));
+         tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
+    tt_pass_requeue_after(plan->pass, left_ms(plan));
     return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
 }
 
@@ -377,7 +377,7 @@ static int tell_no_provider(struct resource_plan *plan, const struct tt_view *ma
                         TT_STR_ARG(is_made ? maker->ref.name : resource_provider_name(plan)));
     const struct tt_condition ready = {
         .type = "Ready", .status = "False", .reason = "NoProvider", .message = tt_str_c(message)};
-    return message != NULL && tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready)
+    return message != NULL && tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready)
                ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
                : no_room(err);
 }
@@ -473,8 +473,8 @@ static int plan_resource(struct resource_plan *plan, struct tt_err *err)
 }
 
 /* "NAMESPACE/PLURAL/NAME" */
-static int resource_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                              struct tt_err *err)
 {
     struct resource_plan plan = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(TF_GROUP)};
@@ -547,7 +547,7 @@ struct tt_controller *tt_resource_controller_new(void)
                                         .needs_all_kinds = true,
                                         .reset = resource_reset,
                                         .observe = resource_observe,
-                                        .plan = resource_plan,
+                                        .reconcile = reconcile_resource,
                                         .free = resource_free};
     return &self->base;
 }

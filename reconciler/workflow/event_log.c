@@ -234,8 +234,8 @@ static void log_observe(struct tt_controller *base, const struct tt_change *chan
     }
 }
 
-static int log_plan(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                    struct tt_err *err)
+static int reconcile_log(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
 {
     (void)base; /* no key is ever added */
     (void)pass;
@@ -270,7 +270,7 @@ struct tt_controller *tt_event_log_controller_new(const char *dir)
     log->base = (struct tt_controller){.name = "event log",
                                        .reset = log_reset,
                                        .observe = log_observe,
-                                       .plan = log_plan,
+                                       .reconcile = reconcile_log,
                                        .free = log_free};
     return &log->base;
 }

@@ -316,8 +316,8 @@ static void note_end(const struct play *play)
     struct tt_str cause = now->cause.ptr != NULL ? now->cause : TT_STR("");
     if (now->status != TT_ASL_SUCCEEDED) {
         const char *phase = yyjson_mut_get_str(tt_json_mut_get(play->object.root, "status.phase"));
-        tt_pass_note(play->pass, &play->view, TT_NOTE_WARNING, phase, "%.*s: %.*s",
-                     TT_STR_ARG(error), TT_STR_ARG(cause));
+        tt_pass_event(play->pass, &play->view, TT_EVENT_WARNING, phase, "%.*s: %.*s",
+                      TT_STR_ARG(error), TT_STR_ARG(cause));
     }
 }
 
@@ -459,14 +459,14 @@ static int look_after(struct play *play, struct tt_err *err)
     if (due_ms <= play->pass->now_ms) {
         return play_expire(play, err);
     }
-    play->pass->recheck_ms = due_ms - play->pass->now_ms;
+    play->pass->requeue_after_ms = due_ms - play->pass->now_ms;
     return TT_OK;
 }
 
 /* When to plan again, unless something happens before. */
 static uint64_t left_ms(const struct play *play)
 {
-    uint64_t now_ms = play->pass->now_ms, soon = play->pass->recheck_ms;
+    uint64_t now_ms = play->pass->now_ms, soon = play->pass->requeue_after_ms;
     if (play->is_unfinished) {
         return 1;
     }
@@ -490,7 +490,7 @@ static int plan_execution(struct play *play, struct tt_err *err)
             : is_redriven(play) ? redrive(play, err)
                                 : look_after(play, err);
     r = r == TT_OK && !is_deleting ? commit(play, err) : r;
-    play->pass->recheck_ms = r == TT_OK ? left_ms(play) : play->pass->recheck_ms;
+    play->pass->requeue_after_ms = r == TT_OK ? left_ms(play) : play->pass->requeue_after_ms;
     return r;
 }
 
@@ -544,8 +544,8 @@ static void count_inner(const struct execution_controller *self, const struct tt
     }
 }
 
-static int execution_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                               struct tt_err *err)
 {
     struct play play = {.pass = pass, .inner = self_of(self)->inner};
     struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP), .resource = TT_STR("executions")};
@@ -629,7 +629,7 @@ struct tt_controller *tt_execution_controller_new(void)
     self->base.component = "workflow-controller";
     self->base.reset = execution_reset;
     self->base.observe = execution_observe;
-    self->base.plan = execution_plan;
+    self->base.reconcile = reconcile_execution;
     self->base.free = execution_free;
     self->base.runs_max = RUNS_MAX;
     execution_reset(&self->base);

@@ -268,7 +268,7 @@ static bool take(struct heap *old, uint64_t now_ms, bool is_crowded,
 }
 
 /* 0: nothing is left. */
-static uint64_t recheck_of(const struct shelf *shelf, uint64_t now_ms)
+static uint64_t requeue_after_of(const struct shelf *shelf, uint64_t now_ms)
 {
     uint64_t next_ms = now_ms + LOOK_AGAIN_MS;
     if (shelf->old.taken_count == 0 && shelf->old.count + shelf->young.count == 0) {
@@ -309,8 +309,8 @@ static int remove_many(struct shelf *shelf, struct tt_pass *pass, struct surplus
 }
 
 /* key: a namespace. */
-static int expiry_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                       struct tt_err *err)
+static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
 {
     struct expiry *expiry = expiry_of(self);
     struct shelf *shelf = tt_map_get(expiry->shelves, key);
@@ -329,7 +329,7 @@ static int expiry_plan(struct tt_controller *self, struct tt_pass *pass, struct 
         return TT_OK;
     }
     int r = remove_many(shelf, pass, surplus_of(expiry, pass, key, shelf), err);
-    pass->recheck_ms = recheck_of(shelf, pass->now_ms);
+    pass->requeue_after_ms = requeue_after_of(shelf, pass->now_ms);
     return r;
 }
 
@@ -417,7 +417,7 @@ struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max)
                                                 .component = "workflow-controller",
                                                 .reset = forget_all,
                                                 .observe = expiry_observe,
-                                                .plan = expiry_plan,
+                                                .reconcile = reconcile_expiry,
                                                 .free = expiry_free};
     forget_all(&expiry->controller);
     return &expiry->controller;

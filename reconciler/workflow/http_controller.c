@@ -228,8 +228,8 @@ static int plan_task(struct http_plan *plan, struct tt_err *err)
                : no_room(err);
 }
 
-static int http_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                     struct tt_err *err)
+static int reconcile_http(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                          struct tt_err *err)
 {
     struct http_plan plan = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP), .resource = TT_STR("tasks")};
@@ -313,14 +313,14 @@ static void http_free(struct tt_controller *base)
     tt_free(self_of(base));
 }
 
-struct tt_controller *tt_http_task_controller_new(void)
+struct tt_controller *tt_http_controller_new(void)
 {
     struct http_controller *self = TT_NEW(struct http_controller);
     self->base.name = "http-task";
     self->base.component = "workflow-controller";
     self->base.reset = http_reset;
     self->base.observe = http_observe;
-    self->base.plan = http_plan;
+    self->base.reconcile = reconcile_http;
     self->base.free = http_free;
     http_reset(&self->base);
     return &self->base;

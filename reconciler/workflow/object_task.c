@@ -126,8 +126,8 @@ int object_task_do(struct play *play, yyjson_mut_val *task, struct tt_err *err)
 
 static bool wait(const struct play *play)
 {
-    uint64_t soon = play->pass->recheck_ms;
-    play->pass->recheck_ms = soon == 0 || soon > LOOK_AGAIN_MS ? LOOK_AGAIN_MS : soon;
+    uint64_t soon = play->pass->requeue_after_ms;
+    play->pass->requeue_after_ms = soon == 0 || soon > LOOK_AGAIN_MS ? LOOK_AGAIN_MS : soon;
     return false;
 }
 

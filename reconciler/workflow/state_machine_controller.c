@@ -77,8 +77,8 @@ static void find_rows(struct tt_str key, struct tt_buf *ret_from, struct tt_buf 
     tt_key_prefix_end(tt_buf_view(ret_from), ret_to);
 }
 
-static int machine_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                        struct tt_err *err)
+static int reconcile_machine(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                             struct tt_err *err)
 {
     TT_AUTO(tt_scan) scan = NULL;
     TT_AUTO_BUF struct tt_buf from;
@@ -119,13 +119,13 @@ static void machine_observe(struct tt_controller *self, const struct tt_change *
     }
 }
 
-struct tt_controller *tt_machine_controller_new(void)
+struct tt_controller *tt_state_machine_controller_new(void)
 {
     struct tt_controller *controller = TT_NEW(struct tt_controller);
     controller->name = "machine";
     controller->component = "workflow-controller";
     controller->always_key = ALL;
     controller->observe = machine_observe;
-    controller->plan = machine_plan;
+    controller->reconcile = reconcile_machine;
     return controller;
 }

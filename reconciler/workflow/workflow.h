@@ -18,11 +18,11 @@ struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max);
 /* What takes a quarter of this machine's memory, and a million at most. */
 struct tt_executions_kept tt_executions_kept_max(void);
 /* Takes away StateMachines as they were that nobody needs. */
-struct tt_controller *tt_machine_controller_new(void);
+struct tt_controller *tt_state_machine_controller_new(void);
 /* Writes what executions do into executions.log of this directory, where their StateMachine wants
  * that. */
 struct tt_controller *tt_event_log_controller_new(const char *dir);
 /* Does HTTP tasks and calls functions; its engine needs the effectors "http" and "function". */
-struct tt_controller *tt_http_task_controller_new(void);
+struct tt_controller *tt_http_controller_new(void);
 
 #endif

@@ -110,15 +110,15 @@ static int write_servers(struct tt_pass *pass, const struct tt_cluster_status *s
     return r != TT_OK ? r : write_derived(pass, &endpoints, root, of_endpoints, err);
 }
 
-static int plan_api_service(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                            struct tt_err *err)
+static int reconcile_api_service(struct tt_controller *base, struct tt_pass *pass,
+                                 struct tt_str key, struct tt_err *err)
 {
     struct api_service *self = TT_CONTAINER_OF(base, struct api_service, base);
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = TT_STR(API_NS)};
     struct tt_cluster_status *status = tt_arena_alloc(pass->arena, sizeof *status);
     struct tt_view ns;
     TT_ASSERT(tt_str_eq_c(key, API_KEY) && status != NULL);
-    pass->recheck_ms = LOOK_MS;
+    pass->requeue_after_ms = LOOK_MS;
     int r = tt_pass_get(pass, &ref, &ns, err);
     if (r != TT_OK || ns.item == NULL) {
         return r; /* a cluster's first moments */
@@ -146,8 +146,8 @@ struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster)
     self->base.name = "api-service";
     self->base.always_key = API_KEY;
     self->base.observe = observe_api_service;
-    self->base.plan = plan_api_service;
-    self->base.is_machinery = true;
+    self->base.reconcile = reconcile_api_service;
+    self->base.skips_webhooks = true;
     self->cluster = cluster;
     return &self->base;
 }

@@ -266,8 +266,8 @@ static int write_endpoints(struct endpoint_plan *plan, struct tt_err *err)
     return write_derived(plan->pass, &ref, root, members, err);
 }
 
-static int plan_service(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                        struct tt_err *err)
+static int reconcile_service(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                             struct tt_err *err)
 {
     struct endpoint_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     struct tt_object_ref ref = {.resource = TT_STR("services")};
@@ -394,8 +394,8 @@ struct tt_controller *tt_endpoint_controller_new(void)
     self->base.name = "endpoint";
     self->base.reset = reset_endpoints;
     self->base.observe = observe_endpoints;
-    self->base.plan = plan_service;
-    self->base.is_machinery = true;
+    self->base.reconcile = reconcile_service;
+    self->base.skips_webhooks = true;
     self->base.free = free_endpoints;
     reset_endpoints(&self->base);
     return &self->base;

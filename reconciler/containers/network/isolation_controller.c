@@ -179,9 +179,10 @@ static void tell_cut(struct isolation_plan *plan, struct tt_err *err)
     struct tt_view policy;
     if (plan->pass->write_count > 0 &&
         tt_pass_view(plan->pass, plan->first->item, &policy, err) == TT_OK) {
-        tt_pass_note(plan->pass, &policy, TT_NOTE_WARNING, "TooManyAddresses",
-                     "The NetworkPolicies of this namespace amount to more than nodes can be told: "
-                     "some connections that they allow are refused");
+        tt_pass_event(
+            plan->pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
+            "The NetworkPolicies of this namespace amount to more than nodes can be told: "
+            "some connections that they allow are refused");
     }
 }
 
@@ -215,8 +216,8 @@ static int write_isolation(struct isolation_plan *plan, const struct tt_object_r
     return r;
 }
 
-static int plan_isolation(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                               struct tt_err *err)
 {
     struct isolation_plan plan = {
         .pass = pass, .ns = key, .pool = {.arena = pass->arena, .left = RANGES_MAX}};
@@ -355,8 +356,8 @@ struct tt_controller *tt_isolation_controller_new(void)
     self->base.component = "network-policy-controller";
     self->base.reset = reset_isolation;
     self->base.observe = observe_isolation;
-    self->base.plan = plan_isolation;
-    self->base.is_machinery = true;
+    self->base.reconcile = reconcile_isolation;
+    self->base.skips_webhooks = true;
     self->base.free = free_isolation;
     reset_isolation(&self->base);
     return &self->base;

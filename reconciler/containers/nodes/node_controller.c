@@ -62,10 +62,10 @@ struct node_plan {
     struct tt_err *err;              /* borrowed: tells of result */
 };
 
-static void recheck_in(struct tt_pass *pass, uint64_t wait_ms)
+static void requeue_after(struct tt_pass *pass, uint64_t wait_ms)
 {
-    if (pass->recheck_ms == 0 || wait_ms < pass->recheck_ms) {
-        pass->recheck_ms = wait_ms;
+    if (pass->requeue_after_ms == 0 || wait_ms < pass->requeue_after_ms) {
+        pass->requeue_after_ms = wait_ms;
     }
 }
 
@@ -126,13 +126,13 @@ static bool put_taint(struct tt_object *object, enum trouble trouble, uint64_t n
 static void note_mark(struct node_plan *plan, enum trouble trouble)
 {
     if (trouble == TROUBLE_NONE) {
-        tt_pass_note(plan->pass, &plan->node, TT_NOTE_NORMAL, "NodeReady",
-                     "Node %.*s is heard of again", TT_STR_ARG(plan->name));
+        tt_pass_event(plan->pass, &plan->node, TT_EVENT_NORMAL, "NodeReady",
+                      "Node %.*s is heard of again", TT_STR_ARG(plan->name));
     } else {
-        tt_pass_note(plan->pass, &plan->node, TT_NOTE_WARNING, "NodeNotReady",
-                     "Node %.*s status is now: NodeNotReady, %s", TT_STR_ARG(plan->name),
-                     trouble == TROUBLE_SILENT ? "its agent stopped renewing its lease"
-                                               : "its container runtime does not answer");
+        tt_pass_event(plan->pass, &plan->node, TT_EVENT_WARNING, "NodeNotReady",
+                      "Node %.*s status is now: NodeNotReady, %s", TT_STR_ARG(plan->name),
+                      trouble == TROUBLE_SILENT ? "its agent stopped renewing its lease"
+                                                : "its container runtime does not answer");
     }
 }
 
@@ -218,7 +218,7 @@ static bool may_stay(struct node_plan *plan, const struct tt_view *pod)
         if (age_ms >= tolerated_ms) {
             return false;
         }
-        recheck_in(plan->pass, tolerated_ms - age_ms);
+        requeue_after(plan->pass, tolerated_ms - age_ms);
     }
     return true;
 }
@@ -241,9 +241,9 @@ static int evict(struct node_plan *plan, const struct tt_view *pod, struct tt_er
     int r = tt_pass_delete(plan->pass, pod, -1, err);
     if (r == TT_OK) {
         plan->evicted++;
-        tt_pass_note(plan->pass, pod, TT_NOTE_NORMAL, "TaintManagerEviction",
-                     "Marking for deletion Pod %.*s/%.*s", TT_STR_ARG(pod->ref.ns),
-                     TT_STR_ARG(pod->ref.name));
+        tt_pass_event(plan->pass, pod, TT_EVENT_NORMAL, "TaintManagerEviction",
+                      "Marking for deletion Pod %.*s/%.*s", TT_STR_ARG(pod->ref.ns),
+                      TT_STR_ARG(pod->ref.name));
     }
     return r;
 }
@@ -273,11 +273,12 @@ static int evict_all(struct node_plan *plan, struct tt_err *err)
 static void tell_cut_off(struct node_plan *plan, const struct nodes_count *count)
 {
     if (plan->is_cut_off && nodes_tell_cut_off(plan->self->nodes, plan->name)) {
-        tt_pass_note(plan->pass, &plan->node, TT_NOTE_WARNING, "EvictionStopped",
-                     "%zu nodes fell silent together and %zu are well: it may be the servers that "
-                     "are cut off, so no pod leaves for it. Should this node not come back, delete "
-                     "it (kubectl delete node %.*s), and its pods run elsewhere",
-                     count->fallen, count->well, TT_STR_ARG(plan->name));
+        tt_pass_event(
+            plan->pass, &plan->node, TT_EVENT_WARNING, "EvictionStopped",
+            "%zu nodes fell silent together and %zu are well: it may be the servers that "
+            "are cut off, so no pod leaves for it. Should this node not come back, delete "
+            "it (kubectl delete node %.*s), and its pods run elsewhere",
+            count->fallen, count->well, TT_STR_ARG(plan->name));
     }
 }
 
@@ -287,7 +288,7 @@ static int plan_missing(struct node_plan *plan, struct tt_err *err)
 {
     uint64_t missing_ms = nodes_missing_ms(plan->self->nodes, plan->name, plan->pass->monotonic_ms);
     if (missing_ms < MISSING_MS) {
-        recheck_in(plan->pass, MISSING_MS - missing_ms);
+        requeue_after(plan->pass, MISSING_MS - missing_ms);
         return TT_OK;
     }
     int r = evict_all(plan, err);
@@ -318,7 +319,7 @@ static enum node_word listen(struct node_plan *plan, const struct tt_view *lease
     enum node_word word =
         nodes_listen(plan->self->nodes, plan->name, &row, plan->pass->monotonic_ms, &left_ms);
     if (left_ms > 0) {
-        recheck_in(plan->pass, left_ms);
+        requeue_after(plan->pass, left_ms);
     }
     return word;
 }
@@ -333,7 +334,7 @@ static void take_stock(struct node_plan *plan, enum node_word word, enum trouble
     if (trouble != TROUBLE_NONE) {
         nodes_fall(nodes, plan->name, since_ms);
         plan->is_cut_off = nodes_are_cut_off(nodes, plan->name, now_ms, &count);
-        recheck_in(plan->pass, LOOK_AGAIN_MS);
+        requeue_after(plan->pass, LOOK_AGAIN_MS);
         if (word != NODE_UNHEARD) {
             tell_cut_off(plan, &count);
         }
@@ -364,8 +365,8 @@ static int plan_present(struct node_plan *plan, const struct tt_view *lease, str
     return r;
 }
 
-static int plan_node(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                     struct tt_err *err)
+static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                          struct tt_err *err)
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
     struct node_plan plan = {.self = self, .pass = pass, .name = key};
@@ -471,8 +472,8 @@ struct tt_controller *tt_node_controller_new(void)
     self->base.component = "node-controller";
     self->base.reset = reset_node;
     self->base.observe = observe_node;
-    self->base.plan = plan_node;
-    self->base.is_machinery = true;
+    self->base.reconcile = reconcile_node;
+    self->base.skips_webhooks = true;
     self->base.free = free_node;
     reset_node(&self->base);
     return &self->base;

@@ -98,10 +98,10 @@ static void tell_full(struct range_plan *plan, const struct tt_view *node)
 {
     char text[TT_CIDR_TEXT_SIZE];
     tt_cidr_format(plan->self->all, text);
-    tt_pass_note(plan->pass, node, TT_NOTE_WARNING, "CIDRNotAvailable",
-                 "All of %s, the range of this cluster's pods, is given to nodes: no pod with a "
-                 "network of its own can run here",
-                 text);
+    tt_pass_event(plan->pass, node, TT_EVENT_WARNING, "CIDRNotAvailable",
+                  "All of %s, the range of this cluster's pods, is given to nodes: no pod with a "
+                  "network of its own can run here",
+                  text);
 }
 
 /* Hands out what is free, in turn. */
@@ -129,8 +129,8 @@ static int give_all(struct range_plan *plan, size_t start, struct tt_err *err)
                : r;
 }
 
-static int plan_ranges(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                       struct tt_err *err)
+static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
 {
     struct range_controller *self = TT_CONTAINER_OF(base, struct range_controller, base);
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
@@ -165,15 +165,15 @@ static void observe_ranges(struct tt_controller *base, const struct tt_change *c
     }
 }
 
-struct tt_controller *tt_range_controller_new(struct tt_cidr all)
+struct tt_controller *tt_pod_cidr_controller_new(struct tt_cidr all)
 {
     TT_ASSERT(tt_cidr_count(all) >> (32 - NODE_BITS) <= RANGES_MAX && all.bits <= NODE_BITS);
     struct range_controller *self = TT_NEW(struct range_controller);
     self->base.name = "range";
     self->base.component = "node-controller";
     self->base.observe = observe_ranges;
-    self->base.plan = plan_ranges;
-    self->base.is_machinery = true;
+    self->base.reconcile = reconcile_ranges;
+    self->base.skips_webhooks = true;
     self->all = all;
     return &self->base;
 }

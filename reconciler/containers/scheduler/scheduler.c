@@ -186,8 +186,8 @@ static int refuse(struct schedule_plan *plan, const struct tt_view *pod, struct 
         r = tt_pass_update(plan->pass, pod, &object, TT_PART_STATUS, err);
     }
     if (r == TT_OK) {
-        tt_pass_note(plan->pass, pod, TT_NOTE_WARNING, "FailedScheduling", "%.*s",
-                     TT_STR_ARG(message));
+        tt_pass_event(plan->pass, pod, TT_EVENT_WARNING, "FailedScheduling", "%.*s",
+                      TT_STR_ARG(message));
     }
     return r;
 }
@@ -210,9 +210,9 @@ static int bind(const struct schedule_plan *plan, const struct tt_view *pod,
     if (r != TT_OK) {
         return r;
     }
-    tt_pass_note(plan->pass, pod, TT_NOTE_NORMAL, "Scheduled",
-                 "Successfully assigned %.*s/%.*s to %.*s", TT_STR_ARG(pod->ref.ns),
-                 TT_STR_ARG(pod->ref.name), TT_STR_ARG(tt_str_c(node->name)));
+    tt_pass_event(plan->pass, pod, TT_EVENT_NORMAL, "Scheduled",
+                  "Successfully assigned %.*s/%.*s to %.*s", TT_STR_ARG(pod->ref.ns),
+                  TT_STR_ARG(pod->ref.name), TT_STR_ARG(tt_str_c(node->name)));
     return TT_OK;
 }
 
@@ -316,9 +316,9 @@ static int send_away(const struct schedule_plan *plan, const struct placement_po
         r = tt_pass_replace(plan->pass, &view, &object, err);
     }
     if (r == TT_OK) {
-        tt_pass_note(plan->pass, &view, TT_NOTE_NORMAL, "Preempted",
-                     "Preempted by pod %.*s on node %s", TT_STR_ARG(tt_view_uid(&plan->pod)),
-                     node->name);
+        tt_pass_event(plan->pass, &view, TT_EVENT_NORMAL, "Preempted",
+                      "Preempted by pod %.*s on node %s", TT_STR_ARG(tt_view_uid(&plan->pod)),
+                      node->name);
     }
     return r;
 }
@@ -326,7 +326,7 @@ static int send_away(const struct schedule_plan *plan, const struct placement_po
 /* All of them and what the pod at hand is told, or nothing: some alone would go for nothing. */
 static int make_way(struct schedule_plan *plan, const struct preemption *choice, struct tt_err *err)
 {
-    size_t writes = plan->pass->write_count, notes = plan->pass->note_count;
+    size_t writes = plan->pass->write_count, notes = plan->pass->event_count;
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < choice->victim_count; i++) {
         r = send_away(plan, choice->victims[i], choice->node, err);
@@ -337,7 +337,7 @@ static int make_way(struct schedule_plan *plan, const struct preemption *choice,
     if (r != TT_OK) {
         placement_nominate(plan->self, NULL);
         tt_pass_take_back(plan->pass, writes);
-        plan->pass->note_count = notes;
+        plan->pass->event_count = notes;
         return r;
     }
     for (size_t i = 0; i < choice->victim_count; i++) {
@@ -345,7 +345,7 @@ static int make_way(struct schedule_plan *plan, const struct preemption *choice,
     }
     settle_budgets(plan, choice);
     if (plan->pass->write_count == sent) { /* it was told the same before: no change of it will */
-        plan->pass->recheck_ms = GO_ON_MS; /* bring it back from those that are promised */
+        plan->pass->requeue_after_ms = GO_ON_MS; /* bring it back from those that are promised */
     }
     return TT_OK;
 }
@@ -434,13 +434,13 @@ static void set_aside(struct schedule_plan *plan, const struct placement_pod *wa
     TT_LOG(TT_LOG_WARN, "scheduler", "a pod cannot be placed until it is changed",
            TT_F_STR("name", waiting->key), TT_F_ERR(cause));
     if (plan->pod.item != NULL) {
-        tt_pass_note(plan->pass, &plan->pod, TT_NOTE_WARNING, "FailedScheduling",
-                     "The pod cannot be placed until it is changed: %s", tt_err_cause(cause));
+        tt_pass_event(plan->pass, &plan->pod, TT_EVENT_WARNING, "FailedScheduling",
+                      "The pod cannot be placed until it is changed: %s", tt_err_cause(cause));
     }
 }
 
-static int plan_schedule(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                              struct tt_err *err)
 {
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
     struct schedule_plan plan = {
@@ -455,7 +455,7 @@ static int plan_schedule(struct tt_controller *base, struct tt_pass *pass, struc
         int r = place(&plan, pod, &cause);
         if (r != TT_OK && looked_at > 0) { /* those before it may have left it no room */
             placement_retry(self->placement, pod);
-            pass->recheck_ms = GO_ON_MS;
+            pass->requeue_after_ms = GO_ON_MS;
             return TT_OK;
         }
         if (r != TT_OK) {
@@ -466,7 +466,7 @@ static int plan_schedule(struct tt_controller *base, struct tt_pass *pass, struc
             return TT_FAIL(err, TT_EBUSY, "more pods are placed in the next pass");
         }
         if (looked_at * POD_JUDGEMENTS + plan.judged >= JUDGEMENTS_MAX) {
-            pass->recheck_ms = GO_ON_MS;
+            pass->requeue_after_ms = GO_ON_MS;
             return TT_OK;
         }
     }
@@ -518,7 +518,7 @@ struct tt_controller *tt_scheduler_controller_new(void)
     self->base.component = "default-scheduler";
     self->base.reset = reset_schedule;
     self->base.observe = observe_schedule;
-    self->base.plan = plan_schedule;
+    self->base.reconcile = reconcile_schedule;
     self->base.free = free_schedule;
     self->placement = placement_new();
     self->rankings = rankings_new();

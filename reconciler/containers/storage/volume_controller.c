@@ -332,9 +332,9 @@ static int make(struct volume_plan *plan, const struct claim *claim, const struc
     r = tt_pass_create(pass, kind, TT_STR(""), doc, err);
     r = r == TT_OK ? give(plan, claim, tt_str_c(name), yyjson_obj_get(frozen, "spec"), err) : r;
     if (r == TT_OK) {
-        tt_pass_note(pass, &view, TT_NOTE_NORMAL, "ProvisioningSucceeded",
-                     "Successfully provisioned volume %s on node %.*s", name,
-                     TT_STR_ARG(claim->need.node));
+        tt_pass_event(pass, &view, TT_EVENT_NORMAL, "ProvisioningSucceeded",
+                      "Successfully provisioned volume %s on node %.*s", name,
+                      TT_STR_ARG(claim->need.node));
     }
     return r;
 }
@@ -441,8 +441,8 @@ static int lose(struct volume_plan *plan, const struct claim *claim, struct tt_e
     if (!tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Lost"))) {
         return no_room(err);
     }
-    tt_pass_note(plan->pass, &view, TT_NOTE_WARNING, "ClaimLost",
-                 "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
+    tt_pass_event(plan->pass, &view, TT_EVENT_WARNING, "ClaimLost",
+                  "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
     return put(plan->pass, &view, &object, err);
 }
 
@@ -490,9 +490,9 @@ static int settle_or_tell(struct volume_plan *plan, const struct claim *claim, s
     }
     r = tt_pass_view(plan->pass, claim->item, &view, err);
     if (r == TT_OK) {
-        tt_pass_note(plan->pass, &view, TT_NOTE_WARNING, "ProvisioningFailed", "%s",
-                     tt_err_cause(&cause));
-        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+        tt_pass_event(plan->pass, &view, TT_EVENT_WARNING, "ProvisioningFailed", "%s",
+                      tt_err_cause(&cause));
+        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
     }
     return r;
 }
@@ -608,8 +608,8 @@ static int settle(struct volume_plan *plan, struct tt_err *err)
     return r;
 }
 
-static int plan_volumes(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                        struct tt_err *err)
+static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                             struct tt_err *err)
 {
     struct volume_plan plan = {.pass = pass,
                                .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
@@ -654,6 +654,6 @@ struct tt_controller *tt_volume_controller_new(void)
     controller->name = "volume";
     controller->component = "persistentvolume-controller";
     controller->observe = observe_volumes;
-    controller->plan = plan_volumes;
+    controller->reconcile = reconcile_volumes;
     return controller;
 }

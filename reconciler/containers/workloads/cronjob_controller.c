@@ -86,8 +86,8 @@ static int delete_job(struct cronjob_plan *plan, const struct job *job, struct t
         r = tt_pass_delete(plan->pass, &view, -1, err);
     }
     if (r == TT_OK) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "SuccessfulDelete",
-                     "Deleted job %.*s", TT_STR_ARG(job->name));
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "SuccessfulDelete",
+                      "Deleted job %.*s", TT_STR_ARG(job->name));
     }
     return r;
 }
@@ -161,8 +161,8 @@ static bool is_open(const struct cronjob_plan *plan, int64_t due)
         return false;
     }
     if (late > late_max) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "MissSchedule",
-                     "Missed scheduled time to start a job: %lld s ago", (long long)late);
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "MissSchedule",
+                      "Missed scheduled time to start a job: %lld s ago", (long long)late);
         return false;
     }
     return true;
@@ -203,8 +203,8 @@ static int create_job(struct cronjob_plan *plan, int64_t due, struct tt_err *err
     }
     int r = tt_pass_create(plan->pass, kind, plan->cron.ref.ns, doc, err);
     if (r == TT_OK) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "SuccessfulCreate", "Created job %s",
-                     name);
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "SuccessfulCreate",
+                      "Created job %s", name);
         plan->jobs[plan->job_count++] = (struct job){
             .name = tt_str_c(name), .uid = keep(plan, tt_json_mut_get_str(job, "metadata.uid"))};
         plan->served = due;
@@ -233,10 +233,10 @@ static int find_made(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
  * room. */
 static int keep_refusal(struct cronjob_plan *plan, struct tt_err *err)
 {
-    tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "FailedCreate", "Error creating job: %s",
-                 tt_err_cause(err));
-    if (plan->pass->recheck_ms > AGAIN_MS) {
-        plan->pass->recheck_ms = AGAIN_MS;
+    tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "FailedCreate",
+                  "Error creating job: %s", tt_err_cause(err));
+    if (plan->pass->requeue_after_ms > AGAIN_MS) {
+        plan->pass->requeue_after_ms = AGAIN_MS;
     }
     tt_err_init(err);
     return TT_OK;
@@ -254,9 +254,9 @@ static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
         running += plan->jobs[i].state == JOB_RUNS;
     }
     if (running > 0 && tt_str_eq_c(policy, "Forbid")) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "JobAlreadyActive",
-                     "Not starting job because prior execution is running and concurrency policy "
-                     "is Forbid");
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "JobAlreadyActive",
+                      "Not starting job because prior execution is running and concurrency policy "
+                      "is Forbid");
         return TT_OK; /* once it has ended, this time is made up for, or the next one comes */
     }
     if (running > 0 && tt_str_eq_c(policy, "Replace")) {
@@ -267,8 +267,8 @@ static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
         }
     }
     if (plan->job_count == JOBS_MAX) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "TooManyJobs",
-                     "Not starting job because there are %d already", JOBS_MAX);
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "TooManyJobs",
+                      "Not starting job because there are %d already", JOBS_MAX);
         return TT_OK;
     }
     r = create_job(plan, due, err);
@@ -332,13 +332,13 @@ static int run(struct cronjob_plan *plan, struct tt_err *err)
     }
     r = find_due(plan, &due, err);
     if (r != TT_OK) { /* the machine may lack the zone's file: it may come */
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "UnknownTimeZone", "%s",
-                     tt_err_cause(err));
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "UnknownTimeZone", "%s",
+                      tt_err_cause(err));
         tt_err_init(err);
-        plan->pass->recheck_ms = AGAIN_MS;
+        plan->pass->requeue_after_ms = AGAIN_MS;
         return TT_OK;
     }
-    plan->pass->recheck_ms = (uint64_t)due.next_ms;
+    plan->pass->requeue_after_ms = (uint64_t)due.next_ms;
     if (served_until(plan) > (int64_t)(plan->pass->now_ms / 1000) + AHEAD_S_MAX) {
         plan->served = due.time; /* a clock ran ahead: no Job would be made until that time */
         return TT_OK;
@@ -346,8 +346,8 @@ static int run(struct cronjob_plan *plan, struct tt_err *err)
     return is_open(plan, due.time) ? serve(plan, due.time, err) : TT_OK;
 }
 
-static int plan_cron(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                     struct tt_err *err)
+static int reconcile_cron(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                          struct tt_err *err)
 {
     struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
     struct cronjob_plan plan = {.pass = pass};
@@ -406,7 +406,7 @@ struct tt_controller *tt_cronjob_controller_new(void)
     self->base.component = "cronjob-controller";
     self->base.reset = reset_cron;
     self->base.observe = observe_cron;
-    self->base.plan = plan_cron;
+    self->base.reconcile = reconcile_cron;
     self->base.free = free_cron;
     reset_cron(&self->base);
     return &self->base;

@@ -110,8 +110,9 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         .is_ready = tt_view_condition_true(pod, "Ready", NULL),
         .is_available = pod_is_available(pod, tt_view_i64(&plan->set, "spec.minReadySeconds", 0),
                                          plan->pass->now_ms, &wait_ms)};
-    if (wait_ms > 0 && (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms)) {
-        plan->pass->recheck_ms = wait_ms;
+    if (wait_ms > 0 &&
+        (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms)) {
+        plan->pass->requeue_after_ms = wait_ms;
     }
     return TT_OK;
 }
@@ -206,7 +207,7 @@ static bool add_tolerations(yyjson_mut_doc *pod)
 static int keep_refusal(struct daemonset_plan *plan, struct tt_err *err)
 {
     plan->is_refused = true;
-    plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+    plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
     tt_err_init(err);
     return TT_OK;
 }
@@ -262,7 +263,7 @@ static int end_ended(struct daemonset_plan *plan, struct member *pod, struct tt_
     (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"),
                         &made_ms); /* it is there */
     if (made_ms + ENDED_REST_MS > plan->pass->now_ms) {
-        plan->pass->recheck_ms = made_ms + ENDED_REST_MS - plan->pass->now_ms;
+        plan->pass->requeue_after_ms = made_ms + ENDED_REST_MS - plan->pass->now_ms;
         return TT_OK;
     }
     return end(plan, pod, err);
@@ -489,8 +490,8 @@ static int run(struct daemon_controller *self, struct daemonset_plan *plan, stru
     return status != TT_OK ? status : r;
 }
 
-static int plan_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                    struct tt_err *err)
+static int reconcile_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
 {
     struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
     struct tt_object_ref ref = {.group = TT_STR("apps"), .resource = TT_STR("daemonsets")};
@@ -595,7 +596,7 @@ struct tt_controller *tt_daemonset_controller_new(void)
     self->base.component = "daemonset-controller";
     self->base.reset = reset_set;
     self->base.observe = observe_set;
-    self->base.plan = plan_set;
+    self->base.reconcile = reconcile_set;
     self->base.free = free_set;
     reset_set(&self->base);
     return &self->base;

@@ -256,9 +256,9 @@ static yyjson_mut_val *new_set(struct deployment_plan *plan, yyjson_mut_doc *doc
 
 static void note_scaling(struct deployment_plan *plan, struct tt_str set, int64_t from, int64_t to)
 {
-    tt_pass_note(plan->pass, &plan->deployment, TT_NOTE_NORMAL, "ScalingReplicaSet",
-                 "Scaled %s replica set %.*s from %lld to %lld", to < from ? "down" : "up",
-                 TT_STR_ARG(set), (long long)from, (long long)to);
+    tt_pass_event(plan->pass, &plan->deployment, TT_EVENT_NORMAL, "ScalingReplicaSet",
+                  "Scaled %s replica set %.*s from %lld to %lld", to < from ? "down" : "up",
+                  TT_STR_ARG(set), (long long)from, (long long)to);
 }
 
 static int create_fresh(struct deployment_plan *plan, int64_t replicas, struct tt_err *err)
@@ -456,7 +456,7 @@ static bool is_late(struct deployment_plan *plan, struct tt_str message)
     int64_t deadline_s = tt_view_i64(&plan->deployment, "spec.progressDeadlineSeconds", 600);
     uint64_t due = since + (uint64_t)deadline_s * 1000u;
     if (due > plan->pass->now_ms) {
-        plan->pass->recheck_ms = due - plan->pass->now_ms;
+        plan->pass->requeue_after_ms = due - plan->pass->now_ms;
         return false;
     }
     return true;
@@ -642,8 +642,8 @@ static int rely_on_own(struct deployment_plan *plan, int r, struct tt_err *err)
     return relied != TT_OK ? relied : r;
 }
 
-static int plan_deployment(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                           struct tt_err *err)
+static int reconcile_deployment(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                                struct tt_err *err)
 {
     struct deployment_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     TT_ASSERT(plan != NULL); /* a fresh arena has room for it */
@@ -713,7 +713,7 @@ struct tt_controller *tt_deployment_controller_new(void)
     self->base.component = "deployment-controller";
     self->base.reset = reset_deployment;
     self->base.observe = observe_deployment;
-    self->base.plan = plan_deployment;
+    self->base.reconcile = reconcile_deployment;
     self->base.free = free_deployment;
     reset_deployment(&self->base);
     return &self->base;

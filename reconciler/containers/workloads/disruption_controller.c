@@ -76,7 +76,7 @@ static bool is_leaving(struct budget_plan *plan, const struct tt_view *pod)
         at_ms + LEAVING_MS <= plan->pass->now_ms) {
         return false;
     }
-    plan->pass->recheck_ms = at_ms + LEAVING_MS - plan->pass->now_ms;
+    plan->pass->requeue_after_ms = at_ms + LEAVING_MS - plan->pass->now_ms;
     /* Without room the entry is lost: the pod counts as ready again. */
     return tt_json_put_str(plan->doc, plan->leaving, pod->ref.name, since);
 }
@@ -142,8 +142,8 @@ static int write_status(struct budget_plan *plan, struct tt_err *err)
     return tt_pass_update_status(plan->pass, &plan->budget, &object, err);
 }
 
-static int plan_budget(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                       struct tt_err *err)
+static int reconcile_budget(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
 {
     struct budget_plan plan = {.pass = pass, .doc = tt_json_new(pass->arena)};
     struct tt_object_ref ref = {.group = TT_STR("policy"),
@@ -214,14 +214,14 @@ static void free_budget(struct tt_controller *base)
     tt_free(self);
 }
 
-struct tt_controller *tt_budget_controller_new(void)
+struct tt_controller *tt_disruption_controller_new(void)
 {
     struct budget_controller *self = TT_NEW(struct budget_controller);
     self->base.name = "disruption";
     self->base.component = "controllermanager";
     self->base.reset = reset_budget;
     self->base.observe = observe_budget;
-    self->base.plan = plan_budget;
+    self->base.reconcile = reconcile_budget;
     self->base.free = free_budget;
     reset_budget(&self->base);
     return &self->base;

@@ -259,7 +259,7 @@ static void look_at_failures(struct job_plan *plan)
     if (due_ms <= plan->pass->now_ms) {
         end(plan, "Failed", "DeadlineExceeded", "Job was active longer than specified deadline");
     } else {
-        plan->pass->recheck_ms = due_ms - plan->pass->now_ms;
+        plan->pass->requeue_after_ms = due_ms - plan->pass->now_ms;
     }
 }
 
@@ -319,8 +319,8 @@ static bool has_to_wait(struct job_plan *plan)
         return false;
     }
     uint64_t wait_ms = due_ms - plan->pass->now_ms;
-    if (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms) {
-        plan->pass->recheck_ms = wait_ms;
+    if (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms) {
+        plan->pass->requeue_after_ms = wait_ms;
     }
     return true;
 }
@@ -396,7 +396,7 @@ static int create_pods(struct job_plan *plan, int64_t count, struct tt_err *err)
         plan->active_count += r == TT_OK;
     }
     if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
-        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         tt_err_init(err);
         return TT_OK;
     }
@@ -437,7 +437,7 @@ static bool set_condition(struct job_plan *plan, struct tt_object *object, const
 {
     const struct tt_condition condition = {
         .type = type, .status = status, .reason = reason, .message = tt_str_c(message)};
-    return tt_pass_tell(plan->pass, &plan->job, object, &condition);
+    return tt_pass_set_condition(plan->pass, &plan->job, object, &condition);
 }
 
 static bool put_now(struct job_plan *plan, struct tt_object *object, const char *path)
@@ -537,7 +537,7 @@ static int end_of_life(struct job_plan *plan, struct tt_err *err)
     if (due_ms <= plan->pass->now_ms) {
         return tt_pass_delete(plan->pass, &plan->job, -1, err);
     }
-    plan->pass->recheck_ms = due_ms - plan->pass->now_ms;
+    plan->pass->requeue_after_ms = due_ms - plan->pass->now_ms;
     return TT_OK;
 }
 
@@ -581,8 +581,8 @@ static int run(struct job_plan *plan, struct tt_err *err)
     return plan->end != NULL || rests ? delete_pods(plan, 0, err) : scale(plan, err);
 }
 
-static int plan_job(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                    struct tt_err *err)
+static int reconcile_job(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
 {
     struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
     struct job_plan plan = {.pass = pass};
@@ -646,7 +646,7 @@ struct tt_controller *tt_job_controller_new(void)
     self->base.component = "job-controller";
     self->base.reset = reset_job;
     self->base.observe = observe_job;
-    self->base.plan = plan_job;
+    self->base.reconcile = reconcile_job;
     self->base.free = free_job;
     reset_job(&self->base);
     return &self->base;

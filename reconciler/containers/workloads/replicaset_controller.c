@@ -117,8 +117,9 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     plan->ready += tt_view_condition_true(pod, "Ready", NULL) ? 1 : 0;
     plan->available +=
         pod_is_available(pod, plan->min_ready_seconds, plan->pass->now_ms, &wait_ms) ? 1 : 0;
-    if (wait_ms > 0 && (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms)) {
-        plan->pass->recheck_ms = wait_ms;
+    if (wait_ms > 0 &&
+        (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms)) {
+        plan->pass->requeue_after_ms = wait_ms;
     }
     return remember(plan, pod, err);
 }
@@ -155,7 +156,7 @@ static int keep_refusal(struct replicaset_plan *plan, struct tt_err *err)
     const char *cause = tt_err_cause(err);
     const char *copy = tt_arena_strndup(plan->pass->arena, cause, strlen(cause));
     plan->refusal = tt_str_c(copy != NULL ? copy : "not admitted");
-    plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+    plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
     tt_err_init(err);
     return TT_OK;
 }
@@ -230,8 +231,8 @@ static int read_selector(const struct set_controller *self, struct replicaset_pl
                            : TT_FAIL(err, TT_ETOOLARGE, "no room for the selector");
 }
 
-static int plan_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                    struct tt_err *err)
+static int reconcile_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
 {
     struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
     struct replicaset_plan plan = {.pass = pass};
@@ -295,7 +296,7 @@ static struct tt_controller *set_controller_new(const struct set_kind *of, const
     self->base.component = component;
     self->base.reset = reset_set;
     self->base.observe = observe_set;
-    self->base.plan = plan_set;
+    self->base.reconcile = reconcile_set;
     self->base.free = free_set;
     reset_set(&self->base);
     return &self->base;

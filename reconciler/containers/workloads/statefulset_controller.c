@@ -93,8 +93,9 @@ static int remember(struct statefulset_plan *plan, const struct tt_view *pod, in
         .is_ready = tt_view_condition_true(pod, "Ready", NULL),
         .is_available = pod_is_available(pod, tt_view_i64(&plan->set, "spec.minReadySeconds", 0),
                                          plan->pass->now_ms, &wait_ms)};
-    if (wait_ms > 0 && (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms)) {
-        plan->pass->recheck_ms = wait_ms;
+    if (wait_ms > 0 &&
+        (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms)) {
+        plan->pass->requeue_after_ms = wait_ms;
     }
     return TT_OK;
 }
@@ -154,8 +155,8 @@ static int create_claim(const struct statefulset_plan *plan, yyjson_val *templat
     int r = ok ? tt_pass_create(plan->pass, kind, plan->set.ref.ns, doc, err)
                : TT_FAIL(err, TT_ETOOLARGE, "no room for a claim");
     if (r != TT_OK && r != TT_EBUSY) {
-        tt_pass_note(plan->pass, &plan->set, TT_NOTE_WARNING, "FailedCreate",
-                     "Error creating claim %s: %s", name, tt_err_cause(err));
+        tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
+                      "Error creating claim %s: %s", name, tt_err_cause(err));
     }
     return r;
 }
@@ -184,7 +185,7 @@ static int settle_claims(struct statefulset_plan *plan, struct tt_str pod_name, 
             r = create_claim(plan, template, name, err);
         } else if (r == TT_OK && tt_view_is_deleting(&claim)) {
             *ret_ready = false;
-            plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+            plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         }
     }
     return r;
@@ -276,15 +277,16 @@ static int create_if_free(struct statefulset_plan *plan, int64_t number, struct 
     int r = name != NULL ? tt_pass_get(plan->pass, &ref, &other, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
     if (r == TT_OK && other.item != NULL) {
-        tt_pass_note(plan->pass, &plan->set, TT_NOTE_WARNING, "FailedCreate",
-                     "create Pod %s failed: there is one of this name that is not the set's", name);
-        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+        tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
+                      "create Pod %s failed: there is one of this name that is not the set's",
+                      name);
+        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         return TT_OK;
     }
     r = r == TT_OK ? settle_claims(plan, tt_str_c(name), &has_claims, err) : r;
     r = r == TT_OK && has_claims ? create(plan, number, err) : r;
     if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
-        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         tt_err_init(err);
         return TT_OK;
     }
@@ -314,7 +316,7 @@ static int renew_claims(struct statefulset_plan *plan, const struct member *pod,
     if (yyjson_arr_size(tt_json_get(plan->set.root, "spec.volumeClaimTemplates")) == 0) {
         return TT_OK;
     }
-    plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+    plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
     int r = name != NULL ? settle_claims(plan, tt_str_c(name), &ready, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
     if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
@@ -553,8 +555,8 @@ static int run(struct set_controller *self, struct statefulset_plan *plan, struc
     return status != TT_OK ? status : r;
 }
 
-static int plan_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                    struct tt_err *err)
+static int reconcile_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
 {
     struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
     struct tt_object_ref ref = {.group = TT_STR("apps"), .resource = TT_STR("statefulsets")};
@@ -609,7 +611,7 @@ struct tt_controller *tt_statefulset_controller_new(void)
     self->base.component = "statefulset-controller";
     self->base.reset = reset_set;
     self->base.observe = observe_set;
-    self->base.plan = plan_set;
+    self->base.reconcile = reconcile_set;
     self->base.free = free_set;
     reset_set(&self->base);
     return &self->base;

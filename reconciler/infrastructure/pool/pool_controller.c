@@ -65,9 +65,9 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
     const char *step = pool_step_names[member->is.step];
     bool is_bad = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
     if (member->is_new_step) {
-        tt_pass_note(pool->pass, &pool->view, is_bad ? TT_NOTE_WARNING : TT_NOTE_NORMAL, step,
-                     "%.*s%s%.*s", TT_STR_ARG(member->name), member->message.len > 0 ? ": " : "",
-                     TT_STR_ARG(member->message));
+        tt_pass_event(pool->pass, &pool->view, is_bad ? TT_EVENT_WARNING : TT_EVENT_NORMAL, step,
+                      "%.*s%s%.*s", TT_STR_ARG(member->name), member->message.len > 0 ? ": " : "",
+                      TT_STR_ARG(member->message));
     }
     return yyjson_mut_arr_append(
         list,
@@ -129,7 +129,7 @@ static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
     } else if (pool_wants_records(pool)) {
         heed_records(pool, &ready);
     }
-    return tt_pass_tell(pool->pass, &pool->view, &pool->object, &ready);
+    return tt_pass_set_condition(pool->pass, &pool->view, &pool->object, &ready);
 }
 
 static int tell(struct pool *pool, struct tt_err *err)
@@ -204,7 +204,8 @@ static int see_refusal(struct pool *pool, int r, struct tt_err *err)
     }
     pool_look_again(pool, REFUSED_AGAIN_MS);
     if (err != NULL) {
-        tt_pass_note(pool->pass, &pool->view, TT_NOTE_WARNING, "Refused", "%s", tt_err_cause(err));
+        tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Refused", "%s",
+                      tt_err_cause(err));
         tt_err_init(err);
     }
     return TT_OK;
@@ -255,8 +256,8 @@ static int plan_pool(struct pool *pool, struct tt_err *err)
     return is_going && is_empty ? let_go(pool, err) : move_on(pool, err);
 }
 
-static int pool_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                     struct tt_err *err)
+static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                          struct tt_err *err)
 {
     struct pool pool = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(POOL_GROUP), .resource = TT_STR("serverpools")};
@@ -304,6 +305,6 @@ struct tt_controller *tt_pool_controller_new(void)
     controller->name = "serverpool";
     controller->component = "serverpool-controller";
     controller->observe = pool_observe;
-    controller->plan = pool_plan;
+    controller->reconcile = reconcile_pool;
     return controller;
 }

@@ -245,8 +245,8 @@ struct tt_str pool_time(const struct pool *pool, uint64_t ms)
 
 void pool_look_again(const struct pool *pool, uint64_t after_ms)
 {
-    if (pool->pass->recheck_ms == 0 || pool->pass->recheck_ms > after_ms) {
-        pool->pass->recheck_ms = after_ms;
+    if (pool->pass->requeue_after_ms == 0 || pool->pass->requeue_after_ms > after_ms) {
+        pool->pass->requeue_after_ms = after_ms;
     }
 }
 

@@ -207,7 +207,7 @@ static int go_down(struct stack_pass *plan, struct tt_err *err)
         r = r == TT_OK ? stack_forget_history(plan, err) : r;
         return r == TT_OK ? let_go(plan, err) : r;
     }
-    plan->pass->recheck_ms = AGAIN_MS;
+    plan->pass->requeue_after_ms = AGAIN_MS;
     return stack_write_status(plan, TT_STR(""), err);
 }
 
@@ -223,7 +223,7 @@ static int go_up(struct stack_pass *plan, struct tt_err *err)
     r = r == TT_OK ? stack_judge(plan, err) : r;
     bool is_done = plan->ready_count == plan->graph.part_count && left == 0 && !plan->has_moved &&
                    !plan->is_awaiting;
-    plan->pass->recheck_ms = is_done ? KEPT_AGAIN_MS : AGAIN_MS;
+    plan->pass->requeue_after_ms = is_done ? KEPT_AGAIN_MS : AGAIN_MS;
     r = r == TT_OK && is_done ? note_settled(plan, err) : r;
     return r == TT_OK ? stack_write_status(plan, TT_STR(""), err) : r;
 }
@@ -332,8 +332,8 @@ static int plan_view(struct stack_pass *plan, struct tt_err *err)
     return r != TT_OK || is_changed ? r : plan_spec(plan, err);
 }
 
-static int stack_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                      struct tt_err *err)
+static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                           struct tt_err *err)
 {
     struct stack_controller *controller = (struct stack_controller *)self;
     struct stack_pass *plan = tt_arena_alloc(pass->arena, sizeof *plan);
@@ -416,7 +416,7 @@ struct tt_controller *tt_stack_controller_new(void)
                                         .component = "stack-controller",
                                         .reset = stack_reset,
                                         .observe = stack_observe,
-                                        .plan = stack_plan,
+                                        .reconcile = reconcile_stack,
                                         .free = stack_free};
     return &self->base;
 }

@@ -69,8 +69,8 @@ static int release(struct stack_pass *plan, const struct tt_holding *holding,
     }
     (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
                          TT_STR(TT_STACK_MARK)); /* it is there */
-    tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Released", "%.*s %.*s stays",
-                 TT_STR_ARG(holding->kind), TT_STR_ARG(holding->ref.name));
+    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Released", "%.*s %.*s stays",
+                  TT_STR_ARG(holding->kind), TT_STR_ARG(holding->ref.name));
     r = tt_pass_update(plan->pass, &view, &object, TT_PART_MAIN, err);
     return r == TT_OK ? forget(plan, holding, err) : r;
 }
@@ -249,9 +249,9 @@ static int delete (struct stack_pass *plan, struct leaving *leaving, const struc
     bool is_gone = false;
     int r = stack_delete_object(plan, item, &is_gone, &leaving->needed, err);
     if (leaving->needed.len == 0) {
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Deleting", "%.*s: %.*s %.*s",
-                     TT_STR_ARG(holding->name), TT_STR_ARG(holding->kind),
-                     TT_STR_ARG(holding->ref.name));
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Deleting", "%.*s: %.*s %.*s",
+                      TT_STR_ARG(holding->name), TT_STR_ARG(holding->kind),
+                      TT_STR_ARG(holding->ref.name));
     }
     *ret_left = !is_gone;
     return r == TT_OK && is_gone ? forget(plan, holding, err) : r;

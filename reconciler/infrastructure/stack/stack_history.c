@@ -197,9 +197,10 @@ int stack_judge(struct stack_pass *plan, struct tt_err *err)
         plan->failure = stack_say(plan, "%.*s: %s%.*s", TT_STR_ARG(failed->name),
                                   failed->step == STACK_WAITING ? "still waits " : "",
                                   TT_STR_ARG(failed->message));
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_WARNING, "RollingBack",
-                     "generation %lld has failed, %lld is in force again: %.*s",
-                     (long long)plan->generation, (long long)plan->good, TT_STR_ARG(plan->failure));
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_WARNING, "RollingBack",
+                      "generation %lld has failed, %lld is in force again: %.*s",
+                      (long long)plan->generation, (long long)plan->good,
+                      TT_STR_ARG(plan->failure));
     }
     return TT_OK;
 }

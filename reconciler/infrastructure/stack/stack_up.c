@@ -240,9 +240,10 @@ static int create(struct stack_pass *plan, struct tt_step *step, struct stack_st
         tt_pass_create(plan->pass, step->part->kind, step->part->ref.ns, step->wanted.doc, &cause);
     if (r == TT_OK) {
         say(state, STACK_CREATING, TT_STR(""));
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL,
-                     step->is_drift ? "Repaired" : "Created", "%.*s: %.*s %.*s",
-                     TT_STR_ARG(state->name), TT_STR_ARG(state->kind), TT_STR_ARG(state->ref.name));
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL,
+                      step->is_drift ? "Repaired" : "Created", "%.*s: %.*s %.*s",
+                      TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
+                      TT_STR_ARG(state->ref.name));
         r = see_written(plan, step->part, state, err);
         return r == TT_OK ? remember(plan, step->part, TT_HOLDING_MADE, err) : r;
     }
@@ -267,12 +268,12 @@ static int update(struct stack_pass *plan, struct tt_step *step, struct stack_st
     if (plan->pass->write_count > writes) {
         r = see_written(plan, step->part, state, err);
     }
-    tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL,
-                 step->is_adoption ? "Adopted"
-                 : step->is_drift  ? "Repaired"
-                                   : "Updated",
-                 "%.*s: %.*s %.*s", TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
-                 TT_STR_ARG(state->ref.name));
+    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL,
+                  step->is_adoption ? "Adopted"
+                  : step->is_drift  ? "Repaired"
+                                    : "Updated",
+                  "%.*s: %.*s %.*s", TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
+                  TT_STR_ARG(state->ref.name));
     return r == TT_OK ? remember(plan, step->part, step->is_adoption ? TT_HOLDING_ADOPTED : 0, err)
                       : r;
 }
@@ -297,8 +298,8 @@ static int replace(struct stack_pass *plan, const struct tt_step *step, struct s
     say(state, STACK_REPLACING,
         needed.len > 0 ? needed : stack_say(plan, "%s cannot be changed", step->why));
     if (needed.len == 0) {
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Replacing",
-                     "%.*s: %s cannot be changed", TT_STR_ARG(state->name), step->why);
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Replacing",
+                      "%.*s: %s cannot be changed", TT_STR_ARG(state->name), step->why);
     }
     return r;
 }
@@ -354,8 +355,8 @@ static int move_on(struct stack_pass *plan, const struct tt_step *step, bool *re
     say(state, STACK_REPLACING,
         stack_say(plan, "%s%s%.*s takes its place", step->why != NULL ? step->why : "",
                   step->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
-    tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Replacing", "%.*s: %.*s",
-                 TT_STR_ARG(state->name), TT_STR_ARG(state->message));
+    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Replacing", "%.*s: %.*s",
+                  TT_STR_ARG(state->name), TT_STR_ARG(state->message));
     return remember(plan, &next, TT_HOLDING_REPLACED, err);
 }
 

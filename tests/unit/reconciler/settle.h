@@ -78,7 +78,7 @@ static inline bool world_step(struct world *world, size_t i)
         return false;
     }
     struct tt_pass *pass = world_pass_for(world, i, key);
-    int r = world->controllers[i]->plan(world->controllers[i], pass, key, &err);
+    int r = world->controllers[i]->reconcile(world->controllers[i], pass, key, &err);
     if (r == TT_EFORBIDDEN && pass->ns_is_ending) { /* as the engine does: it goes with it */
         tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
         tt_pass_free(pass);
@@ -89,13 +89,14 @@ static inline bool world_step(struct world *world, size_t i)
                  tt_err_cause(&err));
     }
     (void)tt_map_remove(world->soon[i], key); /* it may not be there */
-    if (r == 0 && pass->recheck_ms > 0 && pass->recheck_ms <= WORLD_SOON_MS) {
+    if (r == 0 && pass->requeue_after_ms > 0 && pass->requeue_after_ms <= WORLD_SOON_MS) {
         assert_int_equal(tt_map_set(world->soon[i], key, world, NULL), 0);
     }
     if (r == TT_EBUSY) {
         assert_true(tt_key_queue_add(world->queues[i], key, world->now_ms));
-    } else if (pass->recheck_ms > 0) {
-        assert_true(tt_key_queue_add_at(world->queues[i], key, world->now_ms + pass->recheck_ms));
+    } else if (pass->requeue_after_ms > 0) {
+        assert_true(
+            tt_key_queue_add_at(world->queues[i], key, world->now_ms + pass->requeue_after_ms));
     }
     tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
     world_commit(world, pass);
@@ -120,11 +121,12 @@ static inline uint64_t world_assert_idle(struct world *world, size_t i, struct t
     struct tt_err err;
     tt_err_init(&err);
     struct tt_pass *pass = world_pass_for(world, i, key);
-    (void)world->controllers[i]->plan(world->controllers[i], pass, key, &err); /* it did before */
+    (void)world->controllers[i]->reconcile(world->controllers[i], pass, key,
+                                           &err); /* it did before */
     if (pass->write_count > 0) {
         fail_msg("a change did not wake %s for %.*s", world->controllers[i]->name, TT_STR_ARG(key));
     }
-    uint64_t again_ms = pass->recheck_ms;
+    uint64_t again_ms = pass->requeue_after_ms;
     tt_pass_free(pass);
     return again_ms;
 }

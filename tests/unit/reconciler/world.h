@@ -121,8 +121,8 @@ static inline void world_apply(struct world *world, const struct tt_pass *pass)
 /* Applies what a pass planned; frees the pass. */
 static inline void world_commit(struct world *world, struct tt_pass *pass)
 {
-    for (size_t i = 0; i < pass->note_count; i++) {
-        const struct tt_event_note *note = &pass->notes[i];
+    for (size_t i = 0; i < pass->event_count; i++) {
+        const struct tt_event_note *note = &pass->events[i];
         tt_buf_printf(&world->notes, "%.*s/%.*s %s %s %.*s\n", TT_STR_ARG(note->kind),
                       TT_STR_ARG(note->name), note->warning ? "Warning" : "Normal", note->reason,
                       TT_STR_ARG(note->message));

@@ -64,7 +64,7 @@ static void a_deleted_namespace_goes_when_it_is_empty(void **state)
     assert_true(exists(world, world_ref("", "namespaces", "", "shop")));
     world_settle(world);
     assert_false(exists(world, config_map("a")));
-    world->now_ms += 2000; /* the recheck */
+    world->now_ms += 2000; /* the requeue */
     world_settle(world);
     assert_false(exists(world, world_ref("", "namespaces", "", "shop")));
 }

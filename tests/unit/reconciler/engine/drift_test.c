@@ -63,7 +63,7 @@ static bool takes_turn(struct world *world, int number, uint64_t *ret_wait_ms)
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     assert_int_equal(tt_drift_take_turn(pass, &view, &object, TT_STR("it"), &may, NULL), 0);
     assert_int_equal(tt_pass_update_status(pass, &view, &object, NULL), 0);
-    *ret_wait_ms = pass->recheck_ms;
+    *ret_wait_ms = pass->requeue_after_ms;
     world_commit(world, pass);
     return may;
 }

@@ -28,8 +28,8 @@ static void observe(struct tt_controller *self, const struct tt_change *change,
     }
 }
 
-static int plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                struct tt_err *err)
+static int reconcile(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err)
 {
     (void)self;
     struct tt_object_ref ref = {.resource = TT_STR("configmaps")};
@@ -49,7 +49,8 @@ static int plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str 
         return r;
     }
     assert_true(tt_json_set_str(object.doc, object.root, "data.have", want));
-    tt_pass_note(pass, &view, TT_NOTE_NORMAL, "Copied", "Copied the value %.*s", TT_STR_ARG(want));
+    tt_pass_event(pass, &view, TT_EVENT_NORMAL, "Copied", "Copied the value %.*s",
+                  TT_STR_ARG(want));
     return tt_pass_update(pass, &view, &object, TT_PART_MAIN, err);
 }
 
@@ -66,13 +67,13 @@ static void observe_much(struct tt_controller *self, const struct tt_change *cha
     }
 }
 
-static int plan_again(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                      struct tt_err *err)
+static int reconcile_again(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                           struct tt_err *err)
 {
     (void)self;
     (void)key;
     (void)err;
-    pass->recheck_ms = 1;
+    pass->requeue_after_ms = 1;
     return 0;
 }
 
@@ -107,8 +108,10 @@ static int setup(void **state)
     f->store = tt_store_new();
     f->direct = tt_direct_new(f->store, tt_clock_real());
     assert_int_equal(tt_registry_new(&f->registry, NULL), 0);
-    f->controller = (struct tt_controller){.name = "copy", .observe = observe, .plan = plan};
-    f->busy = (struct tt_controller){.name = "busy", .observe = observe_much, .plan = plan_again};
+    f->controller =
+        (struct tt_controller){.name = "copy", .observe = observe, .reconcile = reconcile};
+    f->busy = (struct tt_controller){
+        .name = "busy", .observe = observe_much, .reconcile = reconcile_again};
     for (size_t i = 0; i < OTHERS; i++) {
         f->controllers[i] = &f->busy;
     }
@@ -345,8 +348,8 @@ static void keeper_observe(struct tt_controller *base, const struct tt_change *c
     tt_observe_add(observer, TT_STR("all"), 0);
 }
 
-static int keeper_plan(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                       struct tt_err *err)
+static int reconcile_keeper(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
 {
     struct keeper *keeper = TT_CONTAINER_OF(base, struct keeper, base);
     (void)pass;
@@ -362,12 +365,12 @@ struct early_copy {
     struct keeper *keeper;
 };
 
-static int early_plan(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                      struct tt_err *err)
+static int reconcile_early(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                           struct tt_err *err)
 {
     struct keeper *keeper = TT_CONTAINER_OF(base, struct early_copy, base)->keeper;
     keeper->early = keeper->early > 0 ? keeper->early : tt_map_count(keeper->keys);
-    return plan(base, pass, key, err);
+    return reconcile(base, pass, key, err);
 }
 
 /* "m0000", "m0001", … with the wish "x". */
@@ -396,9 +399,10 @@ static void listing_goes_in_steps_between_which_others_work(void **state)
     struct keeper keeper = {.base = {.name = "keeper",
                                      .reset = keeper_reset,
                                      .observe = keeper_observe,
-                                     .plan = keeper_plan}};
-    struct early_copy copy = {.base = {.name = "copy", .observe = observe, .plan = early_plan},
-                              .keeper = &keeper};
+                                     .reconcile = reconcile_keeper}};
+    struct early_copy copy = {
+        .base = {.name = "copy", .observe = observe, .reconcile = reconcile_early},
+        .keeper = &keeper};
     char name[16];
     put_many(f, THERE);
     f->controllers[0] = &keeper.base;

@@ -26,7 +26,7 @@ static struct tt_object_ref www(void)
 static int setup(void **state)
 {
     struct world *world = world_new();
-    world_add(world, tt_record_set_controller_new());
+    world_add(world, tt_record_controller_new());
     world_create(world, GROUP "/v1", "DNSRecordSet", "default",
                  "{\"metadata\":{\"name\":\"www\"},\"spec\":{\"zone\":\"example.test\",\"name\":"
                  "\"www\",\"type\":\"A\",\"values\":[\"10.0.0.1\"],\"server\":\"ns\"}}");

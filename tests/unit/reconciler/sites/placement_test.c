@@ -443,7 +443,7 @@ static void a_stack_that_does_not_open_stops_the_plan(void **state)
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), take_stacks);
     struct tt_pass *pass = world_pass_for(world, 1, TT_STR("shop"));
     struct tt_controller *placement = world->controllers[1];
-    assert_int_equal(placement->plan(placement, pass, pass->key, &err), TT_EUNAVAILABLE);
+    assert_int_equal(placement->reconcile(placement, pass, pass->key, &err), TT_EUNAVAILABLE);
     assert_int_equal(pass->write_count, 0);
     tt_pass_free(pass);
 }

@@ -11,7 +11,7 @@
 static int setup(void **state)
 {
     struct world *world = world_new();
-    world_add(world, tt_http_task_controller_new());
+    world_add(world, tt_http_controller_new());
     *state = world;
     return 0;
 }

@@ -30,7 +30,7 @@ static struct world *world_with(const char *all)
     struct world *world = world_new();
     struct tt_cidr range;
     assert_true(tt_cidr_parse(tt_str_c(all), &range));
-    world_add(world, tt_range_controller_new(range));
+    world_add(world, tt_pod_cidr_controller_new(range));
     return world;
 }
 

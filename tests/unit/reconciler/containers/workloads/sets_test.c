@@ -20,7 +20,7 @@ static int setup(void **state)
     world_add(world, tt_daemonset_controller_new());
     world_add(world, tt_statefulset_controller_new());
     world_add(world, tt_replicaset_controller_new());
-    world_add(world, tt_budget_controller_new());
+    world_add(world, tt_disruption_controller_new());
     *state = world;
     return 0;
 }

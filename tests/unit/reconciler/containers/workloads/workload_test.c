@@ -687,10 +687,10 @@ static void a_pod_that_cannot_be_made_is_told(void **state)
     struct tt_err err;
     tt_err_init(&err);
     struct tt_controller *sets = world->controllers[1];
-    assert_int_equal(sets->plan(sets, pass, TT_STR("default/bad"), &err), TT_EINVALID);
-    assert_int_equal(pass->note_count, 1);
-    assert_string_equal(pass->notes[0].reason, "FailedCreate");
-    assert_true(pass->notes[0].warning);
+    assert_int_equal(sets->reconcile(sets, pass, TT_STR("default/bad"), &err), TT_EINVALID);
+    assert_int_equal(pass->event_count, 1);
+    assert_string_equal(pass->events[0].reason, "FailedCreate");
+    assert_true(pass->events[0].warning);
     tt_pass_free(pass);
 }
 

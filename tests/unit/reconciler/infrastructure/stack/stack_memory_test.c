@@ -144,8 +144,8 @@ static bool is_same_text(struct tt_str a, struct tt_str b)
 static void assert_same(const struct tt_pass *a, const struct tt_pass *b)
 {
     assert_int_equal(a->write_count, b->write_count);
-    assert_int_equal(a->note_count, b->note_count);
-    assert_int_equal(a->recheck_ms, b->recheck_ms);
+    assert_int_equal(a->event_count, b->event_count);
+    assert_int_equal(a->requeue_after_ms, b->requeue_after_ms);
     for (size_t i = 0; i < a->write_count; i++) {
         assert_int_equal(a->writes[i].kind, b->writes[i].kind);
         assert_true(tt_str_eq(a->writes[i].key, b->writes[i].key));
@@ -165,8 +165,8 @@ static bool plan_twice(bool is_lost)
     struct tt_pass *pass = world_pass_for(world, 0, TT_STR(KEY));
     world->seed--;
     struct tt_pass *other = world_pass_for(world, 0, TT_STR(KEY));
-    int r = world->controllers[0]->plan(world->controllers[0], pass, TT_STR(KEY), NULL);
-    assert_int_equal(anew->plan(anew, other, TT_STR(KEY), NULL), r);
+    int r = world->controllers[0]->reconcile(world->controllers[0], pass, TT_STR(KEY), NULL);
+    assert_int_equal(anew->reconcile(anew, other, TT_STR(KEY), NULL), r);
     assert_same(pass, other);
     bool is_busy = pass->write_count > 0;
     tt_pass_free(other);

@@ -2,20 +2,20 @@
  * are told once it is committed. */
 #include "reconciler/engine/pass.h"
 
-enum { TOLD_CHUNK = 4 << 10, TOLD_MAX = 1 << 20 /* notes beyond it are not told */ };
+enum { EVENT_ARENA_CHUNK = 4 << 10, EVENT_ARENA_MAX = 1 << 20 /* further events are dropped */ };
 
 /* The text will be there when the rest of the pass is not. */
 static bool keep_text(struct tt_pass *pass, struct tt_str *text)
 {
-    text->ptr = tt_arena_strndup(pass->told, text->len > 0 ? text->ptr : "", text->len);
+    text->ptr = tt_arena_strndup(pass->event_arena, text->len > 0 ? text->ptr : "", text->len);
     return text->ptr != NULL;
 }
 
-void tt_pass_note(struct tt_pass *pass, const struct tt_view *about, enum tt_note_type type,
-                  const char *reason, const char *fmt, ...)
+void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
+                   const char *reason, const char *fmt, ...)
 {
     const struct tt_kind *kind = tt_pass_kind(pass, &about->ref);
-    if (kind == NULL || pass->note_count == TT_PASS_NOTES_MAX) {
+    if (kind == NULL || pass->event_count == TT_PASS_EVENTS_MAX) {
         return; /* nobody depends on it */
     }
     TT_AUTO_BUF struct tt_buf text;
@@ -31,14 +31,14 @@ void tt_pass_note(struct tt_pass *pass, const struct tt_view *about, enum tt_not
                                  .uid = tt_view_uid(about),
                                  .component =
                                      pass->component != NULL ? pass->component : "tutti-server",
-                                 .warning = type == TT_NOTE_WARNING,
+                                 .warning = type == TT_EVENT_WARNING,
                                  .reason = reason,
                                  .message = tt_buf_view(&text)};
-    if (pass->told == NULL) {
-        pass->told = tt_arena_new(TOLD_CHUNK, TOLD_MAX);
+    if (pass->event_arena == NULL) {
+        pass->event_arena = tt_arena_new(EVENT_ARENA_CHUNK, EVENT_ARENA_MAX);
     }
     if (keep_text(pass, &note.ns) && keep_text(pass, &note.name) && keep_text(pass, &note.uid) &&
         keep_text(pass, &note.message)) {
-        pass->notes[pass->note_count++] = note;
+        pass->events[pass->event_count++] = note;
     }
 }
