@@ -148,28 +148,32 @@ static int reconcile_accounts(struct tt_controller *controller, struct tt_pass *
 static void observe_accounts(struct tt_controller *self, const struct tt_change *change,
                              const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    (void)self; /* nothing is remembered between passes */
+    (void)self, (void)change; /* the name of the object is sufficient */
     if (ref->group.len > 0) {
         return;
     }
-    if (tt_str_eq_c(ref->resource, "namespaces") && change->item != NULL) {
-        tt_observe_add(observer, ref->name, 0);
-    } else if ((tt_str_eq_c(ref->resource, "serviceaccounts") &&
-                tt_str_eq_c(ref->name, TT_ACCOUNT_DEFAULT)) ||
-               (tt_str_eq_c(ref->resource, "configmaps") &&
-                tt_str_eq_c(ref->name, TT_ROOT_CA_CONFIG))) {
+    if ((tt_str_eq_c(ref->resource, "serviceaccounts") &&
+         tt_str_eq_c(ref->name, TT_ACCOUNT_DEFAULT)) ||
+        (tt_str_eq_c(ref->resource, "configmaps") && tt_str_eq_c(ref->name, TT_ROOT_CA_CONFIG))) {
         tt_observe_add(observer, ref->ns, 0);
     }
 }
 
+static const struct tt_controller declaration = {
+    .name = "account",
+    .resource = {.plural = "namespaces",
+                 .is_cluster_scoped = true,
+                 .predicate = tt_predicate_exists},
+    .always_key = MARKER,
+    .observe = observe_accounts,
+    .reconcile = reconcile_accounts,
+    .skips_webhooks = true,
+};
+
 struct tt_controller *tt_account_controller_new(struct tt_cell *authority)
 {
     struct accounts *self = TT_NEW(struct accounts);
-    self->base.name = "account";
-    self->base.always_key = MARKER;
-    self->base.observe = observe_accounts;
-    self->base.reconcile = reconcile_accounts;
-    self->base.skips_webhooks = true;
+    tt_controller_init(&self->base, &declaration);
     self->authority = authority;
     return &self->base;
 }

@@ -34,19 +34,20 @@ static int plan_deletion(struct definition_plan *plan, struct tt_err *err)
                                           .resource =
                                               tt_view_str(&plan->definition, "spec.names.plural")};
     struct tt_object object;
-    bool was_there;
     int r = tt_pass_each(plan->pass, &objects, delete_one, plan, err);
     if (r != TT_OK || plan->left > 0) {
         plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* finalizers end */
         return r;
     }
+    if (!tt_view_has_finalizer(&plan->definition, TT_DEFINITION_FINALIZER)) {
+        return TT_OK; /* only other finalizers remain */
+    }
     r = tt_pass_edit(plan->pass, &plan->definition, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    tt_object_remove_finalizer(&object, TT_STR(TT_DEFINITION_FINALIZER), &was_there);
-    return was_there ? tt_pass_update(plan->pass, &plan->definition, &object, TT_PART_MAIN, err)
-                     : TT_OK; /* others hold it */
+    return tt_pass_remove_finalizer(plan->pass, &plan->definition, &object, TT_DEFINITION_FINALIZER,
+                                    err);
 }
 
 static bool put_conditions(struct definition_plan *plan, struct tt_object *object,
@@ -115,39 +116,26 @@ static int plan_status(struct definition_plan *plan, struct tt_err *err)
               : TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
 }
 
-static int reconcile_definition(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                                struct tt_err *err)
+static int reconcile_definition(struct tt_controller *self, struct tt_pass *pass,
+                                const struct tt_view *view, struct tt_err *err)
 {
-    (void)self; /* nothing is remembered between passes */
-    struct definition_plan plan = {.pass = pass};
-    const struct tt_object_ref ref = {.group = TT_STR(TT_DEFINITION_GROUP),
-                                      .resource = TT_STR(TT_DEFINITION_RESOURCE),
-                                      .name = key};
-    int r = tt_pass_get(pass, &ref, &plan.definition, err);
-    if (r != TT_OK || plan.definition.item == NULL) {
-        return r;
-    }
+    struct definition_plan plan = {.pass = pass, .definition = *view};
+    (void)self; /* the controller has no state */
     return tt_view_is_deleting(&plan.definition) ? plan_deletion(&plan, err)
                                                  : plan_status(&plan, err);
 }
 
-static void observe_definition(struct tt_controller *self, const struct tt_change *change,
-                               const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;   /* nothing is remembered between passes */
-    (void)change; /* one that is gone may have held a name that another wants */
-    if (tt_str_eq_c(ref->resource, TT_DEFINITION_RESOURCE) &&
-        tt_str_eq_c(ref->group, TT_DEFINITION_GROUP)) {
-        tt_observe_add(observer, ref->name, 0);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "definition",
+    .resource = {.group = TT_DEFINITION_GROUP,
+                 .plural = TT_DEFINITION_RESOURCE,
+                 .is_cluster_scoped = true},
+    .reconcile_object = reconcile_definition,
+    .reconciles_deleting = true, /* admission adds the finalizer */
+    .needs_all_kinds = true,
+};
 
 struct tt_controller *tt_definition_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "definition";
-    controller->needs_all_kinds = true;
-    controller->observe = observe_definition;
-    controller->reconcile = reconcile_definition;
-    return controller;
+    return tt_controller_new(&declaration);
 }

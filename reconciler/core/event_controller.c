@@ -35,38 +35,23 @@ static uint64_t left_ms(const struct tt_view *event, uint64_t now_ms)
     return age_ms < TT_EVENT_TTL_MS ? TT_EVENT_TTL_MS - age_ms : 0;
 }
 
-static int reconcile_event(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                           struct tt_err *err)
+static int reconcile_event(struct tt_controller *self, struct tt_pass *pass,
+                           const struct tt_view *view, struct tt_err *err)
 {
-    (void)self; /* nothing is remembered between passes */
-    struct tt_object_ref ref = {.resource = TT_STR("events")};
-    struct tt_view event;
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &event, err);
-    if (r != TT_OK || event.item == NULL) {
-        return r;
-    }
-    pass->requeue_after_ms = left_ms(&event, pass->now_ms);
-    return pass->requeue_after_ms > 0 ? TT_OK : tt_pass_delete(pass, &event, -1, err);
+    (void)self; /* the controller has no state */
+    pass->requeue_after_ms = left_ms(view, pass->now_ms);
+    return pass->requeue_after_ms > 0 ? TT_OK : tt_pass_delete(pass, view, -1, err);
 }
 
-/* Every Event that is not yet known is looked at once: planning finds out when it is due. */
-static void observe_event(struct tt_controller *self, const struct tt_change *change,
-                          const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self; /* nothing is remembered between passes */
-    if (ref->group.len == 0 && tt_str_eq(ref->resource, TT_STR("events")) && change->item != NULL &&
-        change->prev == NULL) {
-        tt_observe_object(observer, ref->ns, ref->name);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "event",
+    /* The first pass requeues an Event for the time when it expires. */
+    .resource = {.plural = "events", .predicate = tt_predicate_created},
+    .reconcile_object = reconcile_event,
+    .reconciles_deleting = true,
+};
 
 struct tt_controller *tt_event_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "event";
-    controller->observe = observe_event;
-    controller->reconcile = reconcile_event;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -389,16 +389,20 @@ static void free_gc(struct tt_controller *base)
     tt_free(self);
 }
 
+static const struct tt_controller declaration = {
+    .name = "gc",
+    .observe = observe_gc,
+    .observe_effect = observe_effect,
+    .reconcile = reconcile_gc,
+    .needs_all_kinds = true,
+    .reset = reset_gc,
+    .free = free_gc,
+};
+
 struct tt_controller *tt_gc_controller_new(size_t owners_max)
 {
     struct gc_controller *self = TT_NEW(struct gc_controller);
-    self->base.name = "gc";
-    self->base.needs_all_kinds = true;
-    self->base.reset = reset_gc;
-    self->base.observe = observe_gc;
-    self->base.observe_effect = observe_effect;
-    self->base.reconcile = reconcile_gc;
-    self->base.free = free_gc;
+    tt_controller_init(&self->base, &declaration);
     self->owners_max = owners_max;
     reset_gc(&self->base);
     return &self->base;

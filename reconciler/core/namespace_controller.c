@@ -185,39 +185,31 @@ static int plan_deletion(struct namespace_plan *plan, const struct tt_view *ns, 
     return finish(plan, ns, err);
 }
 
-static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                               struct tt_err *err)
+static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass,
+                               const struct tt_view *view, struct tt_err *err)
 {
-    (void)self; /* nothing is remembered between passes */
-    struct namespace_plan plan = {.pass = pass, .name = key};
-    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = key};
-    struct tt_view ns;
-    int r = tt_pass_get(pass, &ref, &ns, err);
-    if (r != TT_OK || ns.item == NULL || !tt_view_is_deleting(&ns)) {
-        return r;
+    struct namespace_plan plan = {.pass = pass, .name = view->ref.name};
+    (void)self; /* the controller has no state */
+    if (!tt_view_is_deleting(view)) {
+        return TT_OK;
     }
     tt_buf_init(&plan.kinds, TEXT_SIZE_MAX);
-    r = plan_deletion(&plan, &ns, err);
+    int r = plan_deletion(&plan, view, err);
     tt_buf_fini(&plan.kinds);
     return r;
 }
 
-static void observe_namespace(struct tt_controller *self, const struct tt_change *change,
-                              const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self; /* nothing is remembered between passes */
-    if (ref->group.len == 0 && tt_str_eq(ref->resource, TT_STR("namespaces")) &&
-        change->item != NULL) {
-        tt_observe_add(observer, ref->name, 0);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "namespace",
+    .resource = {.plural = "namespaces",
+                 .is_cluster_scoped = true,
+                 .predicate = tt_predicate_exists},
+    .reconcile_object = reconcile_namespace,
+    .reconciles_deleting = true,
+    .needs_all_kinds = true,
+};
 
 struct tt_controller *tt_namespace_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "namespace";
-    controller->needs_all_kinds = true;
-    controller->observe = observe_namespace;
-    controller->reconcile = reconcile_namespace;
-    return controller;
+    return tt_controller_new(&declaration);
 }

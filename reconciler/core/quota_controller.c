@@ -6,14 +6,8 @@
  * Both write the quota's row with a compare: neither overlooks the other. */
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
-#include "reconciler/engine/index.h"
 
-enum { QUOTAS_MAX = 1 << 20, GATHER_MS = 100, SOON_MS = 10000, NOW_AND_THEN_MS = 300000 };
-
-struct quotas {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct tt_index *by_ns;    /* owned: from a namespace to the keys of its quotas */
-};
+enum { GATHER_MS = 100, SOON_MS = 10000, NOW_AND_THEN_MS = 300000 };
 
 /* One name of spec.hard. */
 struct sum {
@@ -120,52 +114,17 @@ static int write_sums(struct quota_plan *plan, struct tt_err *err)
     return tt_pass_update_status(plan->pass, &plan->quota, &object, err);
 }
 
-static int reconcile_quota(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                           struct tt_err *err)
+static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
+                           const struct tt_view *view, struct tt_err *err)
 {
-    struct quota_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.resource = TT_STR("resourcequotas")};
-    (void)base; /* the sums are read from the version */
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan.quota, err);
-    if (r != TT_OK || plan.quota.item == NULL || tt_view_is_deleting(&plan.quota)) {
-        return r;
-    }
-    r = sum_up(&plan, err);
+    struct quota_plan plan = {.pass = pass, .quota = *view};
+    (void)self; /* the controller has no state */
+    int r = sum_up(&plan, err);
     if (r == TT_OK) {
         r = write_sums(&plan, err);
     }
     pass->requeue_after_ms = pass->write_count > 0 ? SOON_MS : NOW_AND_THEN_MS;
     return r;
-}
-
-/* Changes of the status alone are admission's, or ours. */
-static bool is_other_quota(const struct tt_change *change, struct tt_observer *observer)
-{
-    struct tt_view view;
-    if (change->prev == NULL || !tt_observe_view(observer, change->prev, &view)) {
-        return true;
-    }
-    int64_t before = tt_view_i64(&view, "metadata.generation", 0);
-    return !tt_observe_view(observer, change->item, &view) ||
-           tt_view_i64(&view, "metadata.generation", 0) != before;
-}
-
-static void observe_own(struct quotas *self, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
-    if (change->item == NULL) {
-        tt_index_remove(self->by_ns, ref->ns, tt_buf_view(&key));
-        return;
-    }
-    tt_index_add(self->by_ns, ref->ns, tt_buf_view(&key));
-    if (is_other_quota(change, observer)) {
-        tt_observe_add(observer, tt_buf_view(&key), 0);
-    }
 }
 
 /* Did it give something back? A pod does when it has ended, a Service when it changes. */
@@ -186,45 +145,18 @@ static bool gives_back(const struct tt_change *change, const struct tt_object_re
     return tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
 }
 
-static void wake(void *ctx, struct tt_str key)
-{
-    tt_observe_add(ctx, key, GATHER_MS);
-}
-
-static void observe_quota(struct tt_controller *base, const struct tt_change *change,
-                          const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct quotas *self = TT_CONTAINER_OF(base, struct quotas, base);
-    if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "resourcequotas")) {
-        observe_own(self, change, ref, observer);
-    }
-    if (!tt_index_empty(self->by_ns) && ref->ns.len > 0 && gives_back(change, ref, observer)) {
-        tt_index_each(self->by_ns, ref->ns, wake, observer);
-    }
-}
-
-static void reset_quota(struct tt_controller *base)
-{
-    struct quotas *self = TT_CONTAINER_OF(base, struct quotas, base);
-    tt_index_free(self->by_ns);
-    self->by_ns = tt_index_new("quotas", QUOTAS_MAX);
-}
-
-static void free_quota(struct tt_controller *base)
-{
-    struct quotas *self = TT_CONTAINER_OF(base, struct quotas, base);
-    tt_index_free(self->by_ns);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "quota",
+    /* Only admission and this controller write the status, so such changes are ignored. */
+    .resource = {.plural = "resourcequotas", .predicate = tt_predicate_generation_changed},
+    .watches = {{.plural = TT_ANY_RESOURCE,
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = GATHER_MS,
+                 .predicate = gives_back}},
+    .reconcile_object = reconcile_quota,
+};
 
 struct tt_controller *tt_quota_controller_new(void)
 {
-    struct quotas *self = TT_NEW(struct quotas);
-    self->base.name = "quota";
-    self->base.reset = reset_quota;
-    self->base.observe = observe_quota;
-    self->base.reconcile = reconcile_quota;
-    self->base.free = free_quota;
-    reset_quota(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

@@ -169,8 +169,7 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
                                        .version = engine->seen,
                                        .now_ms = now,
                                        .wall_ms = wall_ms};
-        struct tt_controller *controller = engine->lanes[i].controller;
-        controller->observe(controller, change, &ref, &observer);
+        tt_controller_observe(engine->lanes[i].controller, change, &ref, &observer);
         if (observer.overflow) {
             engine->resync_due = true;
         }
@@ -182,9 +181,7 @@ static void restart_controllers(struct tt_engine *engine, uint64_t now)
 {
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct lane *lane = &engine->lanes[i];
-        if (lane->controller->reset != NULL) {
-            lane->controller->reset(lane->controller);
-        }
+        tt_controller_reset(lane->controller);
         if (lane->controller->always_key != NULL &&
             !tt_key_queue_add(lane->queue, tt_str_c(lane->controller->always_key), now)) {
             engine->resync_due = true;
@@ -484,7 +481,9 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     }
     int r = waiting_get(engine, lane, key, &waiting, &err);
     TT_AUTO(tt_pass) pass = new_pass(engine, lane, key, waiting);
-    r = r ? r : lane->controller->reconcile(lane->controller, pass, key, &err);
+    if (r == TT_OK) {
+        r = tt_controller_reconcile(lane->controller, pass, key, &err);
+    }
     if (pass->is_pending && (r == TT_OK || r == TT_EBUSY)) {
         r = ask_webhooks(lane, waiting, pass, &err);
         if (r == TT_OK) {
@@ -510,7 +509,7 @@ static bool may_plan(const struct tt_engine *engine, const struct lane *lane)
     uint32_t runs_max = lane->controller->runs_max;
     size_t runs = tt_key_queue_active_count(lane->queue) - lane->asking_count;
     return runs < (runs_max > 0 ? runs_max : RUNS_MAX) &&
-           (!engine->is_listing || lane->controller->reset == NULL);
+           (!engine->is_listing || !tt_controller_has_cache(lane->controller));
 }
 
 static void arm_timer(struct tt_engine *engine)

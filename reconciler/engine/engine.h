@@ -1,7 +1,7 @@
 /* The engine of all reconcilers: follows the store on the leader, feeds key queues, runs passes.
  *
- *   store version published → changes since the last one → each controller's observe → key queues →
- *   plan (pure) on the version observed last → one transaction → done, retry with back-off, requeue
+ *   store version published → changes since the last one → dispatch (controller.h) → key queues →
+ *   reconcile on the last observed version → one transaction → done, retry with backoff, or requeue
  * Controllers take turns, a pass each: however much one has to do, the others go on.
  *
  * Only the leader reconciles: gaining leadership lists everything (the truth is level-triggered),
@@ -14,6 +14,7 @@
 #define RECONCILER_ENGINE_ENGINE_H
 
 #include "base/clock.h"
+#include "reconciler/engine/controller.h"
 #include "reconciler/engine/key_queue.h"
 #include "reconciler/engine/pass.h"
 #include "store/store.h"
@@ -21,37 +22,7 @@
 struct tt_effects;
 struct tt_webhook_caller;
 struct tt_engine;
-struct tt_observer;
 
-/* One kind of reconciling. A controller may embed this struct in its own with what it has observed
- * (never what it decided: decisions are read back from the store). */
-struct tt_controller {
-    const char *name;       /* static, for logs and metrics */
-    const char *component;  /* static, how its Events name it; NULL: it has none */
-    const char *always_key; /* added whenever everything is listed; NULL = none */
-    /* Plans about objects of any kind: only while the registry has all kinds that its version
-     * defines, or it would overlook some. */
-    bool needs_all_kinds;
-    /* Forgets all observations: everything will be observed anew. NULL when there are none. */
-    void (*reset)(struct tt_controller *self);
-    /* Which keys of this controller does a change concern? Calls tt_observe_add for each. `ref`
-     * are the parts of the changed key; change->item or change->prev may be NULL. */
-    void (*observe)(struct tt_controller *self, const struct tt_change *change,
-                    const struct tt_object_ref *ref, struct tt_observer *observer);
-    /* An object has effects (effect.h): this is its uid. NULL: they are no matter of its own. */
-    void (*observe_effect)(struct tt_controller *self, struct tt_str uid,
-                           struct tt_observer *observer);
-    /* Plans what one key needs now; pure but for `self`. TT_OK with no writes: all is as it should
-     * be. */
-    int (*reconcile)(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                     struct tt_err *err);
-    void (*free)(struct tt_controller *self); /* NULL: one tt_free is enough */
-    /* What it writes is how things are, and nobody's wish: webhooks are not asked about it, or one
-     * that is down would keep its own way back shut. */
-    bool skips_webhooks;
-    uint32_t runs_max; /* its commits that may be out at a time; 0: 16 */
-};
-void tt_controller_free(struct tt_controller *controller); /* NULL is fine */
 /* Where observe puts keys; `delay_ms` > 0 plans later. */
 void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t delay_ms);
 /* The same at this Unix time, or at once when it is over. */
@@ -71,6 +42,10 @@ unsigned tt_observe_metadata(struct tt_observer *observer, const struct tt_item 
 /* Have two states of an object the same metadata? False when one is NULL or does not open. */
 bool tt_observe_same_metadata(struct tt_observer *observer, const struct tt_item *a,
                               const struct tt_item *b);
+/* Returns whether two states of an object have the same owner references, without parsing them.
+ * Returns false if either is NULL or cannot be decrypted. */
+bool tt_observe_same_owners(struct tt_observer *observer, const struct tt_item *a,
+                            const struct tt_item *b);
 /* A string of a stored object, as in "metadata", "uid", found without parsing: only for values that
  * need no escapes. Empty when there is none, or item is NULL or does not open. Valid until observe
  * returns. */
@@ -83,8 +58,6 @@ struct tt_str tt_observe_node(struct tt_observer *observer, const struct tt_item
  * does not open. `item` is one of the change at hand. The view is valid until observe returns. */
 bool tt_observe_view(struct tt_observer *observer, const struct tt_item *item,
                      struct tt_view *ret_view);
-/* Adds the value of one field of a stored object, when it has it; parses the item. */
-void tt_observe_field(struct tt_observer *observer, const struct tt_item *item, const char *dotted);
 /* Adds its owner's key, from a stored object's controller owner reference of this kind; parses the
  * item. */
 void tt_observe_owner(struct tt_observer *observer, const struct tt_item *item, const char *kind);

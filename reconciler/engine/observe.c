@@ -116,6 +116,17 @@ bool tt_observe_same_metadata(struct tt_observer *observer, const struct tt_item
     return one != NULL && other != NULL && tt_str_eq(metadata_of(one), metadata_of(other));
 }
 
+bool tt_observe_same_owners(struct tt_observer *observer, const struct tt_item *a,
+                            const struct tt_item *b)
+{
+    const struct tt_str name = TT_STR("ownerReferences");
+    struct tt_read_item *one = open_item(observer, a);
+    struct tt_read_item *other = open_item(observer, b);
+    return one != NULL && other != NULL &&
+           tt_str_eq(tt_json_find_value(metadata_of(one), name),
+                     tt_json_find_value(metadata_of(other), name));
+}
+
 struct tt_str tt_observe_text(struct tt_observer *observer, const struct tt_item *item,
                               struct tt_str part, struct tt_str name)
 {
@@ -135,17 +146,6 @@ struct tt_str tt_observe_node(struct tt_observer *observer, const struct tt_item
 {
     const struct tt_read_item *read = open_item(observer, pod);
     return read != NULL ? tt_pod_node(pod, read->text, before) : TT_STR("");
-}
-
-void tt_observe_field(struct tt_observer *observer, const struct tt_item *item, const char *dotted)
-{
-    struct tt_view view;
-    if (tt_observe_view(observer, item, &view)) {
-        struct tt_str value = tt_view_str(&view, dotted);
-        if (value.len > 0) {
-            tt_observe_add(observer, value, 0);
-        }
-    }
 }
 
 void tt_observe_owner(struct tt_observer *observer, const struct tt_item *item, const char *kind)
@@ -170,13 +170,4 @@ bool tt_object_key_split(struct tt_str key, struct tt_str *ret_ns, struct tt_str
     *ret_ns = tt_str_head(key, (size_t)slash);
     *ret_name = tt_str_skip(key, (size_t)slash + 1);
     return true;
-}
-
-void tt_controller_free(struct tt_controller *controller)
-{
-    if (controller != NULL && controller->free != NULL) {
-        controller->free(controller);
-    } else {
-        tt_free(controller);
-    }
 }

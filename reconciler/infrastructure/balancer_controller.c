@@ -349,15 +349,11 @@ static int keep_server(struct balancer_plan *plan, struct server *server, struct
     }
     server->is_attached = tt_object_has_finalizer(&object, TT_STR(FINALIZER));
     if (server->is.is_leaving && server->is_attached && is_gone) {
-        bool is_removed;
-        tt_object_remove_finalizer(&object, TT_STR(FINALIZER), &is_removed);
-        return tt_pass_update(plan->pass, server->view, &object, TT_PART_MAIN, err);
+        return tt_pass_remove_finalizer(plan->pass, server->view, &object, FINALIZER, err);
     }
     if (!server->is.is_leaving && !server->is_attached && plan->seen != NULL) {
         plan->attached++;
-        return tt_object_add_finalizer(&object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, server->view, &object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes this key */
+        return tt_pass_add_finalizer(plan->pass, server->view, &object, FINALIZER, err);
     }
     plan->attached += server->is_attached;
     r = tell_server(plan, server, &object, err);
@@ -564,9 +560,7 @@ static int tell(struct balancer_plan *plan, struct tt_err *err)
 
 static int let_go(struct balancer_plan *plan, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     if (r == TT_OK) {
         r = tt_effect_forget(plan->pass, &plan->view, WATCH, err);
     }
@@ -576,11 +570,6 @@ static int let_go(struct balancer_plan *plan, struct tt_err *err)
 static int plan_balancer(struct balancer_plan *plan, struct tt_err *err)
 {
     bool is_going = tt_view_is_deleting(&plan->view);
-    if (!is_going && !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
-        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes this key */
-    }
     read_watch(plan);
     plan->orders = yyjson_mut_arr(plan->object.doc);
     int r = see_servers(plan, err);
@@ -596,21 +585,15 @@ static int plan_balancer(struct balancer_plan *plan, struct tt_err *err)
     return r == TT_OK ? tell(plan, err) : r;
 }
 
-static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                              struct tt_err *err)
+static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
+                              const struct tt_view *view, struct tt_err *err)
 {
-    struct balancer_plan plan = {.pass = pass};
-    const struct tt_object_ref ref = {
-        .group = TT_STR(GROUP), .resource = TT_STR("loadbalancers"), .name = key};
-    (void)self;
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r == TT_OK && plan.view.item == NULL) {
-        plan.view.ref = ref;
+    struct balancer_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* the controller has no state */
+    if (view->item == NULL) {
         return see_servers(&plan, err); /* there may be some that wait for it */
     }
-    if (r == TT_OK) {
-        r = tt_pass_edit(pass, &plan.view, &plan.object, err);
-    }
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &plan.view, WATCH, &plan.watch, err);
     }
@@ -620,27 +603,20 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass, 
     return r == TT_OK ? plan_balancer(&plan, err) : r;
 }
 
-static void balancer_observe(struct tt_controller *self, const struct tt_change *change,
-                             const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    if (!tt_str_eq_c(ref->group, GROUP)) {
-        return;
-    }
-    if (tt_str_eq_c(ref->resource, "loadbalancers")) {
-        tt_observe_add(observer, ref->name, 0);
-    } else if (tt_str_eq_c(ref->resource, "loadbalancerbackends")) {
-        tt_observe_field(observer, change->item != NULL ? change->item : change->prev,
-                         "spec.loadBalancer");
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "loadbalancer",
+    .component = "loadbalancer-controller",
+    .resource = {.group = GROUP, .plural = "loadbalancers", .is_cluster_scoped = true},
+    .watches = {{.group = GROUP,
+                 .plural = "loadbalancerbackends",
+                 .enqueue = TT_ENQUEUE_FIELD,
+                 .field = "spec.loadBalancer"}},
+    .reconcile_object = reconcile_balancer,
+    .reconciles_missing = true,
+    .finalizer = FINALIZER,
+};
 
 struct tt_controller *tt_balancer_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "loadbalancer";
-    controller->component = "loadbalancer-controller";
-    controller->observe = balancer_observe;
-    controller->reconcile = reconcile_balancer;
-    return controller;
+    return tt_controller_new(&declaration);
 }

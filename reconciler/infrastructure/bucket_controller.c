@@ -199,9 +199,7 @@ static int tell(struct bucket_plan *plan, struct tt_err *err)
 
 static int let_go(struct bucket_plan *plan, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
 }
 
@@ -223,11 +221,6 @@ static int plan_bucket(struct bucket_plan *plan, struct tt_err *err)
         return TT_OK; /* its end wakes this key */
     }
     judge(plan);
-    if (!plan->is.is_going && !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
-        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes it */
-    }
     switch (bucket_decide(&plan->is)) {
     case BUCKET_CLAIM:
         plan->is.is_owned = true;
@@ -248,42 +241,28 @@ static int plan_bucket(struct bucket_plan *plan, struct tt_err *err)
     return tell(plan, err);
 }
 
-static int reconcile_bucket(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                            struct tt_err *err)
+static int reconcile_bucket(struct tt_controller *self, struct tt_pass *pass,
+                            const struct tt_view *view, struct tt_err *err)
 {
-    struct bucket_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("s3buckets")};
-    (void)self;
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r != TT_OK || plan.view.item == NULL) {
-        return r;
-    }
-    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    struct bucket_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* the controller has no state */
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &plan.view, RUN, &plan.run, err);
     }
     return r == TT_OK ? plan_bucket(&plan, err) : r;
 }
 
-static void bucket_observe(struct tt_controller *self, const struct tt_change *change,
-                           const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    (void)change;
-    if (tt_str_eq_c(ref->group, GROUP) && tt_str_eq_c(ref->resource, "s3buckets")) {
-        tt_observe_object(observer, ref->ns, ref->name);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "s3bucket",
+    .component = "s3bucket-controller",
+    .resource = {.group = GROUP, .plural = "s3buckets"},
+    .reconcile_object = reconcile_bucket,
+    .finalizer = FINALIZER,
+    .finalizer_awaits = {RUN},
+};
 
 struct tt_controller *tt_bucket_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "s3bucket";
-    controller->component = "s3bucket-controller";
-    controller->observe = bucket_observe;
-    controller->reconcile = reconcile_bucket;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -130,23 +130,15 @@ static int reconcile_firewall(struct tt_controller *self, struct tt_pass *pass, 
     return tt_pass_each(pass, &rules, see_rule, pass, err);
 }
 
-static void firewall_observe(struct tt_controller *self, const struct tt_change *change,
-                             const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    (void)change;
-    if (tt_str_eq_c(ref->group, GROUP) &&
-        (tt_str_eq_c(ref->resource, "firewallrules") || tt_str_eq_c(ref->resource, "servers"))) {
-        tt_observe_add(observer, ref->ns, 0);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "firewallrule",
+    .component = "firewallrule-controller",
+    .watches = {{.group = GROUP, .plural = "firewallrules", .enqueue = TT_ENQUEUE_NAMESPACE},
+                {.group = GROUP, .plural = "servers", .enqueue = TT_ENQUEUE_NAMESPACE}},
+    .reconcile = reconcile_firewall,
+};
 
 struct tt_controller *tt_firewall_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "firewallrule";
-    controller->component = "firewallrule-controller";
-    controller->observe = firewall_observe;
-    controller->reconcile = reconcile_firewall;
-    return controller;
+    return tt_controller_new(&declaration);
 }

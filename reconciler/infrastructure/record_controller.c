@@ -320,9 +320,7 @@ static void judge(struct record_plan *plan)
 /* Without its finalizer and its effects the object goes. */
 static int let_go(struct record_plan *plan, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     if (r == TT_OK) {
         r = tt_effect_forget(plan->pass, &plan->view, LOOK, err);
     }
@@ -475,13 +473,6 @@ static int act(struct record_plan *plan, struct tt_err *err)
 
 /* ---- the plan ---- */
 
-static int add_finalizer(struct record_plan *plan, struct tt_err *err)
-{
-    return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-               ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-               : no_room(err);
-}
-
 /* An object that goes and leaves nothing of its own on the server needs no answer of it: it must
  * not wait for a server that is gone for good. */
 static bool may_go(const struct record_plan *plan)
@@ -525,28 +516,16 @@ static int plan_record_set(struct record_plan *plan, struct tt_err *err)
     if (may_go(plan)) {
         return let_go(plan, err);
     }
-    if (!tt_view_is_deleting(&plan->view) &&
-        !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
-        return add_finalizer(plan, err); /* the change wakes it */
-    }
     return plan_by_answer(plan, err);
 }
 
-static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                                struct tt_err *err)
+static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass,
+                                const struct tt_view *view, struct tt_err *err)
 {
-    struct record_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("dnsrecordsets")};
-    (void)self;
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r != TT_OK || plan.view.item == NULL) {
-        return r;
-    }
+    struct record_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* the controller has no state */
     plan.generation = tt_view_i64(&plan.view, "metadata.generation", 0);
-    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &plan.view, LOOK, &plan.look, err);
     }
@@ -556,22 +535,16 @@ static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass
     return r == TT_OK ? plan_record_set(&plan, err) : r;
 }
 
-static void record_set_observe(struct tt_controller *self, const struct tt_change *change,
-                               const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    (void)change;
-    if (tt_str_eq_c(ref->group, GROUP) && tt_str_eq_c(ref->resource, "dnsrecordsets")) {
-        tt_observe_object(observer, ref->ns, ref->name);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "dnsrecordset",
+    .component = "dns-controller",
+    .resource = {.group = GROUP, .plural = "dnsrecordsets"},
+    .reconcile_object = reconcile_record_set,
+    .finalizer = FINALIZER,
+    .finalizer_awaits = {LOOK, WRITE},
+};
 
 struct tt_controller *tt_record_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "dnsrecordset";
-    controller->component = "dns-controller";
-    controller->observe = record_set_observe;
-    controller->reconcile = reconcile_record_set;
-    return controller;
+    return tt_controller_new(&declaration);
 }

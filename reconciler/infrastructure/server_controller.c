@@ -17,7 +17,6 @@
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
-#include "reconciler/engine/index.h"
 #include "reconciler/infrastructure/firewall.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/server_decide.h"
@@ -27,7 +26,6 @@ enum {
     RETRY_MS = 10000,
     TIMEOUT_S = 600,         /* machines take their time */
     LOOK_TIMEOUT_MS = 60000, /* a look does not: one that hangs hides what becomes of a machine */
-    SERVERS_MAX = 1 << 20,
 };
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/server"
@@ -35,10 +33,6 @@ enum {
 #define MADE      "status.made"
 #define MACHINE   "machine" /* what differs when it does not run */
 
-struct server_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct tt_index *servers;  /* owned: from a namespace to the keys of its Servers */
-};
 struct server_plan {
     struct tt_pass *pass;       /* borrowed */
     struct tt_view view;        /* the object */
@@ -342,9 +336,7 @@ static int tell(struct server_plan *plan, struct tt_err *err)
 
 static int let_go(struct server_plan *plan, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
 }
 
@@ -374,11 +366,6 @@ static int plan_server(struct server_plan *plan, struct tt_err *err)
     if (!judge(plan)) {
         return no_room(err);
     }
-    if (!plan->is.is_going && !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
-        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes it */
-    }
     switch (server_decide(&plan->is)) {
     case SERVER_APPLY:
         return run(plan, "apply", err);
@@ -396,20 +383,12 @@ static int plan_server(struct server_plan *plan, struct tt_err *err)
     return tell(plan, err);
 }
 
-static int reconcile_server(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                            struct tt_err *err)
+static int reconcile_server(struct tt_controller *self, struct tt_pass *pass,
+                            const struct tt_view *view, struct tt_err *err)
 {
-    struct server_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("servers")};
-    (void)self;
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r != TT_OK || plan.view.item == NULL) {
-        return r;
-    }
-    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    struct server_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* the controller has no state */
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &plan.view, RUN, &plan.run, err);
     }
@@ -419,57 +398,19 @@ static int reconcile_server(struct tt_controller *self, struct tt_pass *pass, st
     return r == TT_OK ? plan_server(&plan, err) : r;
 }
 
-static struct server_controller *self_of(struct tt_controller *base)
-{
-    return TT_CONTAINER_OF(base, struct server_controller, base);
-}
-
-static void wake(void *ctx, struct tt_str key)
-{
-    tt_observe_add(ctx, key, 0);
-}
-
-/* A rule may concern each server of its namespace. */
-static void server_observe(struct tt_controller *base, const struct tt_change *change,
-                           const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct tt_index *servers = self_of(base)->servers;
-    TT_AUTO_BUF struct tt_buf key = {.ptr = NULL};
-    if (!tt_str_eq_c(ref->group, GROUP)) {
-        return;
-    }
-    if (tt_str_eq_c(ref->resource, "firewallrules")) {
-        tt_index_each(servers, ref->ns, wake, observer);
-    } else if (tt_str_eq_c(ref->resource, "servers")) {
-        tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
-        tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
-        (change->item != NULL ? tt_index_add : tt_index_remove)(servers, ref->ns,
-                                                                tt_buf_view(&key));
-        tt_observe_add(observer, tt_buf_view(&key), 0);
-    }
-}
-
-static void server_reset(struct tt_controller *base)
-{
-    tt_index_free(self_of(base)->servers);
-    self_of(base)->servers = tt_index_new("servers by namespace", SERVERS_MAX);
-}
-
-static void server_free(struct tt_controller *base)
-{
-    tt_index_free(self_of(base)->servers);
-    tt_free(self_of(base));
-}
+static const struct tt_controller declaration = {
+    .name = "server",
+    .component = "server-controller",
+    .resource = {.group = GROUP, .plural = "servers"},
+    .watches = {{.group = GROUP,
+                 .plural = "firewallrules",
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE}},
+    .reconcile_object = reconcile_server,
+    .finalizer = FINALIZER,
+    .finalizer_awaits = {RUN},
+};
 
 struct tt_controller *tt_server_controller_new(void)
 {
-    struct server_controller *self = TT_NEW(struct server_controller);
-    self->servers = tt_index_new("servers by namespace", SERVERS_MAX);
-    self->base = (struct tt_controller){.name = "server",
-                                        .component = "server-controller",
-                                        .reset = server_reset,
-                                        .observe = server_observe,
-                                        .reconcile = reconcile_server,
-                                        .free = server_free};
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

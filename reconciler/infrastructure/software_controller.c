@@ -228,9 +228,8 @@ static int tell_no_server(struct software_plan *plan, struct software *software,
 
 static int let_go(struct software_plan *plan, struct software *software, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&software->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &software->view, &software->object, TT_PART_MAIN, err);
+    int r =
+        tt_pass_remove_finalizer(plan->pass, &software->view, &software->object, FINALIZER, err);
     return r == TT_OK ? tt_effect_forget(plan->pass, &software->view, RUN, err) : r;
 }
 
@@ -238,10 +237,8 @@ static int plan_software(struct software_plan *plan, struct software *software, 
 {
     judge(plan, software);
     if (!software->is.is_going && !tt_object_has_finalizer(&software->object, TT_STR(FINALIZER))) {
-        return tt_object_add_finalizer(&software->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, &software->view, &software->object, TT_PART_MAIN,
-                                    err)
-                   : no_room(err); /* the change wakes this key */
+        return tt_pass_add_finalizer(plan->pass, &software->view, &software->object, FINALIZER,
+                                     err);
     }
     switch (software_decide(&software->is)) {
     case SOFTWARE_RUN:
@@ -289,51 +286,37 @@ static int see_software(void *ctx, const struct tt_view *view, struct tt_err *er
     return r == TT_OK ? plan_software(plan, &software, err) : r;
 }
 
-static int reconcile_software(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                              struct tt_err *err)
+static int reconcile_software(struct tt_controller *self, struct tt_pass *pass,
+                              const struct tt_view *view, struct tt_err *err)
 {
-    struct software_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("servers")};
-    (void)self;
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
+    struct software_plan plan = {.pass = pass, .server = *view};
+    (void)self; /* the controller has no state */
     const struct tt_object_ref all = {
-        .group = TT_STR(GROUP), .resource = TT_STR("software"), .ns = ref.ns};
-    const char *pair = tt_arena_printf(pass->arena, "\"server\":\"%.*s\"", TT_STR_ARG(ref.name));
+        .group = TT_STR(GROUP), .resource = TT_STR("software"), .ns = view->ref.ns};
+    const char *pair =
+        tt_arena_printf(pass->arena, "\"server\":\"%.*s\"", TT_STR_ARG(view->ref.name));
     struct tt_pass_search search = {
         .prefix = &all, .needle = tt_str_c(pair), .each = see_run, .ctx = &plan};
-    int r = pair != NULL ? tt_pass_get(pass, &ref, &plan.server, err) : no_room(err);
-    plan.server.ref = ref;
-    if (r == TT_OK) {
-        r = tt_pass_search(pass, &search, err);
-    }
+    int r = pair != NULL ? tt_pass_search(pass, &search, err) : no_room(err);
     search.each = see_software;
     return r == TT_OK ? tt_pass_search(pass, &search, err) : r;
 }
 
-static void software_observe(struct tt_controller *self, const struct tt_change *change,
-                             const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    const struct tt_item *item = change->item != NULL ? change->item : change->prev;
-    struct tt_view view;
-    (void)self;
-    if (!tt_str_eq_c(ref->group, GROUP)) {
-        return;
-    }
-    if (tt_str_eq_c(ref->resource, "servers")) {
-        tt_observe_object(observer, ref->ns, ref->name);
-    } else if (tt_str_eq_c(ref->resource, "software") && tt_observe_view(observer, item, &view)) {
-        tt_observe_object(observer, ref->ns, tt_view_str(&view, "spec.server"));
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "software",
+    .component = "software-controller",
+    /* One pass handles all Software of a Server, so installations run one at a time. */
+    .resource = {.group = GROUP, .plural = "servers"},
+    .watches = {{.group = GROUP,
+                 .plural = "software",
+                 .enqueue = TT_ENQUEUE_FIELD,
+                 .field = "spec.server"}},
+    .reconcile_object = reconcile_software,
+    .reconciles_missing = true,
+    .reconciles_deleting = true,
+};
 
 struct tt_controller *tt_software_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "software";
-    controller->component = "software-controller";
-    controller->observe = software_observe;
-    controller->reconcile = reconcile_software;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -172,15 +172,19 @@ static void placement_free(struct tt_controller *base)
     tt_free(self);
 }
 
+static const struct tt_controller declaration = {
+    .name = "placement",
+    .component = "placement-controller",
+    .observe = placement_observe,
+    .reconcile = reconcile_namespace,
+    .reset = placement_reset,
+    .free = placement_free,
+};
+
 struct tt_controller *tt_placement_controller_new(void)
 {
     struct placement_controller *self = TT_NEW(struct placement_controller);
-    self->base.name = "placement";
-    self->base.component = "placement-controller";
-    self->base.reset = placement_reset;
-    self->base.observe = placement_observe;
-    self->base.reconcile = reconcile_namespace;
-    self->base.free = placement_free;
+    tt_controller_init(&self->base, &declaration);
     remember(self);
     return &self->base;
 }

@@ -64,29 +64,22 @@ static int make_namespace(struct tt_pass *pass, struct tt_str site, struct tt_er
                           TT_STR(""), doc, err);
 }
 
-static int reconcile_site(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_site(struct tt_controller *self, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
 {
-    const struct tt_object_ref ref = {
-        .group = TT_STR(GROUP), .resource = TT_STR("sites"), .name = key};
-    struct tt_view site;
     struct tt_object object;
-    (void)self; /* nothing is remembered between passes */
-    int r = tt_pass_get(pass, &ref, &site, err);
-    if (r != TT_OK || site.item == NULL || tt_view_is_deleting(&site)) {
-        return r;
-    }
-    r = make_namespace(pass, key, err);
-    r = r == TT_OK ? tt_pass_edit(pass, &site, &object, err) : r;
+    (void)self; /* the controller has no state */
+    int r = make_namespace(pass, view->ref.name, err);
+    r = r == TT_OK ? tt_pass_edit(pass, view, &object, err) : r;
     if (r != TT_OK) {
         return r;
     }
-    int64_t beat = tt_view_i64(&site, "status.beat", 0);
-    bool is_new = beat != 0 && beat != tt_view_i64(&site, "status.heardBeat", 0);
-    if (!(is_new ? hear(pass, &site, &object) : miss(pass, &site, &object))) {
+    int64_t beat = tt_view_i64(view, "status.beat", 0);
+    bool is_new = beat != 0 && beat != tt_view_i64(view, "status.heardBeat", 0);
+    if (!(is_new ? hear(pass, view, &object) : miss(pass, view, &object))) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a site");
     }
-    return tt_pass_update_status(pass, &site, &object, err);
+    return tt_pass_update_status(pass, view, &object, err);
 }
 
 static void site_observe(struct tt_controller *self, const struct tt_change *change,
@@ -94,21 +87,24 @@ static void site_observe(struct tt_controller *self, const struct tt_change *cha
 {
     (void)self; /* nothing is remembered between passes */
     struct tt_str prefix = TT_STR(TT_SITE_NAMESPACE);
-    if (tt_str_eq_c(ref->group, GROUP) && tt_str_eq_c(ref->resource, "sites") &&
-        change->item != NULL) {
-        tt_observe_add(observer, ref->name, 0);
-    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces") &&
-               change->item == NULL && tt_str_starts(ref->name, prefix)) {
+    if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces") && change->item == NULL &&
+        tt_str_starts(ref->name, prefix)) {
         tt_observe_add(observer, tt_str_skip(ref->name, prefix.len), 0); /* made anew */
     }
 }
 
+static const struct tt_controller declaration = {
+    .name = "site",
+    .component = "site-controller",
+    .resource = {.group = GROUP,
+                 .plural = "sites",
+                 .is_cluster_scoped = true,
+                 .predicate = tt_predicate_exists},
+    .observe = site_observe,
+    .reconcile_object = reconcile_site,
+};
+
 struct tt_controller *tt_site_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "site";
-    controller->component = "site-controller";
-    controller->observe = site_observe;
-    controller->reconcile = reconcile_site;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -242,12 +242,10 @@ static int tell(struct provider_plan *plan, struct tt_err *err)
 /* Nothing but what was remembered of it has to go first. */
 static int let_go(struct provider_plan *plan, struct tt_err *err)
 {
-    bool was_held;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &was_held);
-    if (!was_held) {
+    if (!tt_view_has_finalizer(&plan->view, FINALIZER)) {
         return TT_OK; /* others hold it */
     }
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
 }
 
@@ -256,11 +254,6 @@ static int plan_provider(struct provider_plan *plan, struct tt_err *err)
     bool wrote = false;
     if (tt_view_is_deleting(&plan->view)) {
         return let_go(plan, err);
-    }
-    if (!tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
-        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes it */
     }
     int r = is_of_program(plan) ? write_definitions(plan, &wrote, err) : TT_OK;
     if (r != TT_OK || wrote) {
@@ -274,38 +267,26 @@ static int plan_provider(struct provider_plan *plan, struct tt_err *err)
     return is_answered(plan) ? tell(plan, err) : describe(plan, err);
 }
 
-static int reconcile_provider(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                              struct tt_err *err)
+static int reconcile_provider(struct tt_controller *self, struct tt_pass *pass,
+                              const struct tt_view *view, struct tt_err *err)
 {
-    struct provider_plan plan = {.pass = pass};
-    const struct tt_object_ref ref = {
-        .group = TT_STR(GROUP), .resource = TT_STR("providers"), .name = key};
-    (void)self;
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r != TT_OK || plan.view.item == NULL) {
-        return r;
-    }
-    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    struct provider_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* the controller has no state */
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     r = r == TT_OK ? tt_effect_get(pass, &plan.view, RUN, &plan.run, err) : r;
     return r != TT_OK || plan.run.state == TT_EFFECT_OPEN ? r : plan_provider(&plan, err);
 }
 
-static void provider_observe(struct tt_controller *self, const struct tt_change *change,
-                             const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    (void)change;
-    if (tt_str_eq_c(ref->group, GROUP) && tt_str_eq_c(ref->resource, "providers")) {
-        tt_observe_add(observer, ref->name, 0);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "provider",
+    .component = "provider-controller",
+    .resource = {.group = GROUP, .plural = "providers", .is_cluster_scoped = true},
+    .reconcile_object = reconcile_provider,
+    .finalizer = FINALIZER,
+    .finalizer_awaits = {RUN},
+};
 
 struct tt_controller *tt_provider_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "provider";
-    controller->component = "provider-controller";
-    controller->observe = provider_observe;
-    controller->reconcile = reconcile_provider;
-    return controller;
+    return tt_controller_new(&declaration);
 }

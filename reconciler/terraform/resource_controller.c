@@ -214,9 +214,7 @@ static int run(struct resource_plan *plan, const char *what, struct tt_err *err)
 
 static int let_go(struct resource_plan *plan, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, TF_RUN, err) : r;
 }
 
@@ -464,9 +462,7 @@ static int plan_resource(struct resource_plan *plan, struct tt_err *err)
         return TT_OK; /* others hold it */
     }
     if (!is_held) {
-        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes it */
+        return tt_pass_add_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     }
     return resource_decide(&plan->is) == RESOURCE_LET_GO ? let_go(plan, err)
                                                          : act_with_provider(plan, err);
@@ -538,16 +534,20 @@ static void resource_free(struct tt_controller *base)
     tt_free(self_of(base));
 }
 
+static const struct tt_controller declaration = {
+    .name = "terraform",
+    .component = "terraform-controller",
+    .observe = resource_observe,
+    .reconcile = reconcile_resource,
+    .needs_all_kinds = true,
+    .reset = resource_reset,
+    .free = resource_free,
+};
+
 struct tt_controller *tt_resource_controller_new(void)
 {
     struct resource_controller *self = TT_NEW(struct resource_controller);
     self->keys = tt_index_new("resources of providers", RESOURCES_MAX);
-    self->base = (struct tt_controller){.name = "terraform",
-                                        .component = "terraform-controller",
-                                        .needs_all_kinds = true,
-                                        .reset = resource_reset,
-                                        .observe = resource_observe,
-                                        .reconcile = reconcile_resource,
-                                        .free = resource_free};
+    tt_controller_init(&self->base, &declaration);
     return &self->base;
 }

@@ -262,15 +262,19 @@ static void log_free(struct tt_controller *base)
     tt_free(log);
 }
 
+static const struct tt_controller declaration = {
+    .name = "event log",
+    .observe = log_observe,
+    .reconcile = reconcile_log,
+    .reset = log_reset,
+    .free = log_free,
+};
+
 struct tt_controller *tt_event_log_controller_new(const char *dir)
 {
     struct event_log *log = TT_NEW(struct event_log);
     log->path = tt_xasprintf("%s/executions.log", dir);
     log->scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    log->base = (struct tt_controller){.name = "event log",
-                                       .reset = log_reset,
-                                       .observe = log_observe,
-                                       .reconcile = reconcile_log,
-                                       .free = log_free};
+    tt_controller_init(&log->base, &declaration);
     return &log->base;
 }

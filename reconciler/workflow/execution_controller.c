@@ -544,19 +544,11 @@ static void count_inner(const struct execution_controller *self, const struct tt
     }
 }
 
-static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                               struct tt_err *err)
+static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
+                               const struct tt_view *view, struct tt_err *err)
 {
-    struct play play = {.pass = pass, .inner = self_of(self)->inner};
-    struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP), .resource = TT_STR("executions")};
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
-    int r = tt_pass_get(pass, &ref, &play.view, err);
-    if (r != TT_OK || play.view.item == NULL) {
-        return r;
-    }
-    r = tt_pass_edit(pass, &play.view, &play.object, err);
+    struct play play = {.pass = pass, .view = *view, .inner = self_of(self)->inner};
+    int r = tt_pass_edit(pass, &play.view, &play.object, err);
     tt_journal_open(&play.journal, &play.object, pass->now_ms);
     r = r == TT_OK ? plan_execution(&play, err) : r;
     if (r == TT_EBUSY) { /* half of a step must never be committed */
@@ -598,15 +590,8 @@ static void observe_itself(const struct execution_controller *self, struct tt_ob
 static void execution_observe(struct tt_controller *self, const struct tt_change *change,
                               const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    if (!tt_str_eq_c(ref->group, WORKFLOW_GROUP)) {
-        return;
-    }
-    if (tt_str_eq_c(ref->resource, "executions")) {
+    if (tt_str_eq_c(ref->group, WORKFLOW_GROUP) && tt_str_eq_c(ref->resource, "executions")) {
         observe_itself(self_of(self), observer, change, ref);
-    }
-    if (tt_str_eq_c(ref->resource, "tasks") || tt_str_eq_c(ref->resource, "approvals") ||
-        tt_str_eq_c(ref->resource, "executions")) {
-        tt_observe_owner(observer, change->item != NULL ? change->item : change->prev, "Execution");
     }
 }
 
@@ -622,16 +607,28 @@ static void execution_free(struct tt_controller *base)
     tt_free(self_of(base));
 }
 
+static const struct tt_controller declaration = {
+    .name = "execution",
+    .component = "workflow-controller",
+    .resource = {.group = WORKFLOW_GROUP,
+                 .plural = "executions",
+                 .kind = "Execution",
+                 .predicate = tt_predicate_never},
+    .owns = {{.group = WORKFLOW_GROUP, .plural = "tasks"},
+             {.group = WORKFLOW_GROUP, .plural = "approvals"},
+             {.group = WORKFLOW_GROUP, .plural = "executions"}},
+    .observe = execution_observe,
+    .reconcile_object = reconcile_execution,
+    .reconciles_deleting = true,
+    .runs_max = RUNS_MAX,
+    .reset = execution_reset,
+    .free = execution_free,
+};
+
 struct tt_controller *tt_execution_controller_new(void)
 {
     struct execution_controller *self = TT_NEW(struct execution_controller);
-    self->base.name = "execution";
-    self->base.component = "workflow-controller";
-    self->base.reset = execution_reset;
-    self->base.observe = execution_observe;
-    self->base.reconcile = reconcile_execution;
-    self->base.free = execution_free;
-    self->base.runs_max = RUNS_MAX;
+    tt_controller_init(&self->base, &declaration);
     execution_reset(&self->base);
     return &self->base;
 }

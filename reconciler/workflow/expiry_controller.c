@@ -409,16 +409,20 @@ struct tt_executions_kept tt_executions_kept_max(void)
     return (struct tt_executions_kept){.count = count, .size = (uint64_t)count * OBJECT_SIZE};
 }
 
+static const struct tt_controller declaration = {
+    .name = "expiry",
+    .component = "workflow-controller",
+    .observe = expiry_observe,
+    .reconcile = reconcile_expiry,
+    .reset = forget_all,
+    .free = expiry_free,
+};
+
 struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max)
 {
     struct expiry *expiry = TT_NEW(struct expiry);
     expiry->max = max;
-    expiry->controller = (struct tt_controller){.name = "expiry",
-                                                .component = "workflow-controller",
-                                                .reset = forget_all,
-                                                .observe = expiry_observe,
-                                                .reconcile = reconcile_expiry,
-                                                .free = expiry_free};
+    tt_controller_init(&expiry->controller, &declaration);
     forget_all(&expiry->controller);
     return &expiry->controller;
 }

@@ -228,24 +228,16 @@ static int plan_task(struct http_plan *plan, struct tt_err *err)
                : no_room(err);
 }
 
-static int reconcile_http(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_http(struct tt_controller *self, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
 {
-    struct http_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP), .resource = TT_STR("tasks")};
-    (void)self;
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r != TT_OK || plan.view.item == NULL) {
-        return r;
-    }
+    struct http_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* its index only selects the Tasks to enqueue */
     plan.function = function_task_of(&plan.view);
     if (!is_function(&plan) && !tt_str_eq_c(tt_view_str(&plan.view, "spec.resource"), RESOURCE)) {
         return TT_OK;
     }
-    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     r = r == TT_OK ? tt_effect_get(pass, &plan.view, CALL, &plan.call, err) : r;
     return r == TT_OK ? plan_task(&plan, err) : r;
 }
@@ -313,15 +305,21 @@ static void http_free(struct tt_controller *base)
     tt_free(self_of(base));
 }
 
+static const struct tt_controller declaration = {
+    .name = "http-task",
+    .component = "workflow-controller",
+    .resource = {.group = WORKFLOW_GROUP, .plural = "tasks", .predicate = tt_predicate_never},
+    .observe = http_observe,
+    .reconcile_object = reconcile_http,
+    .reconciles_deleting = true, /* the finalizer is added together with the request */
+    .reset = http_reset,
+    .free = http_free,
+};
+
 struct tt_controller *tt_http_controller_new(void)
 {
     struct http_controller *self = TT_NEW(struct http_controller);
-    self->base.name = "http-task";
-    self->base.component = "workflow-controller";
-    self->base.reset = http_reset;
-    self->base.observe = http_observe;
-    self->base.reconcile = reconcile_http;
-    self->base.free = http_free;
+    tt_controller_init(&self->base, &declaration);
     http_reset(&self->base);
     return &self->base;
 }

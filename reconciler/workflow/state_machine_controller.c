@@ -119,13 +119,15 @@ static void machine_observe(struct tt_controller *self, const struct tt_change *
     }
 }
 
+static const struct tt_controller declaration = {
+    .name = "machine",
+    .component = "workflow-controller",
+    .always_key = ALL,
+    .observe = machine_observe,
+    .reconcile = reconcile_machine,
+};
+
 struct tt_controller *tt_state_machine_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "machine";
-    controller->component = "workflow-controller";
-    controller->always_key = ALL;
-    controller->observe = machine_observe;
-    controller->reconcile = reconcile_machine;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -140,14 +140,18 @@ static void observe_api_service(struct tt_controller *self, const struct tt_chan
     }
 }
 
+static const struct tt_controller declaration = {
+    .name = "api-service",
+    .always_key = API_KEY,
+    .observe = observe_api_service,
+    .reconcile = reconcile_api_service,
+    .skips_webhooks = true,
+};
+
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster)
 {
     struct api_service *self = TT_NEW(struct api_service);
-    self->base.name = "api-service";
-    self->base.always_key = API_KEY;
-    self->base.observe = observe_api_service;
-    self->base.reconcile = reconcile_api_service;
-    self->base.skips_webhooks = true;
+    tt_controller_init(&self->base, &declaration);
     self->cluster = cluster;
     return &self->base;
 }

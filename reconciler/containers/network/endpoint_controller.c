@@ -266,19 +266,14 @@ static int write_endpoints(struct endpoint_plan *plan, struct tt_err *err)
     return write_derived(plan->pass, &ref, root, members, err);
 }
 
-static int reconcile_service(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                             struct tt_err *err)
+static int reconcile_service(struct tt_controller *self, struct tt_pass *pass,
+                             const struct tt_view *view, struct tt_err *err)
 {
     struct endpoint_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
-    struct tt_object_ref ref = {.resource = TT_STR("services")};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    (void)base; /* what is observed says only whom to plan */
-    TT_ASSERT(split && plan != NULL);
-    *plan = (struct endpoint_plan){.pass = pass, .group_count = 1, .doc = tt_json_new(pass->arena)};
-    int r = tt_pass_get(pass, &ref, &plan->service, err);
-    if (r != TT_OK || plan->service.item == NULL || tt_view_is_deleting(&plan->service)) {
-        return r; /* the garbage collector takes what belongs to it */
-    }
+    (void)self; /* its index only selects the Services to enqueue */
+    TT_ASSERT(plan != NULL);
+    *plan = (struct endpoint_plan){
+        .pass = pass, .service = *view, .group_count = 1, .doc = tt_json_new(pass->arena)};
     plan->selector = tt_json_get(plan->service.root, "spec.selector");
     plan->ports = tt_json_get(plan->service.root, "spec.ports");
     if (tt_str_eq_c(tt_view_str(&plan->service, "spec.type"), "ExternalName")) {
@@ -292,7 +287,7 @@ static int reconcile_service(struct tt_controller *base, struct tt_pass *pass, s
         plan->groups[i].ready = yyjson_mut_arr(plan->doc);
         plan->groups[i].others = yyjson_mut_arr(plan->doc);
     }
-    r = see_pods(plan, err);
+    int r = see_pods(plan, err);
     r = r != TT_OK ? r : write_endpoints(plan, err);
     for (size_t i = 0; r == TT_OK && i < GROUPS_MAX; i++) {
         r = write_slice(plan, i, err);
@@ -367,7 +362,6 @@ static void observe_endpoints(struct tt_controller *base, const struct tt_change
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "services")) {
         observe_service(self, change->prev, observer, false);
         observe_service(self, change->item, observer, true);
-        tt_observe_object(observer, ref->ns, ref->name);
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
         observe_pod(self, change->prev, observer);
         observe_pod(self, change->item, observer);
@@ -388,15 +382,20 @@ static void free_endpoints(struct tt_controller *base)
     tt_free(self);
 }
 
+static const struct tt_controller declaration = {
+    .name = "endpoint",
+    .resource = {.plural = "services"},
+    .observe = observe_endpoints,
+    .reconcile_object = reconcile_service,
+    .skips_webhooks = true,
+    .reset = reset_endpoints,
+    .free = free_endpoints,
+};
+
 struct tt_controller *tt_endpoint_controller_new(void)
 {
     struct endpoint_controller *self = TT_NEW(struct endpoint_controller);
-    self->base.name = "endpoint";
-    self->base.reset = reset_endpoints;
-    self->base.observe = observe_endpoints;
-    self->base.reconcile = reconcile_service;
-    self->base.skips_webhooks = true;
-    self->base.free = free_endpoints;
+    tt_controller_init(&self->base, &declaration);
     reset_endpoints(&self->base);
     return &self->base;
 }

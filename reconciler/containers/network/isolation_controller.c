@@ -349,16 +349,20 @@ static void free_isolation(struct tt_controller *base)
     tt_free(self);
 }
 
+static const struct tt_controller declaration = {
+    .name = "isolation",
+    .component = "network-policy-controller",
+    .observe = observe_isolation,
+    .reconcile = reconcile_isolation,
+    .skips_webhooks = true,
+    .reset = reset_isolation,
+    .free = free_isolation,
+};
+
 struct tt_controller *tt_isolation_controller_new(void)
 {
     struct isolation_controller *self = TT_NEW(struct isolation_controller);
-    self->base.name = "isolation";
-    self->base.component = "network-policy-controller";
-    self->base.reset = reset_isolation;
-    self->base.observe = observe_isolation;
-    self->base.reconcile = reconcile_isolation;
-    self->base.skips_webhooks = true;
-    self->base.free = free_isolation;
+    tt_controller_init(&self->base, &declaration);
     reset_isolation(&self->base);
     return &self->base;
 }

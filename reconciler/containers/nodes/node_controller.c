@@ -465,16 +465,20 @@ static void free_node(struct tt_controller *base)
     tt_free(self);
 }
 
+static const struct tt_controller declaration = {
+    .name = "node",
+    .component = "node-controller",
+    .observe = observe_node,
+    .reconcile = reconcile_node,
+    .skips_webhooks = true,
+    .reset = reset_node,
+    .free = free_node,
+};
+
 struct tt_controller *tt_node_controller_new(void)
 {
     struct node_controller *self = TT_NEW(struct node_controller);
-    self->base.name = "node";
-    self->base.component = "node-controller";
-    self->base.reset = reset_node;
-    self->base.observe = observe_node;
-    self->base.reconcile = reconcile_node;
-    self->base.skips_webhooks = true;
-    self->base.free = free_node;
+    tt_controller_init(&self->base, &declaration);
     reset_node(&self->base);
     return &self->base;
 }

@@ -152,28 +152,29 @@ static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, st
     return r;
 }
 
-static void observe_ranges(struct tt_controller *base, const struct tt_change *change,
-                           const struct tt_object_ref *ref, struct tt_observer *observer)
+/* Accepts a node without a range, and a deleted node, whose range becomes available. */
+static bool affects_ranges(const struct tt_change *change, const struct tt_object_ref *ref,
+                           struct tt_observer *observer)
 {
-    (void)base; /* nothing is remembered */
-    if (ref->group.len > 0 || !tt_str_eq(ref->resource, TT_STR("nodes"))) {
-        return;
-    }
-    if (change->item == NULL ||
-        tt_observe_text(observer, change->item, TT_STR("spec"), TT_STR("podCIDR")).len == 0) {
-        tt_observe_add(observer, TT_STR("all"), 0);
-    }
+    (void)ref; /* the declaration selects the resource */
+    return change->item == NULL ||
+           tt_observe_text(observer, change->item, TT_STR("spec"), TT_STR("podCIDR")).len == 0;
 }
+
+static const struct tt_controller declaration = {
+    .name = "range",
+    .component = "node-controller",
+    .watches =
+        {{.plural = "nodes", .enqueue = TT_ENQUEUE_KEY, .key = "all", .predicate = affects_ranges}},
+    .reconcile = reconcile_ranges,
+    .skips_webhooks = true,
+};
 
 struct tt_controller *tt_pod_cidr_controller_new(struct tt_cidr all)
 {
     TT_ASSERT(tt_cidr_count(all) >> (32 - NODE_BITS) <= RANGES_MAX && all.bits <= NODE_BITS);
     struct range_controller *self = TT_NEW(struct range_controller);
-    self->base.name = "range";
-    self->base.component = "node-controller";
-    self->base.observe = observe_ranges;
-    self->base.reconcile = reconcile_ranges;
-    self->base.skips_webhooks = true;
+    tt_controller_init(&self->base, &declaration);
     self->all = all;
     return &self->base;
 }

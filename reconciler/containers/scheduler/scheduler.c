@@ -511,15 +511,19 @@ static void free_schedule(struct tt_controller *base)
     tt_free(self);
 }
 
+static const struct tt_controller declaration = {
+    .name = "scheduler",
+    .component = "default-scheduler",
+    .observe = observe_schedule,
+    .reconcile = reconcile_schedule,
+    .reset = reset_schedule,
+    .free = free_schedule,
+};
+
 struct tt_controller *tt_scheduler_controller_new(void)
 {
     struct scheduler *self = TT_NEW(struct scheduler);
-    self->base.name = "scheduler";
-    self->base.component = "default-scheduler";
-    self->base.reset = reset_schedule;
-    self->base.observe = observe_schedule;
-    self->base.reconcile = reconcile_schedule;
-    self->base.free = free_schedule;
+    tt_controller_init(&self->base, &declaration);
     self->placement = placement_new();
     self->rankings = rankings_new();
     return &self->base;

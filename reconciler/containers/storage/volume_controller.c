@@ -407,14 +407,12 @@ static int drop_finalizer(struct tt_pass *pass, const struct tt_item *item, cons
 {
     struct tt_view view;
     struct tt_object object;
-    bool was_there;
     int r = tt_pass_view(pass, item, &view, err);
     r = r == TT_OK ? tt_pass_edit(pass, &view, &object, err) : r;
     if (r != TT_OK) {
         return r;
     }
-    tt_object_remove_finalizer(&object, tt_str_c(finalizer), &was_there);
-    return tt_pass_update(pass, &view, &object, TT_PART_MAIN, err);
+    return tt_pass_remove_finalizer(pass, &view, &object, finalizer, err);
 }
 
 static int end_claim(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
@@ -625,8 +623,10 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
 }
 
 /* A pod that is over may have been the last one with a claim. */
-static bool frees_claims(const struct tt_change *change, struct tt_observer *observer)
+static bool frees_claims(const struct tt_change *change, const struct tt_object_ref *ref,
+                         struct tt_observer *observer)
 {
+    (void)ref; /* the declaration selects the resource */
     const struct tt_item *pod = change->item != NULL ? change->item : change->prev;
     struct tt_str phase = tt_observe_text(observer, pod, TT_STR("status"), TT_STR("phase"));
     bool is_over =
@@ -634,26 +634,21 @@ static bool frees_claims(const struct tt_change *change, struct tt_observer *obs
     return is_over && tt_observe_mentions(observer, pod, "persistentVolumeClaim");
 }
 
-static void observe_volumes(struct tt_controller *self, const struct tt_change *change,
-                            const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self; /* nothing is remembered between passes */
-    bool is_ours = ref->group.len == 0 ? tt_str_eq_c(ref->resource, "persistentvolumes") ||
-                                             tt_str_eq_c(ref->resource, "persistentvolumeclaims")
-                                       : tt_str_eq_c(ref->group, "storage.k8s.io") &&
-                                             tt_str_eq_c(ref->resource, "storageclasses");
-    bool is_pod = ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods");
-    if (is_ours || (is_pod && frees_claims(change, observer))) {
-        tt_observe_add(observer, TT_STR(KEY), 0);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "volume",
+    .component = "persistentvolume-controller",
+    .watches =
+        {{.plural = "persistentvolumes", .enqueue = TT_ENQUEUE_KEY, .key = KEY},
+         {.plural = "persistentvolumeclaims", .enqueue = TT_ENQUEUE_KEY, .key = KEY},
+         {.group = "storage.k8s.io",
+          .plural = "storageclasses",
+          .enqueue = TT_ENQUEUE_KEY,
+          .key = KEY},
+         {.plural = "pods", .enqueue = TT_ENQUEUE_KEY, .key = KEY, .predicate = frees_claims}},
+    .reconcile = reconcile_volumes,
+};
 
 struct tt_controller *tt_volume_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "volume";
-    controller->component = "persistentvolume-controller";
-    controller->observe = observe_volumes;
-    controller->reconcile = reconcile_volumes;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -9,16 +9,11 @@
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/containers/workloads/ownership.h"
 
 #define SCHEDULED "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
 enum { JOBS_MAX = 4096, DELETE_MAX = 50, DAY_MS = 86400000, AGAIN_MS = 60000, AHEAD_S_MAX = 3600 };
 
-struct cron_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct adopters *crons;    /* owned: which Jobs are whose */
-};
 enum job_state { JOB_RUNS, JOB_IS_GOOD, JOB_HAS_FAILED };
 struct job {
     const struct tt_item *item; /* borrowed from the version */
@@ -346,24 +341,16 @@ static int run(struct cronjob_plan *plan, struct tt_err *err)
     return is_open(plan, due.time) ? serve(plan, due.time, err) : TT_OK;
 }
 
-static int reconcile_cron(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_cron(struct tt_controller *self, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
 {
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    struct cronjob_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR("batch"), .resource = TT_STR("cronjobs")};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan.cron, err);
-    if (r != TT_OK || plan.cron.item == NULL || tt_view_is_deleting(&plan.cron)) {
-        return r;
-    }
+    struct cronjob_plan plan = {.pass = pass, .cron = *view};
     plan.spec = yyjson_obj_get(plan.cron.root, "spec");
     plan.jobs = tt_arena_alloc(pass->arena, (JOBS_MAX + 1) * sizeof *plan.jobs);
     if (plan.jobs == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for the jobs of a cron job");
     }
-    r = adopters_visit(self->crons, pass, &plan.cron, see_job, &plan, err);
+    int r = tt_controller_each_owned(self, pass, &plan.cron, see_job, &plan, err);
     if (r == TT_OK) {
         qsort(plan.jobs, plan.job_count, sizeof *plan.jobs, newest_first);
         r = run(&plan, err);
@@ -371,43 +358,15 @@ static int reconcile_cron(struct tt_controller *base, struct tt_pass *pass, stru
     return r == TT_OK ? write_status(&plan, err) : r;
 }
 
-static void observe_cron(struct tt_controller *base, const struct tt_change *change,
-                         const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    if (!tt_str_eq_c(ref->group, "batch")) {
-        return;
-    }
-    if (tt_str_eq_c(ref->resource, "cronjobs")) {
-        adopters_see(self->crons, change, ref, observer);
-    } else if (tt_str_eq_c(ref->resource, "jobs")) {
-        adopters_see_owned(self->crons, change, ref, observer);
-    }
-}
-
-static void reset_cron(struct tt_controller *base)
-{
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    adopters_free(self->crons);
-    self->crons = adopters_new("CronJob");
-}
-
-static void free_cron(struct tt_controller *base)
-{
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    adopters_free(self->crons);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "cronjob",
+    .component = "cronjob-controller",
+    .resource = {.group = "batch", .plural = "cronjobs", .kind = "CronJob"},
+    .owns = {{.group = "batch", .plural = "jobs", .adopts = true}},
+    .reconcile_object = reconcile_cron,
+};
 
 struct tt_controller *tt_cronjob_controller_new(void)
 {
-    struct cron_controller *self = TT_NEW(struct cron_controller);
-    self->base.name = "cronjob";
-    self->base.component = "cronjob-controller";
-    self->base.reset = reset_cron;
-    self->base.observe = observe_cron;
-    self->base.reconcile = reconcile_cron;
-    self->base.free = free_cron;
-    reset_cron(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

@@ -10,23 +10,13 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/affinity.h"
-#include "reconciler/containers/workloads/ownership.h"
 #include "reconciler/containers/workloads/revisions.h"
-#include "reconciler/engine/index.h"
 
 enum {
     CHANGES_MAX = 50, /* pods created, and as many deleted, in one pass */
     COUNT_MAX = 1 << 17,
     ENDED_REST_MS = 5000, /* of a pod that ended, before another takes its place */
     REFUSED_AGAIN_MS = 5000,
-    SETS_MAX = 1 << 20
-};
-#define ALL_SETS "all"
-
-struct daemon_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct adopters *sets;     /* owned: which pods are whose */
-    struct tt_index *keys;     /* owned: from ALL_SETS to the keys of all sets */
 };
 
 struct member {
@@ -459,10 +449,10 @@ static bool has_pods(void *ctx, const struct revision *revision)
     return false;
 }
 
-static int run(struct daemon_controller *self, struct daemonset_plan *plan, struct tt_err *err)
+static int run(const struct tt_controller *self, struct daemonset_plan *plan, struct tt_err *err)
 {
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
-    int r = adopters_visit(self->sets, plan->pass, &plan->set, see_pod, plan, err);
+    int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
     if (r == TT_OK && plan->moved) { /* one write a key a pass */
         r = tt_pass_rely(plan->pass, &plan->set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
@@ -490,25 +480,18 @@ static int run(struct daemon_controller *self, struct daemonset_plan *plan, stru
     return status != TT_OK ? status : r;
 }
 
-static int reconcile_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
+                         const struct tt_view *view, struct tt_err *err)
 {
-    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
-    struct tt_object_ref ref = {.group = TT_STR("apps"), .resource = TT_STR("daemonsets")};
+
     struct daemonset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     if (plan == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
     }
-    *plan = (struct daemonset_plan){.pass = pass};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan->set, err);
-    if (r != TT_OK || plan->set.item == NULL || tt_view_is_deleting(&plan->set)) {
-        return r; /* gone or going: the garbage collector takes its pods */
-    }
+    *plan = (struct daemonset_plan){.pass = pass, .set = *view};
     plan->template = (struct tt_view){.root = tt_json_get(plan->set.root, "spec.template")};
-    r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan->set.root, "spec.selector"),
-                                &plan->selector, err);
+    int r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan->set.root, "spec.selector"),
+                                    &plan->selector, err);
     return r == TT_OK ? run(self, plan, err) : r;
 }
 
@@ -526,78 +509,24 @@ static uint64_t node_traits(struct tt_observer *observer, const struct tt_item *
     return tt_str_hash(tt_buf_view(&text)) | 1;
 }
 
-static void wake(void *ctx, struct tt_str key)
+static bool node_traits_changed(const struct tt_change *change, const struct tt_object_ref *ref,
+                                struct tt_observer *observer)
 {
-    tt_observe_add(ctx, key, 0);
+    (void)ref; /* the declaration selects the resource */
+    return node_traits(observer, change->prev) != node_traits(observer, change->item);
 }
 
-static void observe_apps(struct daemon_controller *self, const struct tt_change *change,
-                         const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    if (tt_str_eq_c(ref->resource, "controllerrevisions")) {
-        tt_observe_owner(observer, change->prev, "DaemonSet");
-        tt_observe_owner(observer, change->item, "DaemonSet");
-        return;
-    }
-    if (!tt_str_eq_c(ref->resource, "daemonsets")) {
-        return;
-    }
-    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
-    if (change->item != NULL) {
-        tt_index_add(self->keys, TT_STR(ALL_SETS), tt_buf_view(&key));
-    } else {
-        tt_index_remove(self->keys, TT_STR(ALL_SETS), tt_buf_view(&key));
-    }
-    adopters_see(self->sets, change, ref, observer);
-}
-
-static void observe_set(struct tt_controller *base, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
-    if (tt_str_eq_c(ref->group, "apps")) {
-        observe_apps(self, change, ref, observer);
-    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
-        adopters_see_owned(self->sets, change, ref, observer);
-    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "nodes") &&
-               !tt_index_empty(self->keys) &&
-               node_traits(observer, change->prev) != node_traits(observer, change->item)) {
-        tt_index_each(self->keys, TT_STR(ALL_SETS), wake, observer);
-    }
-}
-
-static void forget(struct daemon_controller *self)
-{
-    adopters_free(self->sets);
-    tt_index_free(self->keys);
-}
-
-static void reset_set(struct tt_controller *base)
-{
-    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
-    forget(self);
-    self->sets = adopters_new("DaemonSet");
-    self->keys = tt_index_new("daemon sets", SETS_MAX);
-}
-
-static void free_set(struct tt_controller *base)
-{
-    struct daemon_controller *self = TT_CONTAINER_OF(base, struct daemon_controller, base);
-    forget(self);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "daemonset",
+    .component = "daemonset-controller",
+    .resource = {.group = "apps", .plural = "daemonsets", .kind = "DaemonSet"},
+    .owns = {{.plural = "pods", .adopts = true},
+             {.group = "apps", .plural = "controllerrevisions"}},
+    .watches = {{.plural = "nodes", .enqueue = TT_ENQUEUE_ALL, .predicate = node_traits_changed}},
+    .reconcile_object = reconcile_set,
+};
 
 struct tt_controller *tt_daemonset_controller_new(void)
 {
-    struct daemon_controller *self = TT_NEW(struct daemon_controller);
-    self->base.name = "daemonset";
-    self->base.component = "daemonset-controller";
-    self->base.reset = reset_set;
-    self->base.observe = observe_set;
-    self->base.reconcile = reconcile_set;
-    self->base.free = free_set;
-    reset_set(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

@@ -11,7 +11,6 @@
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/containers/workloads/ownership.h"
 #include "reconciler/containers/workloads/rollout.h"
 
 #define HASH_LABEL     "pod-template-hash"
@@ -32,12 +31,8 @@ static const char *const own_annotations[] = {
 
 enum { SETS_MAX = 256, HASH_SIZE = 11 };
 
-struct deployment_controller {
-    struct tt_controller base;    /* what the engine sees; freed with it */
-    struct adopters *deployments; /* owned: which sets are whose */
-};
 struct deployment_plan {
-    const struct adopters *deployments;       /* borrowed */
+    const struct tt_controller *controller;   /* borrowed */
     struct tt_pass *pass;                     /* borrowed; this struct lies in its arena */
     struct tt_view deployment;                /* what the key names; it exists */
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
@@ -93,7 +88,8 @@ static int find_sets(struct deployment_plan *plan, struct tt_err *err)
                                     tt_json_get(plan->deployment.root, "spec.selector"),
                                     &plan->selector, err);
     if (r == TT_OK) {
-        r = adopters_visit(plan->deployments, plan->pass, &plan->deployment, see_set, plan, err);
+        r = tt_controller_each_owned(plan->controller, plan->pass, &plan->deployment, see_set, plan,
+                                     err);
     }
     if (r == TT_OK && plan->adopted) {
         r = tt_pass_rely(plan->pass, &plan->deployment, err);
@@ -642,22 +638,17 @@ static int rely_on_own(struct deployment_plan *plan, int r, struct tt_err *err)
     return relied != TT_OK ? relied : r;
 }
 
-static int reconcile_deployment(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                                struct tt_err *err)
+static int reconcile_deployment(struct tt_controller *self, struct tt_pass *pass,
+                                const struct tt_view *view, struct tt_err *err)
 {
+
     struct deployment_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     TT_ASSERT(plan != NULL); /* a fresh arena has room for it */
     memset(plan, 0, sizeof *plan);
     plan->pass = pass;
-    plan->deployments = TT_CONTAINER_OF(base, struct deployment_controller, base)->deployments;
-    struct tt_object_ref ref = {.group = TT_STR("apps"), .resource = TT_STR("deployments")};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan->deployment, err);
-    if (r != TT_OK || plan->deployment.item == NULL || tt_view_is_deleting(&plan->deployment)) {
-        return r; /* gone or going: the garbage collector takes its sets */
-    }
-    r = find_sets(plan, err);
+    plan->controller = self;
+    plan->deployment = *view;
+    int r = find_sets(plan, err);
     if (r == TT_OK) {
         r = find_fresh(plan, err);
     }
@@ -678,43 +669,15 @@ static int reconcile_deployment(struct tt_controller *base, struct tt_pass *pass
     return rely_on_own(plan, r != TT_OK ? r : write_status(plan, collided, err), err);
 }
 
-static void observe_deployment(struct tt_controller *base, const struct tt_change *change,
-                               const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct deployment_controller *self = TT_CONTAINER_OF(base, struct deployment_controller, base);
-    if (!tt_str_eq(ref->group, TT_STR("apps"))) {
-        return;
-    }
-    if (tt_str_eq(ref->resource, TT_STR("deployments"))) {
-        adopters_see(self->deployments, change, ref, observer);
-    } else if (tt_str_eq(ref->resource, TT_STR("replicasets"))) {
-        adopters_see_owned(self->deployments, change, ref, observer);
-    }
-}
-
-static void reset_deployment(struct tt_controller *base)
-{
-    struct deployment_controller *self = TT_CONTAINER_OF(base, struct deployment_controller, base);
-    adopters_free(self->deployments);
-    self->deployments = adopters_new("Deployment");
-}
-
-static void free_deployment(struct tt_controller *base)
-{
-    struct deployment_controller *self = TT_CONTAINER_OF(base, struct deployment_controller, base);
-    adopters_free(self->deployments);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "deployment",
+    .component = "deployment-controller",
+    .resource = {.group = "apps", .plural = "deployments", .kind = "Deployment"},
+    .owns = {{.group = "apps", .plural = "replicasets", .adopts = true}},
+    .reconcile_object = reconcile_deployment,
+};
 
 struct tt_controller *tt_deployment_controller_new(void)
 {
-    struct deployment_controller *self = TT_NEW(struct deployment_controller);
-    self->base.name = "deployment";
-    self->base.component = "deployment-controller";
-    self->base.reset = reset_deployment;
-    self->base.observe = observe_deployment;
-    self->base.reconcile = reconcile_deployment;
-    self->base.free = free_deployment;
-    reset_deployment(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

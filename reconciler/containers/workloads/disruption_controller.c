@@ -8,14 +8,9 @@
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/engine/index.h"
 
-enum { BUDGETS_MAX = 1 << 20, OWNERS_MAX = 64, GATHER_MS = 50, LEAVING_MS = 120000 };
+enum { OWNERS_MAX = 64, GATHER_MS = 50, LEAVING_MS = 120000 };
 
-struct budget_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct tt_index *by_ns;    /* owned: from a namespace to the keys of its budgets */
-};
 struct budget_plan {
     struct tt_pass *pass;                     /* borrowed */
     struct tt_view budget;                    /* the PodDisruptionBudget */
@@ -142,87 +137,46 @@ static int write_status(struct budget_plan *plan, struct tt_err *err)
     return tt_pass_update_status(plan->pass, &plan->budget, &object, err);
 }
 
-static int reconcile_budget(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                            struct tt_err *err)
+static int reconcile_budget(struct tt_controller *self, struct tt_pass *pass,
+                            const struct tt_view *view, struct tt_err *err)
 {
-    struct budget_plan plan = {.pass = pass, .doc = tt_json_new(pass->arena)};
-    struct tt_object_ref ref = {.group = TT_STR("policy"),
-                                .resource = TT_STR("poddisruptionbudgets")};
-    (void)base; /* what counts is read from the version */
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
+    struct budget_plan plan = {.pass = pass, .budget = *view, .doc = tt_json_new(pass->arena)};
+    (void)self; /* the controller has no state */
     plan.leaving = plan.doc != NULL ? yyjson_mut_obj(plan.doc) : NULL;
-    int r = plan.leaving != NULL ? tt_pass_get(pass, &ref, &plan.budget, err)
-                                 : TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
-    if (r != TT_OK || plan.budget.item == NULL || tt_view_is_deleting(&plan.budget)) {
-        return r;
+    if (plan.leaving == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
     }
-    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = ref.ns};
-    r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan.budget.root, "spec.selector"),
-                                &plan.selector, err);
+    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = view->ref.ns};
+    int r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan.budget.root, "spec.selector"),
+                                    &plan.selector, err);
     if (r == TT_OK) {
         r = tt_pass_each(pass, &pods, see_pod, &plan, err);
     }
     return r == TT_OK ? write_status(&plan, err) : r;
 }
 
-static void wake(void *ctx, struct tt_str key)
-{
-    tt_observe_add(ctx, key, GATHER_MS);
-}
-
-static void observe_own(struct budget_controller *self, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
-    if (change->item != NULL) {
-        tt_index_add(self->by_ns, ref->ns, tt_buf_view(&key));
-        tt_observe_add(observer, tt_buf_view(&key), 0);
-    } else {
-        tt_index_remove(self->by_ns, ref->ns, tt_buf_view(&key));
-    }
-}
-
-static void observe_budget(struct tt_controller *base, const struct tt_change *change,
-                           const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct budget_controller *self = TT_CONTAINER_OF(base, struct budget_controller, base);
-    bool is_core = ref->group.len == 0;
-    if (tt_str_eq_c(ref->group, "policy")) {
-        observe_own(self, change, ref, observer);
-    } else if ((is_core && (tt_str_eq_c(ref->resource, "pods") ||
-                            tt_str_eq_c(ref->resource, "replicationcontrollers"))) ||
-               (tt_str_eq_c(ref->group, "apps") && (tt_str_eq_c(ref->resource, "replicasets") ||
-                                                    tt_str_eq_c(ref->resource, "statefulsets")))) {
-        tt_index_each(self->by_ns, ref->ns, wake, observer);
-    }
-}
-
-static void reset_budget(struct tt_controller *base)
-{
-    struct budget_controller *self = TT_CONTAINER_OF(base, struct budget_controller, base);
-    tt_index_free(self->by_ns);
-    self->by_ns = tt_index_new("budgets", BUDGETS_MAX);
-}
-
-static void free_budget(struct tt_controller *base)
-{
-    struct budget_controller *self = TT_CONTAINER_OF(base, struct budget_controller, base);
-    tt_index_free(self->by_ns);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "disruption",
+    .component = "controllermanager",
+    .resource = {.group = "policy",
+                 .plural = "poddisruptionbudgets",
+                 .predicate = tt_predicate_exists},
+    .watches = {{.plural = "pods", .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE, .delay_ms = GATHER_MS},
+                {.plural = "replicationcontrollers",
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = GATHER_MS},
+                {.group = "apps",
+                 .plural = "replicasets",
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = GATHER_MS},
+                {.group = "apps",
+                 .plural = "statefulsets",
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = GATHER_MS}},
+    .reconcile_object = reconcile_budget,
+};
 
 struct tt_controller *tt_disruption_controller_new(void)
 {
-    struct budget_controller *self = TT_NEW(struct budget_controller);
-    self->base.name = "disruption";
-    self->base.component = "controllermanager";
-    self->base.reset = reset_budget;
-    self->base.observe = observe_budget;
-    self->base.reconcile = reconcile_budget;
-    self->base.free = free_budget;
-    reset_budget(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

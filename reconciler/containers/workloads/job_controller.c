@@ -11,7 +11,6 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/job_policy.h"
-#include "reconciler/containers/workloads/ownership.h"
 
 #define COUNTED "tutti.dev/counted"
 #define INDEX   "batch.kubernetes.io/job-completion-index"
@@ -24,11 +23,6 @@ enum {
     PODS_MAX = 1 << 17,
     FAILURES_MAX = 8, /* more do not make the wait longer */
     REFUSED_AGAIN_MS = 5000
-};
-
-struct job_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct adopters *jobs;     /* owned: which pods are whose */
 };
 
 struct job_plan {
@@ -581,25 +575,20 @@ static int run(struct job_plan *plan, struct tt_err *err)
     return plan->end != NULL || rests ? delete_pods(plan, 0, err) : scale(plan, err);
 }
 
-static int reconcile_job(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_job(struct tt_controller *self, struct tt_pass *pass,
+                         const struct tt_view *view, struct tt_err *err)
 {
-    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
-    struct job_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR("batch"), .resource = TT_STR("jobs")};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan.job, err);
-    if (r != TT_OK || plan.job.item == NULL || tt_view_is_deleting(&plan.job) || is_others(&plan)) {
-        return r;
+    struct job_plan plan = {.pass = pass, .job = *view};
+    if (is_others(&plan)) {
+        return TT_OK;
     }
-    r = read_job(&plan, err);
+    int r = read_job(&plan, err);
     if (r == TT_OK && (tt_view_condition_true(&plan.job, "Complete", NULL) ||
                        tt_view_condition_true(&plan.job, "Failed", NULL))) {
         return end_of_life(&plan, err);
     }
     if (r == TT_OK) {
-        r = adopters_visit(self->jobs, pass, &plan.job, see_pod, &plan, err);
+        r = tt_controller_each_owned(self, pass, &plan.job, see_pod, &plan, err);
     }
     if (r == TT_OK) {
         r = run(&plan, err);
@@ -614,40 +603,15 @@ static int reconcile_job(struct tt_controller *base, struct tt_pass *pass, struc
     return status != TT_OK ? status : r;
 }
 
-static void observe_job(struct tt_controller *base, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
-    if (tt_str_eq_c(ref->resource, "jobs") && tt_str_eq_c(ref->group, "batch")) {
-        adopters_see(self->jobs, change, ref, observer);
-    } else if (tt_str_eq_c(ref->resource, "pods") && ref->group.len == 0) {
-        adopters_see_owned(self->jobs, change, ref, observer);
-    }
-}
-
-static void reset_job(struct tt_controller *base)
-{
-    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
-    adopters_free(self->jobs);
-    self->jobs = adopters_new("Job");
-}
-
-static void free_job(struct tt_controller *base)
-{
-    struct job_controller *self = TT_CONTAINER_OF(base, struct job_controller, base);
-    adopters_free(self->jobs);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "job",
+    .component = "job-controller",
+    .resource = {.group = "batch", .plural = "jobs", .kind = "Job"},
+    .owns = {{.plural = "pods", .adopts = true}},
+    .reconcile_object = reconcile_job,
+};
 
 struct tt_controller *tt_job_controller_new(void)
 {
-    struct job_controller *self = TT_NEW(struct job_controller);
-    self->base.name = "job";
-    self->base.component = "job-controller";
-    self->base.reset = reset_job;
-    self->base.observe = observe_job;
-    self->base.reconcile = reconcile_job;
-    self->base.free = free_job;
-    reset_job(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

@@ -13,28 +13,8 @@
 
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/containers/workloads/ownership.h"
 
 enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, REFUSED_AGAIN_MS = 5000 };
-
-/* What the two differ in. */
-struct set_kind {
-    struct tt_str group, resource; /* of the objects */
-    const char *kind;              /* as owner references name it */
-    bool has_plain_selector;       /* labels, without matchLabels around them */
-};
-static const struct set_kind replica_sets = {
-    .group = {"apps", 4}, .resource = {"replicasets", 11}, .kind = "ReplicaSet"};
-static const struct set_kind replication_controllers = {.group = {"", 0},
-                                                        .resource = {"replicationcontrollers", 22},
-                                                        .kind = "ReplicationController",
-                                                        .has_plain_selector = true};
-
-struct set_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    const struct set_kind *of; /* static */
-    struct adopters *sets;     /* owned: which pods are whose */
-};
 
 /* A pod of the set: what remains of it while others are looked at. */
 struct member {
@@ -217,12 +197,17 @@ static int write_status(struct replicaset_plan *plan, struct tt_err *err)
     return tt_pass_update_status(plan->pass, &plan->set, &object, err);
 }
 
-static int read_selector(const struct set_controller *self, struct replicaset_plan *plan,
-                         struct tt_err *err)
+/* A ReplicationController has a plain label map as its selector, without matchLabels. */
+static bool is_replication_controller(const struct tt_view *set)
+{
+    return set->ref.group.len == 0;
+}
+
+static int read_selector(struct replicaset_plan *plan, struct tt_err *err)
 {
     struct tt_arena *arena = plan->pass->arena;
     yyjson_val *selector = tt_json_get(plan->set.root, "spec.selector");
-    if (!self->of->has_plain_selector) {
+    if (!is_replication_controller(&plan->set)) {
         return tt_label_selector_ifrom(arena, selector, &plan->selector, err);
     }
     yyjson_mut_doc *doc = tt_json_new(arena);
@@ -231,22 +216,14 @@ static int read_selector(const struct set_controller *self, struct replicaset_pl
                            : TT_FAIL(err, TT_ETOOLARGE, "no room for the selector");
 }
 
-static int reconcile_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
+                         const struct tt_view *view, struct tt_err *err)
 {
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    struct replicaset_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = self->of->group, .resource = self->of->resource};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan.set, err);
-    if (r != TT_OK || plan.set.item == NULL || tt_view_is_deleting(&plan.set)) {
-        return r; /* gone or going: the garbage collector takes its pods */
-    }
+    struct replicaset_plan plan = {.pass = pass, .set = *view};
     plan.min_ready_seconds = tt_view_i64(&plan.set, "spec.minReadySeconds", 0);
-    r = read_selector(self, &plan, err);
+    int r = read_selector(&plan, err);
     if (r == TT_OK) {
-        r = adopters_visit(self->sets, pass, &plan.set, see_pod, &plan, err);
+        r = tt_controller_each_owned(self, pass, &plan.set, see_pod, &plan, err);
     }
     if (r == TT_OK && plan.moved) { /* one write a key a pass */
         r = tt_pass_rely(pass, &plan.set, err);
@@ -262,52 +239,28 @@ static int reconcile_set(struct tt_controller *base, struct tt_pass *pass, struc
     return status != TT_OK ? status : r;
 }
 
-static void observe_set(struct tt_controller *base, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    if (tt_str_eq(ref->resource, self->of->resource) && tt_str_eq(ref->group, self->of->group)) {
-        adopters_see(self->sets, change, ref, observer);
-    } else if (tt_str_eq(ref->resource, TT_STR("pods")) && ref->group.len == 0) {
-        adopters_see_owned(self->sets, change, ref, observer);
-    }
-}
-
-static void reset_set(struct tt_controller *base)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    adopters_free(self->sets);
-    self->sets = adopters_new(self->of->kind);
-}
-
-static void free_set(struct tt_controller *base)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    adopters_free(self->sets);
-    tt_free(self);
-}
-
-static struct tt_controller *set_controller_new(const struct set_kind *of, const char *name,
-                                                const char *component)
-{
-    struct set_controller *self = TT_NEW(struct set_controller);
-    self->of = of;
-    self->base.name = name;
-    self->base.component = component;
-    self->base.reset = reset_set;
-    self->base.observe = observe_set;
-    self->base.reconcile = reconcile_set;
-    self->base.free = free_set;
-    reset_set(&self->base);
-    return &self->base;
-}
+static const struct tt_controller replicaset_declaration = {
+    .name = "replicaset",
+    .component = "replicaset-controller",
+    .resource = {.group = "apps", .plural = "replicasets", .kind = "ReplicaSet"},
+    .owns = {{.plural = "pods", .adopts = true}},
+    .reconcile_object = reconcile_set,
+};
 
 struct tt_controller *tt_replicaset_controller_new(void)
 {
-    return set_controller_new(&replica_sets, "replicaset", "replicaset-controller");
+    return tt_controller_new(&replicaset_declaration);
 }
+
+static const struct tt_controller replication_declaration = {
+    .name = "replication",
+    .component = "replication-controller",
+    .resource = {.plural = "replicationcontrollers", .kind = "ReplicationController"},
+    .owns = {{.plural = "pods", .adopts = true}},
+    .reconcile_object = reconcile_set,
+};
 
 struct tt_controller *tt_replication_controller_new(void)
 {
-    return set_controller_new(&replication_controllers, "replication", "replication-controller");
+    return tt_controller_new(&replication_declaration);
 }

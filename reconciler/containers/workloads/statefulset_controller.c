@@ -12,7 +12,6 @@
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/containers/workloads/ownership.h"
 #include "reconciler/containers/workloads/retention.h"
 #include "reconciler/containers/workloads/revisions.h"
 
@@ -21,10 +20,6 @@
 
 enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, REFUSED_AGAIN_MS = 5000 };
 
-struct set_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct adopters *sets;     /* owned: which pods are whose */
-};
 struct member {
     const struct tt_item *item; /* borrowed from the version; NULL: there is none */
     int64_t number;             /* in its name */
@@ -526,9 +521,9 @@ static int read_set(struct statefulset_plan *plan, struct tt_err *err)
                                    &plan->selector, err);
 }
 
-static int run(struct set_controller *self, struct statefulset_plan *plan, struct tt_err *err)
+static int run(const struct tt_controller *self, struct statefulset_plan *plan, struct tt_err *err)
 {
-    int r = adopters_visit(self->sets, plan->pass, &plan->set, see_pod, plan, err);
+    int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
     if (r == TT_OK && plan->moved) { /* one write a key a pass */
         r = tt_pass_rely(plan->pass, &plan->set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
@@ -555,64 +550,29 @@ static int run(struct set_controller *self, struct statefulset_plan *plan, struc
     return status != TT_OK ? status : r;
 }
 
-static int reconcile_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
+                         const struct tt_view *view, struct tt_err *err)
 {
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    struct tt_object_ref ref = {.group = TT_STR("apps"), .resource = TT_STR("statefulsets")};
+
     struct statefulset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     if (plan == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
     }
-    *plan = (struct statefulset_plan){.pass = pass};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan->set, err);
-    if (r != TT_OK || plan->set.item == NULL || tt_view_is_deleting(&plan->set)) {
-        return r; /* gone or going: the garbage collector takes its pods */
-    }
-    r = read_set(plan, err);
+    *plan = (struct statefulset_plan){.pass = pass, .set = *view};
+    int r = read_set(plan, err);
     return r == TT_OK ? run(self, plan, err) : r;
 }
 
-static void observe_set(struct tt_controller *base, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    if (tt_str_eq_c(ref->group, "apps") && tt_str_eq_c(ref->resource, "statefulsets")) {
-        adopters_see(self->sets, change, ref, observer);
-    } else if (tt_str_eq_c(ref->group, "apps") &&
-               tt_str_eq_c(ref->resource, "controllerrevisions")) {
-        tt_observe_owner(observer, change->prev, "StatefulSet");
-        tt_observe_owner(observer, change->item, "StatefulSet");
-    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
-        adopters_see_owned(self->sets, change, ref, observer);
-    }
-}
-
-static void reset_set(struct tt_controller *base)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    adopters_free(self->sets);
-    self->sets = adopters_new("StatefulSet");
-}
-
-static void free_set(struct tt_controller *base)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    adopters_free(self->sets);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "statefulset",
+    .component = "statefulset-controller",
+    .resource = {.group = "apps", .plural = "statefulsets", .kind = "StatefulSet"},
+    .owns = {{.plural = "pods", .adopts = true},
+             {.group = "apps", .plural = "controllerrevisions"}},
+    .reconcile_object = reconcile_set,
+};
 
 struct tt_controller *tt_statefulset_controller_new(void)
 {
-    struct set_controller *self = TT_NEW(struct set_controller);
-    self->base.name = "statefulset";
-    self->base.component = "statefulset-controller";
-    self->base.reset = reset_set;
-    self->base.observe = observe_set;
-    self->base.reconcile = reconcile_set;
-    self->base.free = free_set;
-    reset_set(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

@@ -155,9 +155,7 @@ static int tell(struct pool *pool, struct tt_err *err)
 
 static int let_go(struct pool *pool, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&pool->object, TT_STR(FINALIZER), &is_removed);
-    return tt_pass_update(pool->pass, &pool->view, &pool->object, TT_PART_MAIN, err);
+    return tt_pass_remove_finalizer(pool->pass, &pool->view, &pool->object, FINALIZER, err);
 }
 
 /* The name server leads to others first, and nobody remembers that it led to this one; from then on
@@ -240,11 +238,6 @@ static int plan_pool(struct pool *pool, struct tt_err *err)
     if (is_going && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
         return TT_OK; /* all stays; after the garbage collector the pool owns nothing, and goes */
     }
-    if (!is_going && !tt_object_has_finalizer(&pool->object, TT_STR(FINALIZER))) {
-        return tt_object_add_finalizer(&pool->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(pool->pass, &pool->view, &pool->object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes this key */
-    }
     int r = pool_see_checks(pool, err);
     if (r == TT_OK) {
         r = pool_see_members(pool, err);
@@ -256,23 +249,15 @@ static int plan_pool(struct pool *pool, struct tt_err *err)
     return is_going && is_empty ? let_go(pool, err) : move_on(pool, err);
 }
 
-static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
 {
-    struct pool pool = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR(POOL_GROUP), .resource = TT_STR("serverpools")};
-    (void)self;
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
-    const struct tt_object_ref records = {TT_STR("dns.tutti.dev"), TT_STR("dnsrecordsets"), ref.ns,
-                                          ref.name};
-    int r = tt_pass_get(pass, &ref, &pool.view, err);
-    if (r != TT_OK || pool.view.item == NULL) {
-        return r;
-    }
+    struct pool pool = {.pass = pass, .view = *view};
+    const struct tt_object_ref records = {TT_STR("dns.tutti.dev"), TT_STR("dnsrecordsets"),
+                                          view->ref.ns, view->ref.name};
+    (void)self; /* the controller has no state */
     pool.spec = yyjson_obj_get(pool.view.root, "spec");
-    r = tt_pass_edit(pass, &pool.view, &pool.object, err);
+    int r = tt_pass_edit(pass, &pool.view, &pool.object, err);
     if (r == TT_OK) {
         r = tt_pass_get(pass, &records, &pool.records, err);
     }
@@ -290,21 +275,24 @@ static void pool_observe(struct tt_controller *self, const struct tt_change *cha
     if (!is_record && !tt_str_eq_c(ref->group, POOL_GROUP)) {
         return;
     }
-    if (tt_str_eq_c(ref->resource, "serverpools")) {
-        tt_observe_object(observer, ref->ns, ref->name);
-    } else if (tt_observe_mentions(observer, item, "\"" POOL_LABEL "\"") &&
-               tt_observe_view(observer, item, &view)) {
+    if (!tt_str_eq_c(ref->resource, "serverpools") &&
+        tt_observe_mentions(observer, item, "\"" POOL_LABEL "\"") &&
+        tt_observe_view(observer, item, &view)) {
         yyjson_val *labels = tt_json_get(view.root, "metadata.labels");
         tt_observe_object(observer, ref->ns, tt_json_str_of(yyjson_obj_get(labels, POOL_LABEL)));
     }
 }
 
+static const struct tt_controller declaration = {
+    .name = "serverpool",
+    .component = "serverpool-controller",
+    .resource = {.group = POOL_GROUP, .plural = "serverpools"},
+    .observe = pool_observe,
+    .reconcile_object = reconcile_pool,
+    .finalizer = FINALIZER,
+};
+
 struct tt_controller *tt_pool_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "serverpool";
-    controller->component = "serverpool-controller";
-    controller->observe = pool_observe;
-    controller->reconcile = reconcile_pool;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -132,29 +132,21 @@ static int hold(struct stack_pass *plan, bool *ret_changed, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    yyjson_mut_val *list = tt_json_mut_get(object.root, "metadata.finalizers");
-    if (list == NULL) {
-        list = yyjson_mut_arr(object.doc);
-        if (!tt_json_set(object.doc, object.root, "metadata.finalizers", list)) {
-            return no_room(err);
-        }
-    }
     *ret_changed = true;
-    return yyjson_mut_arr_add_str(object.doc, list, FINALIZER)
-               ? tt_pass_update(plan->pass, &plan->view, &object, TT_PART_MAIN, err)
-               : no_room(err);
+    return tt_pass_add_finalizer(plan->pass, &plan->view, &object, FINALIZER, err);
 }
 
 static int let_go(struct stack_pass *plan, struct tt_err *err)
 {
     struct tt_object object;
-    bool removed;
+    if (!tt_view_has_finalizer(&plan->view, FINALIZER)) {
+        return TT_OK;
+    }
     int r = tt_pass_edit(plan->pass, &plan->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    tt_object_remove_finalizer(&object, TT_STR(FINALIZER), &removed);
-    return removed ? tt_pass_update(plan->pass, &plan->view, &object, TT_PART_MAIN, err) : TT_OK;
+    return tt_pass_remove_finalizer(plan->pass, &plan->view, &object, FINALIZER, err);
 }
 
 static int make_states(struct stack_pass *plan, struct tt_err *err)
@@ -386,7 +378,6 @@ static void stack_observe(struct tt_controller *self, const struct tt_change *ch
     if (tt_str_eq_c(ref->group, TT_STACK_GROUP) && tt_str_eq_c(ref->resource, TT_STACK_PLURAL)) {
         controller->stack_count += change->prev == NULL;
         controller->stack_count -= change->item == NULL;
-        tt_observe_object(observer, ref->ns, ref->name);
     }
     if (controller->stack_count > 0) { /* a Stack that is seen later looks at all it has */
         observe_marked(observer, change->item);
@@ -408,15 +399,22 @@ static void stack_free(struct tt_controller *controller)
     tt_free(self);
 }
 
+/* Loads the Stack itself, because it caches the parsed Stack between passes, and adds the finalizer
+ * itself, because a suspended Stack does not get one. */
+static const struct tt_controller declaration = {
+    .name = "stack",
+    .component = "stack-controller",
+    .resource = {.group = TT_STACK_GROUP, .plural = TT_STACK_PLURAL},
+    .observe = stack_observe,
+    .reconcile = reconcile_stack,
+    .reset = stack_reset,
+    .free = stack_free,
+};
+
 struct tt_controller *tt_stack_controller_new(void)
 {
     struct stack_controller *self = TT_NEW(struct stack_controller);
     self->memories = stack_memories_new();
-    self->base = (struct tt_controller){.name = "stack",
-                                        .component = "stack-controller",
-                                        .reset = stack_reset,
-                                        .observe = stack_observe,
-                                        .reconcile = reconcile_stack,
-                                        .free = stack_free};
+    tt_controller_init(&self->base, &declaration);
     return &self->base;
 }

@@ -38,8 +38,7 @@ static inline void world_show(struct world *world, const struct tt_change *chang
                                        .version = version,
                                        .now_ms = world->now_ms,
                                        .wall_ms = world->now_ms};
-        struct tt_controller *controller = world->controllers[i];
-        controller->observe(controller, change, &ref, &observer);
+        tt_controller_observe(world->controllers[i], change, &ref, &observer);
         assert_false(observer.overflow);
     }
     tt_reading_end(&reading);
@@ -78,7 +77,7 @@ static inline bool world_step(struct world *world, size_t i)
         return false;
     }
     struct tt_pass *pass = world_pass_for(world, i, key);
-    int r = world->controllers[i]->reconcile(world->controllers[i], pass, key, &err);
+    int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
     if (r == TT_EFORBIDDEN && pass->ns_is_ending) { /* as the engine does: it goes with it */
         tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
         tt_pass_free(pass);
@@ -121,8 +120,8 @@ static inline uint64_t world_assert_idle(struct world *world, size_t i, struct t
     struct tt_err err;
     tt_err_init(&err);
     struct tt_pass *pass = world_pass_for(world, i, key);
-    (void)world->controllers[i]->reconcile(world->controllers[i], pass, key,
-                                           &err); /* it did before */
+    int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
+    (void)r; /* it did before */
     if (pass->write_count > 0) {
         fail_msg("a change did not wake %s for %.*s", world->controllers[i]->name, TT_STR_ARG(key));
     }

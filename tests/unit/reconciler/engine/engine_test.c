@@ -18,40 +18,23 @@
 
 enum { WAIT_MS_MAX = 60000 }; /* only what never comes takes so long */
 
-/* A controller that copies the label "want" of a ConfigMap into its data, and notes each copy. */
-static void observe(struct tt_controller *self, const struct tt_change *change,
-                    const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    if (change->item != NULL && tt_str_eq(ref->resource, TT_STR("configmaps"))) {
-        tt_observe_object(observer, ref->ns, ref->name);
-    }
-}
-
-static int reconcile(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+/* A controller that copies the label "want" of a ConfigMap into its data and records an Event. */
+static int reconcile(struct tt_controller *self, struct tt_pass *pass, const struct tt_view *view,
                      struct tt_err *err)
 {
     (void)self;
-    struct tt_object_ref ref = {.resource = TT_STR("configmaps")};
-    struct tt_view view;
     struct tt_object object;
-    assert_true(tt_object_key_split(key, &ref.ns, &ref.name));
-    int r = tt_pass_get(pass, &ref, &view, err);
-    if (r != 0 || view.item == NULL) {
-        return r;
-    }
-    struct tt_str want = tt_view_str(&view, "metadata.labels.want");
-    if (tt_str_eq(want, tt_view_str(&view, "data.have"))) {
+    struct tt_str want = tt_view_str(view, "metadata.labels.want");
+    if (tt_str_eq(want, tt_view_str(view, "data.have"))) {
         return 0; /* our own change, seen again: how often that happens is a matter of time */
     }
-    r = tt_pass_edit(pass, &view, &object, err);
+    int r = tt_pass_edit(pass, view, &object, err);
     if (r != 0) {
         return r;
     }
     assert_true(tt_json_set_str(object.doc, object.root, "data.have", want));
-    tt_pass_event(pass, &view, TT_EVENT_NORMAL, "Copied", "Copied the value %.*s",
-                  TT_STR_ARG(want));
-    return tt_pass_update(pass, &view, &object, TT_PART_MAIN, err);
+    tt_pass_event(pass, view, TT_EVENT_NORMAL, "Copied", "Copied the value %.*s", TT_STR_ARG(want));
+    return tt_pass_update(pass, view, &object, TT_PART_MAIN, err);
 }
 
 /* A controller that always has more to do than there is time for. */
@@ -108,8 +91,8 @@ static int setup(void **state)
     f->store = tt_store_new();
     f->direct = tt_direct_new(f->store, tt_clock_real());
     assert_int_equal(tt_registry_new(&f->registry, NULL), 0);
-    f->controller =
-        (struct tt_controller){.name = "copy", .observe = observe, .reconcile = reconcile};
+    f->controller = (struct tt_controller){
+        .name = "copy", .resource = {.plural = "configmaps"}, .reconcile_object = reconcile};
     f->busy = (struct tt_controller){
         .name = "busy", .observe = observe_much, .reconcile = reconcile_again};
     for (size_t i = 0; i < OTHERS; i++) {
@@ -365,12 +348,12 @@ struct early_copy {
     struct keeper *keeper;
 };
 
-static int reconcile_early(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                           struct tt_err *err)
+static int reconcile_early(struct tt_controller *base, struct tt_pass *pass,
+                           const struct tt_view *view, struct tt_err *err)
 {
     struct keeper *keeper = TT_CONTAINER_OF(base, struct early_copy, base)->keeper;
     keeper->early = keeper->early > 0 ? keeper->early : tt_map_count(keeper->keys);
-    return reconcile(base, pass, key, err);
+    return reconcile(base, pass, view, err);
 }
 
 /* "m0000", "m0001", … with the wish "x". */
@@ -400,9 +383,10 @@ static void listing_goes_in_steps_between_which_others_work(void **state)
                                      .reset = keeper_reset,
                                      .observe = keeper_observe,
                                      .reconcile = reconcile_keeper}};
-    struct early_copy copy = {
-        .base = {.name = "copy", .observe = observe, .reconcile = reconcile_early},
-        .keeper = &keeper};
+    struct early_copy copy = {.base = {.name = "copy",
+                                       .resource = {.plural = "configmaps"},
+                                       .reconcile_object = reconcile_early},
+                              .keeper = &keeper};
     char name[16];
     put_many(f, THERE);
     f->controllers[0] = &keeper.base;

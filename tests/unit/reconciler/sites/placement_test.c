@@ -313,7 +313,7 @@ static void a_new_leader_listens_before_it_calls_a_site_lost(void **state)
     check(world, other, "spec.object.spec.replicas", "2");
 
     world->now_ms += 3600000;
-    world->controllers[1]->reset(world->controllers[1]);
+    tt_controller_reset(world->controllers[1]);
     world->cursor.next_revision = 1;
     world_edit(world, south, beat_again);
     settle(world);
@@ -443,7 +443,7 @@ static void a_stack_that_does_not_open_stops_the_plan(void **state)
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), take_stacks);
     struct tt_pass *pass = world_pass_for(world, 1, TT_STR("shop"));
     struct tt_controller *placement = world->controllers[1];
-    assert_int_equal(placement->reconcile(placement, pass, pass->key, &err), TT_EUNAVAILABLE);
+    assert_int_equal(tt_controller_reconcile(placement, pass, pass->key, &err), TT_EUNAVAILABLE);
     assert_int_equal(pass->write_count, 0);
     tt_pass_free(pass);
 }

@@ -43,8 +43,8 @@ static void change_leader(struct world *world)
     for (size_t i = 0; i < world->controller_count; i++) {
         struct tt_controller *controller = world->controllers[i];
         tt_key_queue_clear(world->queues[i]);
-        if (controller->reset != NULL) {
-            controller->reset(controller);
+        if (tt_controller_has_cache(controller)) {
+            tt_controller_reset(controller);
         }
     }
     world_show_all(world);

@@ -157,11 +157,11 @@ static void each_level_has_its_events_once(void **state)
     create_logged(world, "Fatal");
     create_logged(world, "Off");
     world_run(world);
-    log->reset(log); /* the engine lost track: all is seen anew, and is not told again */
+    tt_controller_reset(log); /* the engine lost track: all is seen anew, and is not told again */
     world_show_all(world);
     world->now_ms += 60000; /* another server leads, then this one again */
     world_add(world, tt_event_log_controller_new(other));
-    log->reset(log);
+    tt_controller_reset(log);
     world_show_all(world);
     world_create(world, API, "Execution", "shop", MADE("new", "\"stateMachine\":\"ma\""));
     world_run(world);

@@ -174,7 +174,7 @@ static void what_it_keeps_equals_what_listing_finds(void **state)
         assert_nobody_is_overfull(world); /* what is thought to be free is */
         if (i % 10 == 0) {                /* a new leader has nothing to do either */
             uint64_t index = world->index;
-            world->controllers[0]->reset(world->controllers[0]);
+            tt_controller_reset(world->controllers[0]);
             world->cursor.next_revision = 1;
             world_settle(world);
             assert_int_equal(world->index, index);

@@ -507,7 +507,7 @@ static void a_new_leader_gives_lost_nodes_their_time_again(void **state)
     for (int i = 0; i < 2; i++) {
         world->now_ms += 3600000; /* all servers were off; or, the second time, this one slept */
         if (i == 0) {
-            world->controllers[3]->reset(world->controllers[3]);
+            tt_controller_reset(world->controllers[3]);
             world->cursor.next_revision = 1;
         }
         lose_n1(world, 15);
@@ -687,7 +687,7 @@ static void a_pod_that_cannot_be_made_is_told(void **state)
     struct tt_err err;
     tt_err_init(&err);
     struct tt_controller *sets = world->controllers[1];
-    assert_int_equal(sets->reconcile(sets, pass, TT_STR("default/bad"), &err), TT_EINVALID);
+    assert_int_equal(tt_controller_reconcile(sets, pass, TT_STR("default/bad"), &err), TT_EINVALID);
     assert_int_equal(pass->event_count, 1);
     assert_string_equal(pass->events[0].reason, "FailedCreate");
     assert_true(pass->events[0].warning);

@@ -165,8 +165,8 @@ static bool plan_twice(bool is_lost)
     struct tt_pass *pass = world_pass_for(world, 0, TT_STR(KEY));
     world->seed--;
     struct tt_pass *other = world_pass_for(world, 0, TT_STR(KEY));
-    int r = world->controllers[0]->reconcile(world->controllers[0], pass, TT_STR(KEY), NULL);
-    assert_int_equal(anew->reconcile(anew, other, TT_STR(KEY), NULL), r);
+    int r = tt_controller_reconcile(world->controllers[0], pass, TT_STR(KEY), NULL);
+    assert_int_equal(tt_controller_reconcile(anew, other, TT_STR(KEY), NULL), r);
     assert_same(pass, other);
     bool is_busy = pass->write_count > 0;
     tt_pass_free(other);

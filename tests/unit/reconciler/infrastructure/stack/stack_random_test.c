@@ -124,7 +124,8 @@ static void change_leader(bool is_mid_step)
     world_observe(world);
     if (is_mid_step && tt_key_queue_take(world->queues[0], world->now_ms, &key)) {
         struct tt_pass *pass = world_pass_for(world, 0, key);
-        (void)world->controllers[0]->reconcile(world->controllers[0], pass, key, NULL); /* lost */
+        int r = tt_controller_reconcile(world->controllers[0], pass, key, NULL);
+        (void)r; /* lost */
         tt_pass_free(pass);
         assert_true(tt_key_queue_add(world->queues[0], key, world->now_ms));
         tt_key_queue_done(world->queues[0], key, TT_KEY_DONE, world->now_ms);

@@ -1,49 +1,31 @@
 /* Selectors are not kept: an orphan that appears wakes every adopter of its namespace, and each
  * looks for itself. Orphans that only change their status wake nobody. */
-#include "reconciler/containers/workloads/ownership.h"
+#include "reconciler/engine/ownership.h"
 
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 
 enum { KEYS_MAX = 1 << 22, TERM_SIZE = 256 };
 
-struct adopters {
-    const char *kind; /* static */
-    struct tt_index
-        *by_ns; /* from a namespace to the keys ("<namespace>/<name>") of its adopters */
+struct tt_ownership {
+    const char *kind;       /* static */
     struct tt_index *owned; /* from an adopter's uid, or "/<namespace>" for none, to objects */
 };
 
-struct adopters *adopters_new(const char *kind)
+struct tt_ownership *tt_ownership_new(const char *kind)
 {
-    struct adopters *adopters = TT_NEW(struct adopters);
-    adopters->kind = kind;
-    adopters->by_ns = tt_index_new("adopters", KEYS_MAX);
-    adopters->owned = tt_index_new("controlled", KEYS_MAX);
-    return adopters;
+    struct tt_ownership *ownership = TT_NEW(struct tt_ownership);
+    ownership->kind = kind;
+    ownership->owned = tt_index_new("controlled", KEYS_MAX);
+    return ownership;
 }
 
-void adopters_free(struct adopters *adopters)
+void tt_ownership_free(struct tt_ownership *ownership)
 {
-    if (adopters != NULL) {
-        tt_index_free(adopters->by_ns);
-        tt_index_free(adopters->owned);
-        tt_free(adopters);
+    if (ownership != NULL) {
+        tt_index_free(ownership->owned);
+        tt_free(ownership);
     }
-}
-
-void adopters_see(struct adopters *adopters, const struct tt_change *change,
-                  const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
-    if (change->item != NULL) {
-        tt_index_add(adopters->by_ns, ref->ns, tt_buf_view(&key));
-    } else {
-        tt_index_remove(adopters->by_ns, ref->ns, tt_buf_view(&key));
-    }
-    tt_observe_add(observer, tt_buf_view(&key), 0);
 }
 
 /* What decides who controls an object, or may. */
@@ -53,7 +35,7 @@ struct claim {
 };
 
 /* Reads it of an object, whose controller is looked at. */
-static void read_claim(const struct adopters *adopters, struct tt_observer *observer,
+static void read_claim(const struct tt_ownership *ownership, struct tt_observer *observer,
                        const struct tt_item *item, struct claim *ret_claim)
 {
     struct tt_view view;
@@ -65,7 +47,7 @@ static void read_claim(const struct adopters *adopters, struct tt_observer *obse
         return;
     }
     if (tt_view_controller(&view, &kind, &name, &uid)) {
-        if (tt_str_eq_c(kind, adopters->kind)) {
+        if (tt_str_eq_c(kind, ownership->kind)) {
             (void)snprintf(ret_claim->term, TERM_SIZE, "%.*s", TT_STR_ARG(uid)); /* is shorter */
             tt_observe_object(observer, view.ref.ns, name);
         }
@@ -78,13 +60,8 @@ static void read_claim(const struct adopters *adopters, struct tt_observer *obse
     (void)snprintf(ret_claim->term, TERM_SIZE, "/%.*s", TT_STR_ARG(view.ref.ns)); /* 63 at most */
 }
 
-static void wake(void *ctx, struct tt_str key)
-{
-    tt_observe_add(ctx, key, 0);
-}
-
 /* Most changes are of a status: they concern the controller there is, if it is one of these. */
-static bool keeps_claim(const struct adopters *adopters, const struct tt_change *change,
+static bool keeps_claim(const struct tt_ownership *ownership, const struct tt_change *change,
                         struct tt_observer *observer)
 {
     const struct tt_str owners = TT_STR("ownerReferences");
@@ -103,33 +80,31 @@ static bool keeps_claim(const struct adopters *adopters, const struct tt_change 
         !tt_view_has_same(&before, &now, "metadata.labels")) {
         return false;
     }
-    if (tt_view_controller(&now, &kind, &name, &uid) && tt_str_eq_c(kind, adopters->kind)) {
+    if (tt_view_controller(&now, &kind, &name, &uid) && tt_str_eq_c(kind, ownership->kind)) {
         tt_observe_object(observer, now.ref.ns, name);
     }
     return true;
 }
 
-void adopters_see_owned(struct adopters *adopters, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
+bool tt_ownership_observe(struct tt_ownership *ownership, const struct tt_change *change,
+                          struct tt_observer *observer)
 {
-    if (keeps_claim(adopters, change, observer)) {
-        return;
+    if (keeps_claim(ownership, change, observer)) {
+        return false;
     }
     struct claim before;
     struct claim now;
     struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
-    read_claim(adopters, observer, change->prev, &before);
-    read_claim(adopters, observer, change->item, &now);
+    read_claim(ownership, observer, change->prev, &before);
+    read_claim(ownership, observer, change->item, &now);
     if (strcmp(before.term, now.term) != 0) {
-        tt_index_remove(adopters->owned, tt_str_c(before.term), key);
-        tt_index_add(adopters->owned, tt_str_c(now.term), key);
+        tt_index_remove(ownership->owned, tt_str_c(before.term), key);
+        tt_index_add(ownership->owned, tt_str_c(now.term), key);
     }
-    if (now.labels != 0 && now.labels != before.labels) {
-        tt_index_each(adopters->by_ns, ref->ns, wake, observer);
-    }
+    return now.labels != 0 && now.labels != before.labels;
 }
 
-/* Of one adopters_visit. */
+/* Of one tt_ownership_each. */
 struct visit {
     struct tt_pass *pass; /* borrowed */
     /* as given */
@@ -153,15 +128,15 @@ static void visit_key(void *ctx, struct tt_str key)
     }
 }
 
-int adopters_visit(const struct adopters *adopters, struct tt_pass *pass,
-                   const struct tt_view *owner,
-                   int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),
-                   void *ctx, struct tt_err *err)
+int tt_ownership_each(const struct tt_ownership *ownership, struct tt_pass *pass,
+                      const struct tt_view *owner,
+                      int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),
+                      void *ctx, struct tt_err *err)
 {
     struct visit visit = {.pass = pass, .each = each, .ctx = ctx, .err = err};
     char orphans[TERM_SIZE];
     (void)snprintf(orphans, sizeof orphans, "/%.*s", TT_STR_ARG(owner->ref.ns)); /* as above */
-    tt_index_each(adopters->owned, tt_view_uid(owner), visit_key, &visit);
-    tt_index_each(adopters->owned, tt_str_c(orphans), visit_key, &visit);
+    tt_index_each(ownership->owned, tt_view_uid(owner), visit_key, &visit);
+    tt_index_each(ownership->owned, tt_str_c(orphans), visit_key, &visit);
     return visit.result;
 }

@@ -1,0 +1,374 @@
+/* Interprets controller declarations.
+ *
+ * tt_controller_observe runs for every controller on every change in the cluster. It therefore
+ * compares resource names first and parses an object only where a declaration requires it. */
+#include "reconciler/engine/controller.h"
+
+#include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/engine.h"
+#include "reconciler/engine/index.h"
+#include "reconciler/engine/ownership.h"
+
+enum { PRIMARY_KEYS_MAX = 1 << 22 };
+/* primary_keys lists a key under its namespace and, for TT_ENQUEUE_ALL, under this term. */
+#define ALL_TERM "*"
+
+static bool adopts(const struct tt_controller *controller)
+{
+    for (size_t i = 0; i < TT_OWNS_MAX; i++) {
+        if (controller->owns[i].adopts) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_watch(const struct tt_controller *controller, enum tt_enqueue enqueue)
+{
+    for (size_t i = 0; i < TT_WATCHES_MAX; i++) {
+        if (controller->watches[i].enqueue == enqueue) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void create_indexes(struct tt_controller *controller)
+{
+    if (adopts(controller)) {
+        controller->ownership = tt_ownership_new(controller->resource.kind);
+    }
+    if (adopts(controller) || has_watch(controller, TT_ENQUEUE_ALL_IN_NAMESPACE) ||
+        has_watch(controller, TT_ENQUEUE_ALL)) {
+        TT_ASSERT(controller->resource.plural != NULL);
+        controller->primary_keys = tt_index_new(controller->resource.plural, PRIMARY_KEYS_MAX);
+    }
+}
+
+static void free_indexes(struct tt_controller *controller)
+{
+    tt_ownership_free(controller->ownership);
+    tt_index_free(controller->primary_keys);
+}
+
+struct tt_controller *tt_controller_new(const struct tt_controller *declaration)
+{
+    struct tt_controller *controller = TT_NEW(struct tt_controller);
+    tt_controller_init(controller, declaration);
+    return controller;
+}
+
+void tt_controller_init(struct tt_controller *controller, const struct tt_controller *declaration)
+{
+    TT_ASSERT((declaration->reconcile == NULL) != (declaration->reconcile_object == NULL));
+    TT_ASSERT(declaration->reconcile_object == NULL || declaration->resource.plural != NULL);
+    TT_ASSERT(declaration->finalizer == NULL || declaration->reconcile_object != NULL);
+    TT_ASSERT(declaration->owns[0].plural == NULL || declaration->resource.kind != NULL);
+    TT_ASSERT(declaration->owns[0].plural == NULL || !declaration->resource.is_cluster_scoped);
+    *controller = *declaration;
+    create_indexes(controller);
+}
+
+void tt_controller_free(struct tt_controller *controller)
+{
+    if (controller == NULL) {
+        return;
+    }
+    free_indexes(controller);
+    if (controller->free != NULL) {
+        controller->free(controller);
+    } else {
+        tt_free(controller);
+    }
+}
+
+bool tt_controller_has_cache(const struct tt_controller *controller)
+{
+    return controller->reset != NULL || controller->primary_keys != NULL;
+}
+
+void tt_controller_reset(struct tt_controller *controller)
+{
+    free_indexes(controller);
+    create_indexes(controller);
+    if (controller->reset != NULL) {
+        controller->reset(controller);
+    }
+}
+
+/* From changes to keys. */
+
+static bool matches(const struct tt_object_ref *ref, const char *group, const char *plural)
+{
+    /* The first character rejects most resources without a strlen. */
+    return ref->resource.len > 0 && ref->resource.ptr[0] == plural[0] &&
+           tt_str_eq_c(ref->resource, plural) &&
+           tt_str_eq_c(ref->group, group != NULL ? group : "");
+}
+
+/* Appends the key of a primary object. */
+static void write_key(const struct tt_controller *controller, struct tt_str ns, struct tt_str name,
+                      struct tt_buf *key)
+{
+    if (!controller->resource.is_cluster_scoped) {
+        tt_buf_str(key, ns);
+        tt_buf_char(key, '/');
+    }
+    tt_buf_str(key, name);
+}
+
+static void observe_primary(struct tt_controller *controller, const struct tt_change *change,
+                            const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    const struct tt_primary_resource *primary = &controller->resource;
+    bool enqueues = primary->predicate == NULL || primary->predicate(change, ref, observer);
+    if (!enqueues && controller->primary_keys == NULL) {
+        return;
+    }
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    write_key(controller, ref->ns, ref->name, &key);
+    if (controller->primary_keys != NULL) {
+        void (*update)(struct tt_index *, struct tt_str, struct tt_str) =
+            change->item != NULL ? tt_index_add : tt_index_remove;
+        update(controller->primary_keys, ref->ns, tt_buf_view(&key));
+        if (has_watch(controller, TT_ENQUEUE_ALL)) {
+            update(controller->primary_keys, TT_STR(ALL_TERM), tt_buf_view(&key));
+        }
+    }
+    if (enqueues) {
+        tt_observe_add(observer, tt_buf_view(&key), 0);
+    }
+}
+
+struct enqueuer {
+    struct tt_observer *observer;
+    uint32_t delay_ms;
+};
+
+static void enqueue_key(void *ctx, struct tt_str key)
+{
+    const struct enqueuer *enqueuer = ctx;
+    tt_observe_add(enqueuer->observer, key, enqueuer->delay_ms);
+}
+
+static void observe_owned(struct tt_controller *controller, const struct tt_owned_resource *owned,
+                          const struct tt_change *change, const struct tt_object_ref *ref,
+                          struct tt_observer *observer)
+{
+    if (!owned->adopts) {
+        if (!tt_observe_same_owners(observer, change->prev, change->item)) {
+            tt_observe_owner(observer, change->prev, controller->resource.kind);
+        }
+        tt_observe_owner(observer, change->item, controller->resource.kind);
+    } else if (tt_ownership_observe(controller->ownership, change, observer)) {
+        struct enqueuer enqueuer = {.observer = observer};
+        tt_index_each(controller->primary_keys, ref->ns, enqueue_key, &enqueuer);
+    }
+}
+
+static void enqueue_field(const struct tt_controller *controller, const char *field,
+                          const struct tt_item *item, struct enqueuer *enqueuer)
+{
+    struct tt_view view;
+    if (!tt_observe_view(enqueuer->observer, item, &view)) {
+        return;
+    }
+    struct tt_str name = tt_view_str(&view, field);
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    write_key(controller, view.ref.ns, name, &key);
+    if (name.len > 0 && tt_buf_ok(&key)) {
+        enqueue_key(enqueuer, tt_buf_view(&key));
+    }
+}
+
+/* Returns false if the watch has no key to enqueue, so that its predicate need not run. */
+static bool has_targets(const struct tt_controller *controller,
+                        const struct tt_watched_resource *watch, const struct tt_object_ref *ref)
+{
+    if (watch->enqueue == TT_ENQUEUE_ALL_IN_NAMESPACE) {
+        return ref->ns.len > 0 && !tt_index_empty(controller->primary_keys);
+    }
+    return watch->enqueue != TT_ENQUEUE_ALL || !tt_index_empty(controller->primary_keys);
+}
+
+static void observe_watched(const struct tt_controller *controller,
+                            const struct tt_watched_resource *watch, const struct tt_change *change,
+                            const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    if (!has_targets(controller, watch, ref) ||
+        (watch->predicate != NULL && !watch->predicate(change, ref, observer))) {
+        return;
+    }
+    struct enqueuer enqueuer = {.observer = observer, .delay_ms = watch->delay_ms};
+    switch (watch->enqueue) {
+    case TT_ENQUEUE_KEY:
+        enqueue_key(&enqueuer, tt_str_c(watch->key));
+        break;
+    case TT_ENQUEUE_NAMESPACE:
+        enqueue_key(&enqueuer, ref->ns);
+        break;
+    case TT_ENQUEUE_FIELD:
+        enqueue_field(controller, watch->field, change->item != NULL ? change->item : change->prev,
+                      &enqueuer);
+        break;
+    case TT_ENQUEUE_ALL_IN_NAMESPACE:
+        tt_index_each(controller->primary_keys, ref->ns, enqueue_key, &enqueuer);
+        break;
+    case TT_ENQUEUE_ALL:
+        tt_index_each(controller->primary_keys, TT_STR(ALL_TERM), enqueue_key, &enqueuer);
+        break;
+    }
+}
+
+void tt_controller_observe(struct tt_controller *controller, const struct tt_change *change,
+                           const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    const struct tt_primary_resource *primary = &controller->resource;
+    if (primary->plural != NULL && matches(ref, primary->group, primary->plural)) {
+        observe_primary(controller, change, ref, observer);
+    }
+    if (controller->observe != NULL) {
+        controller->observe(controller, change, ref, observer);
+    }
+    for (size_t i = 0; i < TT_OWNS_MAX && controller->owns[i].plural != NULL; i++) {
+        const struct tt_owned_resource *owned = &controller->owns[i];
+        if (matches(ref, owned->group, owned->plural)) {
+            observe_owned(controller, owned, change, ref, observer);
+        }
+    }
+    for (size_t i = 0; i < TT_WATCHES_MAX && controller->watches[i].plural != NULL; i++) {
+        const struct tt_watched_resource *watch = &controller->watches[i];
+        if (watch->plural[0] == TT_ANY_RESOURCE[0] || matches(ref, watch->group, watch->plural)) {
+            observe_watched(controller, watch, change, ref, observer);
+        }
+    }
+}
+
+/* From a key to the reconcile function. */
+
+/* Adds the missing finalizer. That write enqueues the object again. */
+static int ensure_finalizer(const struct tt_controller *controller, struct tt_pass *pass,
+                            const struct tt_view *view, struct tt_err *err)
+{
+    for (size_t i = 0; i < TT_AWAITED_EFFECTS_MAX && controller->finalizer_awaits[i] != NULL; i++) {
+        struct tt_effect_row row;
+        int r = tt_effect_get(pass, view, controller->finalizer_awaits[i], &row, err);
+        if (r != TT_OK || row.state == TT_EFFECT_OPEN) {
+            return r;
+        }
+    }
+    struct tt_object object;
+    int r = tt_pass_edit(pass, view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return tt_pass_add_finalizer(pass, view, &object, controller->finalizer, err);
+}
+
+static int reconcile_view(struct tt_controller *controller, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
+{
+    if (view->item == NULL) {
+        if (!controller->reconciles_missing) {
+            return TT_OK;
+        }
+    } else if (tt_view_is_deleting(view)) {
+        if (!controller->reconciles_deleting && controller->finalizer == NULL) {
+            return TT_OK; /* the garbage collector deletes its dependents */
+        }
+    } else if (controller->finalizer != NULL &&
+               !tt_view_has_finalizer(view, controller->finalizer)) {
+        return ensure_finalizer(controller, pass, view, err);
+    }
+    return controller->reconcile_object(controller, pass, view, err);
+}
+
+int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,
+                            struct tt_str key, struct tt_err *err)
+{
+    if (controller->reconcile != NULL) {
+        return controller->reconcile(controller, pass, key, err);
+    }
+    const struct tt_primary_resource *primary = &controller->resource;
+    struct tt_object_ref ref = {.group = tt_str_c(primary->group != NULL ? primary->group : ""),
+                                .resource = tt_str_c(primary->plural),
+                                .name = key};
+    if (!primary->is_cluster_scoped && !tt_object_key_split(key, &ref.ns, &ref.name)) {
+        return TT_OK; /* no object has this key */
+    }
+    struct tt_view view;
+    int r = tt_pass_get(pass, &ref, &view, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return reconcile_view(controller, pass, &view, err);
+}
+
+/* Helpers for controllers. */
+
+int tt_controller_each_owned(const struct tt_controller *controller, struct tt_pass *pass,
+                             const struct tt_view *owner,
+                             int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),
+                             void *ctx, struct tt_err *err)
+{
+    TT_ASSERT(controller->ownership != NULL);
+    return tt_ownership_each(controller->ownership, pass, owner, each, ctx, err);
+}
+
+int tt_pass_add_finalizer(struct tt_pass *pass, const struct tt_view *view,
+                          struct tt_object *object, const char *finalizer, struct tt_err *err)
+{
+    if (!tt_object_add_finalizer(object, tt_str_c(finalizer))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "add finalizer %s to %.*s: memory limit exceeded",
+                       finalizer, TT_STR_ARG(view->ref.name));
+    }
+    return tt_pass_update(pass, view, object, TT_PART_MAIN, err);
+}
+
+int tt_pass_remove_finalizer(struct tt_pass *pass, const struct tt_view *view,
+                             struct tt_object *object, const char *finalizer, struct tt_err *err)
+{
+    bool is_removed;
+    tt_object_remove_finalizer(object, tt_str_c(finalizer), &is_removed);
+    return tt_pass_update(pass, view, object, TT_PART_MAIN, err);
+}
+
+/* Common predicates. */
+
+bool tt_predicate_exists(const struct tt_change *change, const struct tt_object_ref *ref,
+                         struct tt_observer *observer)
+{
+    (void)ref, (void)observer; /* the change is sufficient */
+    return change->item != NULL;
+}
+
+bool tt_predicate_created(const struct tt_change *change, const struct tt_object_ref *ref,
+                          struct tt_observer *observer)
+{
+    (void)ref, (void)observer; /* the change is sufficient */
+    return change->item != NULL && change->prev == NULL;
+}
+
+bool tt_predicate_generation_changed(const struct tt_change *change,
+                                     const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct tt_view before;
+    struct tt_view after;
+    (void)ref; /* every resource has a generation */
+    if (change->item == NULL) {
+        return false;
+    }
+    return !tt_observe_view(observer, change->prev, &before) ||
+           !tt_observe_view(observer, change->item, &after) ||
+           tt_view_i64(&before, "metadata.generation", 0) !=
+               tt_view_i64(&after, "metadata.generation", 0);
+}
+
+bool tt_predicate_never(const struct tt_change *change, const struct tt_object_ref *ref,
+                        struct tt_observer *observer)
+{
+    (void)change, (void)ref, (void)observer; /* the result is constant */
+    return false;
+}
