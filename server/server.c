@@ -24,19 +24,12 @@
 #include "base/work.h"
 #include "lib/tls/stream.h"
 #include "raft/replica.h"
-#include "reconciler/containers/containers.h"
-#include "reconciler/core/core.h"
-#include "reconciler/engine/effects/effects.h"
-#include "reconciler/infrastructure/infrastructure.h"
-#include "reconciler/provider/provider.h"
-#include "reconciler/sites/sites.h"
-#include "reconciler/terraform/terraform.h"
-#include "reconciler/workflow/workflow.h"
 #include "server/ca.h"
 #include "server/introduce.h"
 #include "server/join.h"
 #include "server/keys.h"
 #include "server/reclaim.h"
+#include "server/reconcilers.h"
 #include "server/renew.h"
 #include "server/share.h"
 
@@ -49,11 +42,8 @@ enum {
     TICK_MS = 1000,
     TICK_FIRST_MS = 50, /* until the objects every cluster has are there */
     DRAIN_MS = 2000,
-    CONTROLLERS = 21,
     EXIT_FATAL = 70, /* EX_SOFTWARE: restart me */
 };
-enum { OUTER_CONTROLLERS = 11 }; /* of infrastructure */
-enum { REST_MS = 5 };            /* of reconcilers whose work takes far longer anyway */
 
 struct api_thread {
     struct tt_loop *loop;         /* owned */
@@ -62,7 +52,6 @@ struct api_thread {
     struct tt_msg stop_msg;       /* to the loop: drain and close */
     struct tt_msg closed_msg;     /* to the main loop: the worker is closed */
 };
-enum { SITE_CONTROLLERS = 2, WORKFLOW_CONTROLLERS = 4 };
 
 struct server {
     struct server_options options; /* strings in argv */
@@ -81,24 +70,13 @@ struct server {
     size_t thread_count;                           /* opened, the last one maybe in part */
     size_t threads_closed;     /* main loop's; the main loop ends at thread_count */
     struct tt_cell *authority; /* owned; what --ca says, for every namespace */
-    struct tt_engine *engine;  /* owned; runs the controllers */
-    struct tt_controller *controllers[CONTROLLERS]; /* owned; freed after the engine */
-    size_t controller_count;                        /* 0 before the engine is made */
-    struct tt_engine *workflow_engine;              /* owned; runs workflow_controllers */
-    struct tt_controller
-        *workflow_controllers[WORKFLOW_CONTROLLERS];          /* owned; freed after the engine */
-    struct tt_engine *site_engine;                            /* owned; runs site_controllers */
-    struct tt_controller *site_controllers[SITE_CONTROLLERS]; /* owned; freed after the engine */
-    /* What exists outside of the store has an engine of its own: nobody waits for a name server. */
-    struct tt_engine *outer_engine;                             /* owned; runs outer_controllers */
-    struct tt_controller *outer_controllers[OUTER_CONTROLLERS]; /* owned; freed after the engine */
-    struct tt_effects *effects; /* owned; freed after the engine that feeds it */
-    char actor[256];            /* our SPIFFE URI: who writes what the server itself writes */
-    char cluster[64];           /* SPIFFE trust domain, from our certificate */
-    char cluster_id[40];        /* derived from the authority; that of a first start */
-    struct tt_loop *loop;       /* main */
-    uv_signal_t signals[3];     /* SIGTERM, SIGINT, SIGHUP; main loop */
-    struct tt_timer tick; /* main loop: certificates, seed, keys; every second, faster at first */
+    struct server_reconcilers reconcilers;
+    char actor[256];        /* our SPIFFE URI: who writes what the server itself writes */
+    char cluster[64];       /* SPIFFE trust domain, from our certificate */
+    char cluster_id[40];    /* derived from the authority; that of a first start */
+    struct tt_loop *loop;   /* main */
+    uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP; main loop */
+    struct tt_timer tick;   /* main loop: certificates, seed, keys; every second, faster at first */
     struct tt_propose_op seed; /* the objects every cluster has */
     bool seed_out;             /* seed is proposed and not answered */
     bool keys_checked;         /* against what the store holds */
@@ -265,7 +243,8 @@ static int open_thread(struct server *server, struct api_thread *thread,
 static void write_metrics(void *ctx, struct tt_buf *buf)
 {
     const struct server *server = ctx;
-    const struct tt_event_stats stats = tt_engine_event_stats(server->engine);
+    const struct tt_event_stats stats =
+        tt_engine_event_stats(server->reconcilers.engines[TT_ENGINE_MAIN].engine);
     const struct {
         const char *name; /* of the counter, between tutti_events_ and _total */
         const char *help; /* one sentence for HELP */
@@ -305,29 +284,29 @@ static int open_webhooks(struct server *server, struct tt_err *err)
 
 static int open_api(struct server *server, struct tt_err *err)
 {
-    const struct tt_api_config config = {.store = tt_replica_store(server->replica),
-                                         .registry = server->registry,
-                                         .proposer = tt_replica_proposer(server->replica),
-                                         .cluster = tt_replica_cluster(server->replica),
-                                         .forecaster = tt_effects_forecaster(server->effects),
-                                         .clock = tt_clock_real(),
-                                         .sealer = server_keys_sealer(server->keys),
-                                         .seal_key = server_keys_root(server->keys),
-                                         .pool = server->pool,
-                                         .server_tls = server->api_tls,
-                                         .peer_tls = server->peer_server_tls,
-                                         .peer_client_tls = server->client_tls,
-                                         .ca_cert_path =
-                                             server->options.ca_key ? server->options.ca : NULL,
-                                         .ca_key_path = server->options.ca_key,
-                                         .client_tls = server->agent_tls,
-                                         .webhooks = server->webhooks,
-                                         .version = TT_VERSION_TEXT,
-                                         .cluster_name = server->cluster,
-                                         .features = tt_api_features,
-                                         .dialect = &tt_states_dialect,
-                                         .write_metrics = write_metrics,
-                                         .metrics_ctx = server};
+    const struct tt_api_config config = {
+        .store = tt_replica_store(server->replica),
+        .registry = server->registry,
+        .proposer = tt_replica_proposer(server->replica),
+        .cluster = tt_replica_cluster(server->replica),
+        .forecaster = tt_effects_forecaster(server->reconcilers.effects),
+        .clock = tt_clock_real(),
+        .sealer = server_keys_sealer(server->keys),
+        .seal_key = server_keys_root(server->keys),
+        .pool = server->pool,
+        .server_tls = server->api_tls,
+        .peer_tls = server->peer_server_tls,
+        .peer_client_tls = server->client_tls,
+        .ca_cert_path = server->options.ca_key ? server->options.ca : NULL,
+        .ca_key_path = server->options.ca_key,
+        .client_tls = server->agent_tls,
+        .webhooks = server->webhooks,
+        .version = TT_VERSION_TEXT,
+        .cluster_name = server->cluster,
+        .features = tt_api_features,
+        .dialect = &tt_states_dialect,
+        .write_metrics = write_metrics,
+        .metrics_ctx = server};
     int r = tt_tls_port_check(server->options.api_host, server->options.api_port, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "--api-listen %s", server->options.api_listen);
@@ -353,124 +332,26 @@ static int open_api(struct server *server, struct tt_err *err)
     return r;
 }
 
-/* What all engines have in common. name: NULL for the first. */
-static struct tt_engine_config engine_config(struct server *server, const char *name)
-{
-    return (struct tt_engine_config){.name = name,
-                                     .store = tt_replica_store(server->replica),
-                                     .proposer = tt_replica_proposer(server->replica),
-                                     .cluster = tt_replica_cluster(server->replica),
-                                     .registry = server->registry,
-                                     .clock = tt_clock_real(),
-                                     .actor = tt_str_c(server->actor),
-                                     .seal = server_keys_pass_seal(server->keys),
-                                     .webhooks = server->webhooks};
-}
-
-static int open_engine(struct server *server, struct tt_err *err)
+static int open_reconcilers(struct server *server, struct tt_err *err)
 {
     server->authority = server_authority_new();
     server_authority_read(server->authority, server->options.ca);
-    struct tt_controller *controllers[CONTROLLERS] = {
-        tt_deployment_controller_new(),
-        tt_replicaset_controller_new(),
-        tt_replication_controller_new(),
-        tt_daemonset_controller_new(),
-        tt_statefulset_controller_new(),
-        tt_disruption_controller_new(),
-        tt_job_controller_new(),
-        tt_cronjob_controller_new(),
-        tt_scheduler_controller_new(),
-        tt_volume_controller_new(),
-        tt_node_controller_new(),
-        tt_namespace_controller_new(),
-        tt_gc_controller_new(TT_GC_OWNERS_MAX),
-        tt_event_controller_new(),
-        tt_quota_controller_new(),
-        tt_account_controller_new(server->authority),
-        tt_pod_cidr_controller_new(server->options.pods),
-        tt_definition_controller_new(),
-        tt_endpoint_controller_new(),
-        tt_api_service_controller_new(tt_replica_cluster(server->replica)),
-        tt_isolation_controller_new()};
-    memcpy(server->controllers, controllers, sizeof controllers);
-    server->controller_count = CONTROLLERS;
-    struct tt_engine_config config = engine_config(server, NULL);
-    config.controllers = server->controllers;
-    config.controller_count = CONTROLLERS;
-    return tt_engine_new(&config, &server->engine, err);
-}
-
-/* Infrastructure: its reconcilers, and those who do what these want. */
-static int open_outer_engine(struct server *server, struct tt_err *err)
-{
-    const struct tt_effects_config effects = {
-        .name = "effects",
-        .store = tt_replica_store(server->replica),
-        .proposer = tt_replica_proposer(server->replica),
-        .cluster = tt_replica_cluster(server->replica),
-        .clock = tt_clock_real(),
-        .seal = server_keys_pass_seal(server->keys),
-        .sealer = server_keys_sealer(server->keys),
-        .actor = tt_str_c(server->actor),
-        .effectors = {tt_dns_effector_new(),
-                      tt_program_effector_new("program", server->options.providers),
-                      tt_program_effector_new("installer", server->options.providers),
-                      tt_haproxy_effector_new("haproxy"), tt_haproxy_effector_new("haproxy-watch"),
-                      tt_http_effector_new("http", server->options.egress),
-                      tt_http_effector_new("function", server->options.egress),
-                      tt_aws_effector_new("aws", server->options.egress),
-                      tt_aws_effector_new("aws-watch", server->options.egress),
-                      tt_terraform_effector_new(server->options.providers),
-                      tt_check_effector_new()},
-        .effector_count = 11};
-    int r = tt_effects_new(&effects, &server->effects, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    server->outer_controllers[0] = tt_record_controller_new();
-    server->outer_controllers[1] = tt_server_controller_new();
-    server->outer_controllers[2] = tt_stack_controller_new();
-    server->outer_controllers[3] = tt_balancer_controller_new();
-    server->outer_controllers[4] = tt_software_controller_new();
-    server->outer_controllers[5] = tt_http_controller_new();
-    server->outer_controllers[6] = tt_pool_controller_new();
-    server->outer_controllers[7] = tt_firewall_controller_new();
-    server->outer_controllers[8] = tt_bucket_controller_new();
-    server->outer_controllers[9] = tt_provider_controller_new();
-    server->outer_controllers[10] = tt_resource_controller_new();
-    struct tt_engine_config config = engine_config(server, "infrastructure");
-    config.effects = server->effects;
-    config.controllers = server->outer_controllers;
-    config.controller_count = OUTER_CONTROLLERS;
-    config.rest_ms = REST_MS;
-    return tt_engine_new(&config, &server->outer_engine, err);
-}
-
-/* Workflows: on a thread of their own, so that however many run, pods are still scheduled. */
-static int open_workflow_engine(struct server *server, struct tt_err *err)
-{
-    server->workflow_controllers[0] = tt_execution_controller_new();
-    server->workflow_controllers[1] = tt_expiry_controller_new(tt_executions_kept_max());
-    server->workflow_controllers[2] = tt_state_machine_controller_new();
-    server->workflow_controllers[3] = tt_event_log_controller_new(server->options.data_dir);
-    struct tt_engine_config config = engine_config(server, "workflows");
-    config.controllers = server->workflow_controllers;
-    config.controller_count = WORKFLOW_CONTROLLERS;
-    config.rest_ms = 1;
-    return tt_engine_new(&config, &server->workflow_engine, err);
-}
-
-/* Other clusters: likewise, as what is placed there is looked at as a whole. */
-static int open_site_engine(struct server *server, struct tt_err *err)
-{
-    server->site_controllers[0] = tt_site_controller_new();
-    server->site_controllers[1] = tt_placement_controller_new();
-    struct tt_engine_config config = engine_config(server, "sites");
-    config.controllers = server->site_controllers;
-    config.controller_count = SITE_CONTROLLERS;
-    config.rest_ms = REST_MS;
-    return tt_engine_new(&config, &server->site_engine, err);
+    const struct tt_engine_config common = {.store = tt_replica_store(server->replica),
+                                            .proposer = tt_replica_proposer(server->replica),
+                                            .cluster = tt_replica_cluster(server->replica),
+                                            .registry = server->registry,
+                                            .clock = tt_clock_real(),
+                                            .actor = tt_str_c(server->actor),
+                                            .seal = server_keys_pass_seal(server->keys),
+                                            .webhooks = server->webhooks};
+    const struct tt_domain_env env = {.cluster = common.cluster,
+                                      .ca_bundle = server->authority,
+                                      .pod_cidr = server->options.pods,
+                                      .data_dir = server->options.data_dir,
+                                      .providers_dir = server->options.providers,
+                                      .egress_hosts = server->options.egress};
+    return server_reconcilers_start(&server->reconcilers, &common, server_keys_sealer(server->keys),
+                                    &env, err);
 }
 
 /* The main loop. */
@@ -705,16 +586,9 @@ int server_new(const struct server_options *options, struct server **ret_server,
                                             .ctx = server};
         server->loop = tt_loop_new(&loop, err);
         r = server->loop != NULL ? open_webhooks(server, err) : TT_EINTERNAL;
-        r = r ? r : open_engine(server, err);
     }
     if (r == TT_OK) {
-        r = open_outer_engine(server, err);
-    }
-    if (r == TT_OK) {
-        r = open_workflow_engine(server, err);
-    }
-    if (r == TT_OK) {
-        r = open_site_engine(server, err);
+        r = open_reconcilers(server, err);
     }
     if (r == TT_OK) {
         r = open_api(server, err); /* which asks the effects */
@@ -759,11 +633,7 @@ void server_free(struct server *server)
         return;
     }
     tt_webhook_caller_stop(server->webhooks); /* before those whom it would answer are gone */
-    tt_engine_free(server->site_engine);
-    tt_engine_free(server->workflow_engine);
-    tt_engine_free(server->engine);
-    tt_engine_free(server->outer_engine);
-    tt_effects_free(server->effects);
+    server_reconcilers_fini(&server->reconcilers);
     for (size_t i = 0; i < server->thread_count; i++) {
         tt_loop_join(server->threads[i].loop);
         tt_api_worker_free(server->threads[i].worker);
@@ -772,18 +642,6 @@ void server_free(struct server *server)
     tt_api_free(server->api);
     tt_webhook_caller_free(server->webhooks);
     tt_replica_free(server->replica);
-    for (size_t i = 0; i < WORKFLOW_CONTROLLERS; i++) {
-        tt_controller_free(server->workflow_controllers[i]);
-    }
-    for (size_t i = 0; i < SITE_CONTROLLERS; i++) {
-        tt_controller_free(server->site_controllers[i]);
-    }
-    for (size_t i = 0; i < server->controller_count; i++) {
-        tt_controller_free(server->controllers[i]);
-    }
-    for (size_t i = 0; i < OUTER_CONTROLLERS; i++) {
-        tt_controller_free(server->outer_controllers[i]);
-    }
     tt_cell_free(server->authority);
     tt_loop_free(server->loop);
     server_reclaimer_hurry(&server->reclaimer);

@@ -9,7 +9,10 @@
 #define RECONCILER_CONTAINERS_CONTAINERS_H
 
 #include "base/cidr.h"
+#include "reconciler/engine/domain.h"
 #include "reconciler/engine/engine.h"
+
+extern const struct tt_domain tt_containers_domain; /* defined in domain.c */
 
 struct tt_controller *tt_deployment_controller_new(void);
 struct tt_controller *tt_replicaset_controller_new(void);

@@ -7,7 +7,10 @@
 #define RECONCILER_CORE_CORE_H
 
 #include "base/cell.h"
+#include "reconciler/engine/domain.h"
 #include "reconciler/engine/engine.h"
+
+extern const struct tt_domain tt_core_domain; /* defined in domain.c */
 
 struct tt_controller *tt_namespace_controller_new(void);
 struct tt_controller *tt_definition_controller_new(void);

@@ -6,7 +6,10 @@
 #ifndef RECONCILER_INFRASTRUCTURE_INFRASTRUCTURE_H
 #define RECONCILER_INFRASTRUCTURE_INFRASTRUCTURE_H
 
+#include "reconciler/engine/domain.h"
 #include "reconciler/engine/engine.h"
+
+extern const struct tt_domain tt_infrastructure_domain; /* defined in domain.c */
 
 struct tt_controller *tt_record_controller_new(void);   /* DNSRecordSet */
 struct tt_controller *tt_server_controller_new(void);   /* Server */

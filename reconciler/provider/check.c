@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "reconciler/provider/probe.h"
 #include "reconciler/provider/provider.h"
+#include "reconciler/provider/web_effector.h"
 
 enum {
     RUNNING_MAX = 1024, /* one for each pool; they stand all the time */
@@ -23,10 +24,8 @@ enum {
 #define UNHEALTHY "Unhealthy"
 
 struct check_effector {
-    struct tt_effector base;   /* what the dispatcher holds */
-    struct tt_loop *loop;      /* the dispatcher's, from open on */
-    struct tt_web_client *web; /* from open to close */
-    size_t out_count;          /* probes of all calls that are under way */
+    struct tt_web_effector web;
+    size_t out_count; /* probes of all calls that are under way */
 };
 struct work;
 struct target {
@@ -144,8 +143,8 @@ static void probe(struct target *target)
     struct tt_err err;
     yyjson_val *where =
         yyjson_obj_get(target->server, "port") != NULL ? target->server : work->call->request;
-    const struct tt_probe_request request = {.loop = work->effector->loop,
-                                             .web = work->effector->web,
+    const struct tt_probe_request request = {.loop = work->effector->web.base.loop,
+                                             .web = work->effector->web.client,
                                              .host = tt_json_get_str(target->server, "address"),
                                              .port = (uint16_t)tt_json_get_i64(where, "port", 1),
                                              .path = tt_json_get_str(where, "path"),
@@ -227,14 +226,14 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     struct work *work = TT_NEW(struct work);
     call->work = work;
     work->call = call;
-    work->effector = TT_CONTAINER_OF(base, struct check_effector, base);
+    work->effector = TT_CONTAINER_OF(base, struct check_effector, web.base);
     work->targets = targets;
     yyjson_arr_foreach(servers, i, count, server)
     {
         targets[work->count++] =
             (struct target){.work = work, .server = server, .health = health_of(server), .why = ""};
     }
-    tt_timer_init(&work->round, work->effector->loop, begin_round);
+    tt_timer_init(&work->round, work->effector->web.base.loop, begin_round);
     tt_timer_start(&work->round, 0, (uint64_t)option(work, "periodSeconds") * 1000);
 }
 
@@ -248,35 +247,18 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     }
 }
 
-static void open_effector(struct tt_effector *base, struct tt_loop *loop)
+struct tt_effector *tt_check_effector_new(const char *class, const struct tt_domain_env *env)
 {
-    struct check_effector *self = TT_CONTAINER_OF(base, struct check_effector, base);
-    const struct tt_web_limits limits = {.calls_max = REQUESTS_MAX};
-    self->loop = loop;
-    self->web = tt_web_client_new(loop, &limits);
-}
-
-static void close_effector(struct tt_effector *self)
-{
-    tt_web_client_close(TT_CONTAINER_OF(self, struct check_effector, base)->web);
-}
-
-static void free_effector(struct tt_effector *self)
-{
-    tt_free(TT_CONTAINER_OF(self, struct check_effector, base));
-}
-
-struct tt_effector *tt_check_effector_new(void)
-{
-    struct check_effector *check = TT_NEW(struct check_effector);
-    check->base = (struct tt_effector){.class = "check",
-                                       .running_max = RUNNING_MAX,
-                                       .share_max = SHARE_MAX,
-                                       .starts_per_s = STARTS_PER_S,
-                                       .open = open_effector,
-                                       .start = start,
-                                       .cancel = cancel,
-                                       .close = close_effector,
-                                       .free = free_effector};
-    return &check->base;
+    struct check_effector *self = TT_NEW(struct check_effector);
+    (void)env; /* the effector has no settings */
+    self->web.limits = (struct tt_web_limits){.calls_max = REQUESTS_MAX};
+    self->web.base = (struct tt_effector){.class = class,
+                                          .running_max = RUNNING_MAX,
+                                          .share_max = SHARE_MAX,
+                                          .starts_per_s = STARTS_PER_S,
+                                          .open = tt_web_effector_open,
+                                          .start = start,
+                                          .cancel = cancel,
+                                          .close = tt_web_effector_close};
+    return &self->web.base;
 }

@@ -38,10 +38,6 @@ struct work {
     struct tt_buf result;           /* likewise */
     struct tt_err err;              /* likewise: the message */
 };
-struct dns_effector {
-    struct tt_effector base; /* what the dispatcher holds */
-    struct tt_loop *loop;    /* the dispatcher's, from open on */
-};
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
 {
@@ -265,7 +261,6 @@ static int read_request(struct work *work)
 
 static void start(struct tt_effector *self, struct tt_effect_call *call)
 {
-    struct dns_effector *dns = TT_CONTAINER_OF(self, struct dns_effector, base);
     struct work *work = TT_NEW(struct work);
     call->work = work;
     work->call = call;
@@ -273,7 +268,7 @@ static void start(struct tt_effector *self, struct tt_effect_call *call)
     tt_buf_init(&work->received, DNS_MESSAGE_SIZE_MAX + PREFIX_SIZE + READ_SIZE);
     tt_buf_init(&work->result, TT_EFFECT_RESULT_SIZE_MAX);
     tt_sm_init(&work->sm, &machine, DIALLING);
-    int r = uv_tcp_init(tt_loop_uv(dns->loop), &work->socket);
+    int r = uv_tcp_init(tt_loop_uv(self->loop), &work->socket);
     TT_ASSERT(r == 0); /* no socket is made yet */
     work->socket.data = work;
     r = read_request(work);
@@ -283,7 +278,7 @@ static void start(struct tt_effector *self, struct tt_effect_call *call)
                                              .socket = &work->socket,
                                              .done = dialled,
                                              .ctx = work};
-        r = tt_dial_start(dns->loop, &dial, &work->dial, &work->err);
+        r = tt_dial_start(self->loop, &dial, &work->dial, &work->err);
     }
     if (r != TT_OK) {
         finish(work, r);
@@ -298,32 +293,15 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
                          TT_STR_ARG(tt_json_get_str(call->request, "server"))));
 }
 
-static void open_effector(struct tt_effector *self, struct tt_loop *loop)
+struct tt_effector *tt_dns_effector_new(const char *class, const struct tt_domain_env *env)
 {
-    TT_CONTAINER_OF(self, struct dns_effector, base)->loop = loop;
-}
-
-static void close_effector(struct tt_effector *self)
-{
-    (void)self; /* sockets belong to calls */
-}
-
-static void free_effector(struct tt_effector *self)
-{
-    tt_free(TT_CONTAINER_OF(self, struct dns_effector, base));
-}
-
-struct tt_effector *tt_dns_effector_new(void)
-{
-    struct dns_effector *dns = TT_NEW(struct dns_effector);
-    dns->base = (struct tt_effector){.class = "dns",
-                                     .running_max = RUNNING_MAX,
-                                     .share_max = SHARE_MAX,
-                                     .starts_per_s = STARTS_PER_S,
-                                     .open = open_effector,
-                                     .start = start,
-                                     .cancel = cancel,
-                                     .close = close_effector,
-                                     .free = free_effector};
-    return &dns->base;
+    struct tt_effector *self = TT_NEW(struct tt_effector);
+    (void)env; /* the effector has no settings */
+    *self = (struct tt_effector){.class = class,
+                                 .running_max = RUNNING_MAX,
+                                 .share_max = SHARE_MAX,
+                                 .starts_per_s = STARTS_PER_S,
+                                 .start = start,
+                                 .cancel = cancel};
+    return self;
 }

@@ -44,10 +44,6 @@ struct work {
     int code;              /* what will be said */
     struct tt_err err;     /* likewise: the message */
 };
-struct haproxy_effector {
-    struct tt_effector base; /* what the dispatcher holds */
-    struct tt_loop *loop;    /* the dispatcher's, from open on */
-};
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
 {
@@ -246,7 +242,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     struct work *work = TT_NEW(struct work);
     call->work = work;
     work->call = call;
-    work->loop = TT_CONTAINER_OF(base, struct haproxy_effector, base)->loop;
+    work->loop = base->loop;
     tt_err_init(&work->err);
     tt_buf_init(&work->line, ORDERS_SIZE_MAX);
     tt_buf_init(&work->answer, ANSWER_SIZE_MAX);
@@ -274,32 +270,15 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     }
 }
 
-static void open_effector(struct tt_effector *self, struct tt_loop *loop)
+struct tt_effector *tt_haproxy_effector_new(const char *class, const struct tt_domain_env *env)
 {
-    TT_CONTAINER_OF(self, struct haproxy_effector, base)->loop = loop;
-}
-
-static void close_effector(struct tt_effector *self)
-{
-    (void)self; /* sockets and timers belong to calls */
-}
-
-static void free_effector(struct tt_effector *self)
-{
-    tt_free(TT_CONTAINER_OF(self, struct haproxy_effector, base));
-}
-
-struct tt_effector *tt_haproxy_effector_new(const char *class)
-{
-    struct haproxy_effector *haproxy = TT_NEW(struct haproxy_effector);
-    haproxy->base = (struct tt_effector){.class = class,
-                                         .running_max = RUNNING_MAX,
-                                         .share_max = SHARE_MAX,
-                                         .starts_per_s = STARTS_PER_S,
-                                         .open = open_effector,
-                                         .start = start,
-                                         .cancel = cancel,
-                                         .close = close_effector,
-                                         .free = free_effector};
-    return &haproxy->base;
+    struct tt_effector *self = TT_NEW(struct tt_effector);
+    (void)env; /* the effector has no settings */
+    *self = (struct tt_effector){.class = class,
+                                 .running_max = RUNNING_MAX,
+                                 .share_max = SHARE_MAX,
+                                 .starts_per_s = STARTS_PER_S,
+                                 .start = start,
+                                 .cancel = cancel};
+    return self;
 }

@@ -10,6 +10,7 @@
 #include "lib/curl/client.h"
 #include "lib/curl/url.h"
 #include "reconciler/provider/provider.h"
+#include "reconciler/provider/web_effector.h"
 
 enum {
     RUNNING_MAX = 256,
@@ -23,11 +24,6 @@ enum {
     SCRATCH_MAX = 8 << 20, /* bytes of memory that an answer may take as JSON */
 };
 
-struct http_effector {
-    struct tt_effector base;      /* what the dispatcher holds */
-    const char *hosts;            /* "api.example.com,*.shop.example:8443"; NULL: none */
-    struct tt_web_client *client; /* from open to close */
-};
 struct work {
     struct tt_effect_call *call; /* the dispatcher's, until we say done */
     struct tt_web_call *request; /* while it runs */
@@ -202,7 +198,7 @@ static int take_credentials(struct tt_effect_call *call, yyjson_val *input,
                                    : "token, username and password, or ca.crt");
 }
 
-static int ask(struct http_effector *self, struct work *work, struct tt_err *err)
+static int ask(struct tt_web_effector *self, struct work *work, struct tt_err *err)
 {
     struct tt_effect_call *call = work->call;
     yyjson_val *input = yyjson_obj_get(call->request, "input");
@@ -247,7 +243,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     work->call = call;
     tt_buf_init(&work->url, URL_SIZE_MAX);
     tt_buf_init(&work->body, BODY_SIZE_MAX);
-    if (ask(TT_CONTAINER_OF(base, struct http_effector, base), work, &err) != TT_OK) {
+    if (ask(TT_CONTAINER_OF(base, struct tt_web_effector, base), work, &err) != TT_OK) {
         const struct tt_effect_end end = {.code = err.code,
                                           .message = tt_str_c(tt_err_cause(&err))};
         finish(work, &end);
@@ -261,36 +257,19 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     tt_web_cancel(work->request);
 }
 
-static void open_effector(struct tt_effector *base, struct tt_loop *loop)
+struct tt_effector *tt_http_effector_new(const char *class, const struct tt_domain_env *env)
 {
-    struct http_effector *self = TT_CONTAINER_OF(base, struct http_effector, base);
-    const struct tt_web_limits limits = {.calls_max = RUNNING_MAX,
-                                         .answers_size_max = ANSWERS_SIZE_MAX};
-    self->client = tt_web_client_new(loop, &limits);
-}
-
-static void close_effector(struct tt_effector *base)
-{
-    tt_web_client_close(TT_CONTAINER_OF(base, struct http_effector, base)->client);
-}
-
-static void free_effector(struct tt_effector *base)
-{
-    tt_free(TT_CONTAINER_OF(base, struct http_effector, base));
-}
-
-struct tt_effector *tt_http_effector_new(const char *class, const char *hosts)
-{
-    struct http_effector *self = TT_NEW(struct http_effector);
-    self->hosts = hosts;
+    struct tt_web_effector *self = TT_NEW(struct tt_web_effector);
+    self->hosts = env->egress_hosts;
+    self->limits =
+        (struct tt_web_limits){.calls_max = RUNNING_MAX, .answers_size_max = ANSWERS_SIZE_MAX};
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .share_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
-                                      .open = open_effector,
+                                      .open = tt_web_effector_open,
                                       .start = start,
                                       .cancel = cancel,
-                                      .close = close_effector,
-                                      .free = free_effector};
+                                      .close = tt_web_effector_close};
     return &self->base;
 }

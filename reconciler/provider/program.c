@@ -185,11 +185,11 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     tt_process_cancel(work->child);
 }
 
-static void open_effector(struct tt_effector *base, struct tt_loop *loop)
+static void open_effector(struct tt_effector *base)
 {
     const struct tt_process_config config = {.dir = WORK_DIR, .calls_max = RUNNING_MAX};
     TT_CONTAINER_OF(base, struct program_effector, base)->runner =
-        tt_process_runner_new(loop, &config);
+        tt_process_runner_new(base->loop, &config);
 }
 
 static void close_effector(struct tt_effector *base)
@@ -197,15 +197,10 @@ static void close_effector(struct tt_effector *base)
     tt_process_runner_close(TT_CONTAINER_OF(base, struct program_effector, base)->runner);
 }
 
-static void free_effector(struct tt_effector *base)
-{
-    tt_free(TT_CONTAINER_OF(base, struct program_effector, base));
-}
-
-struct tt_effector *tt_program_effector_new(const char *class, const char *dir)
+struct tt_effector *tt_program_effector_new(const char *class, const struct tt_domain_env *env)
 {
     struct program_effector *self = TT_NEW(struct program_effector);
-    self->dir = dir;
+    self->dir = env->providers_dir;
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .share_max = SHARE_MAX,
@@ -213,7 +208,6 @@ struct tt_effector *tt_program_effector_new(const char *class, const char *dir)
                                       .open = open_effector,
                                       .start = start,
                                       .cancel = cancel,
-                                      .close = close_effector,
-                                      .free = free_effector};
+                                      .close = close_effector};
     return &self->base;
 }

@@ -483,9 +483,9 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     }
 }
 
-static void open_effector(struct tt_effector *base, struct tt_loop *loop)
+static void open_effector(struct tt_effector *base)
 {
-    TT_CONTAINER_OF(base, struct terraform_effector, base)->host = tf_host_new(loop);
+    TT_CONTAINER_OF(base, struct terraform_effector, base)->host = tf_host_new(base->loop);
 }
 
 static void close_effector(struct tt_effector *base)
@@ -493,16 +493,11 @@ static void close_effector(struct tt_effector *base)
     tf_host_close(TT_CONTAINER_OF(base, struct terraform_effector, base)->host);
 }
 
-static void free_effector(struct tt_effector *base)
-{
-    tt_free(TT_CONTAINER_OF(base, struct terraform_effector, base));
-}
-
-struct tt_effector *tt_terraform_effector_new(const char *dir)
+struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt_domain_env *env)
 {
     struct terraform_effector *self = TT_NEW(struct terraform_effector);
-    self->dir = dir;
-    self->base = (struct tt_effector){.class = "terraform",
+    self->dir = env->providers_dir;
+    self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .share_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
@@ -511,7 +506,6 @@ struct tt_effector *tt_terraform_effector_new(const char *dir)
                                       .cancel = cancel,
                                       .foresees = TF_GROUP,
                                       .foresee = resource_foresee,
-                                      .close = close_effector,
-                                      .free = free_effector};
+                                      .close = close_effector};
     return &self->base;
 }

@@ -19,11 +19,14 @@
 #ifndef RECONCILER_TERRAFORM_TERRAFORM_H
 #define RECONCILER_TERRAFORM_TERRAFORM_H
 
+#include "reconciler/engine/domain.h"
 #include "reconciler/engine/effects/effector.h"
 #include "reconciler/engine/engine.h"
 
-/* dir: the operator's folder of programs; keeps; NULL: there are none. */
-struct tt_effector *tt_terraform_effector_new(const char *dir);
+extern const struct tt_domain tt_terraform_domain; /* defined in domain.c */
+
+/* Runs the provider executables in env->providers_dir. */
+struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt_domain_env *env);
 
 /* Provider: has its program describe itself, and keeps the definitions of the kinds it is to have.
  */

@@ -6,7 +6,10 @@
 #ifndef RECONCILER_WORKFLOW_WORKFLOW_H
 #define RECONCILER_WORKFLOW_WORKFLOW_H
 
+#include "reconciler/engine/domain.h"
 #include "reconciler/engine/engine.h"
+
+extern const struct tt_domain tt_workflow_domain; /* defined in domain.c */
 
 struct tt_controller *tt_execution_controller_new(void);
 /* Takes away executions that have ended and are over their time, or are too many. */

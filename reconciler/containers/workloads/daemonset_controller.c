@@ -483,7 +483,6 @@ static int run(const struct tt_controller *self, struct daemonset_plan *plan, st
 static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
-
     struct daemonset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     if (plan == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");

@@ -641,7 +641,6 @@ static int rely_on_own(struct deployment_plan *plan, int r, struct tt_err *err)
 static int reconcile_deployment(struct tt_controller *self, struct tt_pass *pass,
                                 const struct tt_view *view, struct tt_err *err)
 {
-
     struct deployment_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     TT_ASSERT(plan != NULL); /* a fresh arena has room for it */
     memset(plan, 0, sizeof *plan);

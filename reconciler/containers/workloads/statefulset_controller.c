@@ -553,7 +553,6 @@ static int run(const struct tt_controller *self, struct statefulset_plan *plan, 
 static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
-
     struct statefulset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     if (plan == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");

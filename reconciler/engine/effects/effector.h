@@ -37,13 +37,16 @@ struct tt_effect_question {
     struct tt_str key; /* of the row that the object has, if any: what it holds sealed opens */
 };
 
+/* An effector with state embeds this struct as its first member. Only `start` and `cancel` are
+ * required callbacks. */
 struct tt_effector {
     const char *class;     /* static; as effects name it */
     uint32_t running_max;  /* calls at a time */
     uint32_t share_max;    /* of these for one namespace: targets that hang are its own matter */
     uint32_t starts_per_s; /* calls begun in a second */
-    /* Before the first call; the loop stays until close has been called. */
-    void (*open)(struct tt_effector *self, struct tt_loop *loop);
+    struct tt_loop *loop;  /* set by the dispatcher before `open`; valid until `close` returns */
+    /* Acquires resources on the loop before the first call. */
+    void (*open)(struct tt_effector *self);
     /* Begins. tt_effect_done may be called at once or any time later. */
     void (*start)(struct tt_effector *self, struct tt_effect_call *call);
     /* Its time is over, or its leadership: end it soon, as TT_ETIMEOUT when it may have happened.
@@ -54,7 +57,7 @@ struct tt_effector {
     int (*foresee)(struct tt_effector *self, const struct tt_forecast_subject *about,
                    struct tt_effect_question *question, struct tt_err *err);
     void (*close)(struct tt_effector *self); /* no call is left: closes what keeps the loop alive */
-    void (*free)(struct tt_effector *self);  /* after the loop has ended */
+    void (*free)(struct tt_effector *self);  /* after the loop has ended; NULL: tt_free(self) */
 };
 
 /* How it went; all is copied. */

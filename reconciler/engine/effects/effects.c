@@ -657,7 +657,11 @@ static void loop_started(void *ctx)
     tt_timer_init(&effects->tick, effects->loop, on_tick);
     questions_open(&effects->questions);
     for (size_t i = 0; i < effects->config.effector_count; i++) {
-        effects->lanes[i].effector->open(effects->lanes[i].effector, effects->loop);
+        struct tt_effector *effector = effects->lanes[i].effector;
+        effector->loop = effects->loop;
+        if (effector->open != NULL) {
+            effector->open(effector);
+        }
     }
 }
 
@@ -672,7 +676,10 @@ static void maybe_close(struct tt_effects *effects)
     tt_timer_close(&effects->tick, NULL);
     questions_close(&effects->questions);
     for (size_t i = 0; i < effects->config.effector_count; i++) {
-        effects->lanes[i].effector->close(effects->lanes[i].effector);
+        struct tt_effector *effector = effects->lanes[i].effector;
+        if (effector->close != NULL) {
+            effector->close(effector);
+        }
     }
 }
 
@@ -725,7 +732,12 @@ void tt_effects_free(struct tt_effects *effects)
     tt_loop_free(effects->loop);
     TT_ASSERT(tt_list_empty(&effects->runs));
     for (size_t i = 0; i < effects->config.effector_count; i++) {
-        effects->lanes[i].effector->free(effects->lanes[i].effector);
+        struct tt_effector *effector = effects->lanes[i].effector;
+        if (effector->free != NULL) {
+            effector->free(effector);
+        } else {
+            tt_free(effector);
+        }
         lane_fini(&effects->lanes[i].turns);
     }
     tt_map_free(effects->by_key);

@@ -14,7 +14,7 @@
 #include "reconciler/engine/effects/effector.h"
 #include "store/store.h"
 
-enum { TT_EFFECTORS_MAX = 16 };
+enum { TT_EFFECTORS_MAX = 32 };
 
 struct tt_effects;
 struct tt_effects_config {

@@ -15,6 +15,7 @@
 #include "lib/curl/client.h"
 #include "lib/curl/url.h"
 #include "reconciler/provider/provider.h"
+#include "reconciler/provider/web_effector.h"
 
 enum {
     RUNNING_MAX = 128,
@@ -41,14 +42,8 @@ struct account {
     struct tt_str endpoint; /* "https://host:port" for all services; empty: AWS's own */
     struct tt_str ca_pem;   /* who vouches for it; empty: the system's authorities */
 };
-struct aws_effector {
-    struct tt_effector base;      /* what the dispatcher holds */
-    const char *hosts;            /* that endpoints may name; NULL: none */
-    struct tt_loop *loop;         /* the dispatcher's, from open on */
-    struct tt_web_client *client; /* from open to close */
-};
 struct aws_work {
-    struct aws_effector *self;            /* borrowed */
+    struct tt_web_effector *self;         /* borrowed */
     struct tt_effect_call *call;          /* the dispatcher's, until we say done */
     struct tt_sm sm;                      /* enum state */
     struct account account;               /* in the call's arena */
@@ -509,14 +504,14 @@ static const struct {
 static void start(struct tt_effector *base, struct tt_effect_call *call)
 {
     struct aws_work *work = TT_NEW(struct aws_work);
-    work->self = TT_CONTAINER_OF(base, struct aws_effector, base);
+    work->self = TT_CONTAINER_OF(base, struct tt_web_effector, base);
     call->work = work;
     work->call = call;
     work->tree = tt_arena_new(16 << 10, TREE_SIZE_MAX);
     tt_err_init(&work->err);
     tt_buf_init(&work->url, 4 << 10);
     tt_buf_init(&work->body, BODY_SIZE_MAX);
-    tt_timer_init(&work->timer, work->self->loop, on_timer);
+    tt_timer_init(&work->timer, work->self->base.loop, on_timer);
     tt_sm_init(&work->sm, &machine, READY);
     work->is_changed = call->is_repeated; /* by an earlier leader, perhaps */
     int r = read_account(work);
@@ -549,36 +544,18 @@ static void cancel(struct tt_effector *base, struct tt_effect_call *call)
     }
 }
 
-static void open_effector(struct tt_effector *base, struct tt_loop *loop)
+struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env)
 {
-    struct aws_effector *self = TT_CONTAINER_OF(base, struct aws_effector, base);
-    const struct tt_web_limits limits = {.calls_max = RUNNING_MAX};
-    self->loop = loop;
-    self->client = tt_web_client_new(loop, &limits);
-}
-
-static void close_effector(struct tt_effector *base)
-{
-    tt_web_client_close(TT_CONTAINER_OF(base, struct aws_effector, base)->client);
-}
-
-static void free_effector(struct tt_effector *base)
-{
-    tt_free(TT_CONTAINER_OF(base, struct aws_effector, base));
-}
-
-struct tt_effector *tt_aws_effector_new(const char *class, const char *hosts)
-{
-    struct aws_effector *self = TT_NEW(struct aws_effector);
-    self->hosts = hosts;
+    struct tt_web_effector *self = TT_NEW(struct tt_web_effector);
+    self->hosts = env->egress_hosts;
+    self->limits = (struct tt_web_limits){.calls_max = RUNNING_MAX};
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .share_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
-                                      .open = open_effector,
+                                      .open = tt_web_effector_open,
                                       .start = start,
                                       .cancel = cancel,
-                                      .close = close_effector,
-                                      .free = free_effector};
+                                      .close = tt_web_effector_close};
     return &self->base;
 }

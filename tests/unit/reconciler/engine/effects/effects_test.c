@@ -41,12 +41,6 @@ struct fixture {
     int timeout_ms; /* of what is wanted */
 };
 
-static void fake_open(struct tt_effector *self, struct tt_loop *loop)
-{
-    (void)self;
-    (void)loop;
-}
-
 static void say(struct tt_effect_call *call, int code)
 {
     const struct tt_effect_end end = {
@@ -77,16 +71,6 @@ static void fake_cancel(struct tt_effector *self, struct tt_effect_call *call)
     say(call, TT_ETIMEOUT);
 }
 
-static void fake_close(struct tt_effector *self)
-{
-    (void)self;
-}
-
-static void fake_free(struct tt_effector *self)
-{
-    tt_free(TT_CONTAINER_OF(self, struct fake, base));
-}
-
 static int fake_foresee(struct tt_effector *self, const struct tt_forecast_subject *about,
                         struct tt_effect_question *question, struct tt_err *err)
 {
@@ -106,13 +90,10 @@ static struct fake *fake_new(const char *class)
                                       .running_max = RUNNING_MAX,
                                       .share_max = SHARE_MAX,
                                       .starts_per_s = 100000,
-                                      .open = fake_open,
                                       .start = fake_start,
                                       .cancel = fake_cancel,
                                       .foresees = class,
-                                      .foresee = fake_foresee,
-                                      .close = fake_close,
-                                      .free = fake_free};
+                                      .foresee = fake_foresee};
     return fake;
 }
 

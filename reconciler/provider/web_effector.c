@@ -1,0 +1,12 @@
+#include "reconciler/provider/web_effector.h"
+
+void tt_web_effector_open(struct tt_effector *base)
+{
+    struct tt_web_effector *self = TT_CONTAINER_OF(base, struct tt_web_effector, base);
+    self->client = tt_web_client_new(base->loop, &self->limits);
+}
+
+void tt_web_effector_close(struct tt_effector *base)
+{
+    tt_web_client_close(TT_CONTAINER_OF(base, struct tt_web_effector, base)->client);
+}

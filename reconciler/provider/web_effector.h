@@ -1,0 +1,24 @@
+/* The shared part of effectors that send HTTP requests: a client that exists while the dispatcher's
+ * loop runs.
+ *
+ * Ownership: the effector owns its client and keeps `hosts`.
+ * Thread: the dispatcher's loop, except for initialization.
+ * Errors: none. */
+#ifndef RECONCILER_PROVIDER_WEB_EFFECTOR_H
+#define RECONCILER_PROVIDER_WEB_EFFECTOR_H
+
+#include "lib/curl/client.h"
+#include "reconciler/engine/effects/effector.h"
+
+struct tt_web_effector {
+    struct tt_effector base;
+    struct tt_web_limits limits;
+    const char *hosts;            /* for the effector's tt_egress_allows check; NULL: none */
+    struct tt_web_client *client; /* valid from open to close */
+};
+
+/* The `open` and `close` callbacks of `base`. */
+void tt_web_effector_open(struct tt_effector *base);
+void tt_web_effector_close(struct tt_effector *base);
+
+#endif

@@ -1,0 +1,34 @@
+/* Creates the controllers and effectors of every domain (reconciler/engine/domain.h) and runs them
+ * on their engines and on the effect dispatcher.
+ *
+ * Ownership: struct server_reconcilers owns everything that it points to.
+ * Thread: the thread that starts and frees the server.
+ * Errors: starting a thread can fail; server_reconcilers_fini then frees what was created. */
+#ifndef SERVER_RECONCILERS_H
+#define SERVER_RECONCILERS_H
+
+#include "reconciler/engine/domain.h"
+#include "reconciler/engine/effects/effects.h"
+#include "reconciler/engine/engine.h"
+
+struct server_engine {
+    struct tt_engine *engine;
+    struct tt_controller **controllers;
+    size_t controller_count;
+};
+
+struct server_reconcilers {
+    struct server_engine engines[TT_ENGINE_COUNT];
+    struct tt_effects *effects;
+};
+
+/* Starts all threads. `reconcilers` must be zeroed. `common` holds the settings that all engines
+ * share; its name, effects, controllers and rest_ms are ignored. Keeps the pointers in `common` and
+ * `env`, and `sealer`. */
+int server_reconcilers_start(struct server_reconcilers *reconcilers,
+                             const struct tt_engine_config *common, const struct tt_sealer *sealer,
+                             const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;
+/* Joins the threads and frees everything. Accepts a zeroed struct. */
+void server_reconcilers_fini(struct server_reconcilers *reconcilers);
+
+#endif
