@@ -45,8 +45,8 @@ struct tt_effector *tt_http_effector_new(const char *class, const struct tt_doma
  * its security group; input as a program that makes machines has it, with the Server's `aws` and
  * `machine`, the id of the last one. "apply bucket", "look bucket" and "delete bucket": input has
  * uid, spec, and owned: only then it is made. "look records", "write records" and "remove records":
- * as class "dns" has it, with hostedZoneId in place of server. An endpoint in a Secret must be one of
- * env->egress_hosts. */
+ * as class "dns" has it, with hostedZoneId in place of server. An endpoint in a Secret must be one
+ * of env->egress_hosts. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
 
 #endif
