@@ -1,0 +1,127 @@
+/* Tests how the dispatch interprets a controller's declaration. */
+#include "tests/unit/reconciler/settle.h"
+
+#define FINALIZER "example.com/test"
+#define OWNER_REFERENCE                                                                            \
+    "\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"name\":\"a\",\"uid\":"   \
+    "\"u\",\"controller\":true}]"
+
+struct counting_controller {
+    struct tt_controller base;
+    size_t calls;
+};
+
+static int count_and_finalize(struct tt_controller *self, struct tt_pass *pass,
+                              const struct tt_view *view, struct tt_err *err)
+{
+    struct tt_object object;
+    TT_CONTAINER_OF(self, struct counting_controller, base)->calls++;
+    if (self->finalizer == NULL) {
+        return TT_OK;
+    }
+    assert_true(tt_view_has_finalizer(view, FINALIZER));
+    if (!tt_view_is_deleting(view)) {
+        return TT_OK;
+    }
+    assert_int_equal(tt_pass_edit(pass, view, &object, err), TT_OK);
+    return tt_pass_remove_finalizer(pass, view, &object, FINALIZER, err);
+}
+
+/* Creates a world with one controller of ConfigMaps and the ConfigMap default/a. */
+static struct world *start(struct tt_controller declaration)
+{
+    struct world *world = world_new();
+    struct counting_controller *controller = TT_NEW(struct counting_controller);
+    declaration.name = "test";
+    declaration.resource =
+        (struct tt_primary_resource){.plural = "configmaps", .kind = "ConfigMap"};
+    declaration.reconcile_object = count_and_finalize;
+    tt_controller_init(&controller->base, &declaration);
+    world_add(world, &controller->base);
+    world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"a\"}}");
+    return world;
+}
+
+/* Runs all ready passes and returns how many reached the controller. */
+static size_t run(struct world *world)
+{
+    struct counting_controller *controller =
+        TT_CONTAINER_OF(world->controllers[0], struct counting_controller, base);
+    controller->calls = 0;
+    world_run(world);
+    return controller->calls;
+}
+
+static void finalizer_is_added_before_the_first_call(void **state)
+{
+    (void)state;
+    struct world *world = start((struct tt_controller){.finalizer = FINALIZER});
+    assert_int_equal(run(world), 1);
+    world_delete(world, world_ref("", "configmaps", "default", "a"));
+    assert_int_equal(run(world), 1);
+    struct tt_version *version = tt_store_version(world->store);
+    assert_null(tt_version_get(version, TT_STR("o/core/configmaps/default/a")));
+    tt_version_unref(version);
+    world_free(world);
+}
+
+static void missing_object_is_reconciled_only_on_request(void **state)
+{
+    (void)state;
+    for (size_t missing = 0; missing < 2; missing++) {
+        struct world *world = start((struct tt_controller){.reconciles_missing = missing == 1});
+        assert_int_equal(run(world), 1);
+        world_delete(world, world_ref("", "configmaps", "default", "a"));
+        assert_int_equal(run(world), missing);
+        world_free(world);
+    }
+}
+
+static void remove_owners(struct tt_object *object)
+{
+    assert_true(tt_json_remove_path(object->root, "metadata.ownerReferences"));
+}
+
+static void owned_object_enqueues_its_current_and_previous_owner(void **state)
+{
+    (void)state;
+    const struct tt_object_ref account = world_ref("", "serviceaccounts", "default", "b");
+    struct world *world = start((struct tt_controller){.owns = {{.plural = "serviceaccounts"}}});
+    assert_int_equal(run(world), 1);
+    world_create(world, "v1", "ServiceAccount", "default",
+                 "{\"metadata\":{\"name\":\"b\"," OWNER_REFERENCE "}}");
+    assert_int_equal(run(world), 1);
+    world_edit(world, account, remove_owners);
+    assert_int_equal(run(world), 1);
+    world_delete(world, account);
+    assert_int_equal(run(world), 0);
+    world_free(world);
+}
+
+static void watch_enqueues_its_namespace_after_the_delay(void **state)
+{
+    (void)state;
+    struct world *world =
+        start((struct tt_controller){.watches = {{.plural = "serviceaccounts",
+                                                  .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                                                  .delay_ms = 50}}});
+    assert_true(tt_controller_has_cache(world->controllers[0]));
+    world_create(world, "v1", "ConfigMap", "other", "{\"metadata\":{\"name\":\"a\"}}");
+    assert_int_equal(run(world), 2);
+    world_create(world, "v1", "ServiceAccount", "other", "{\"metadata\":{\"name\":\"b\"}}");
+    assert_int_equal(run(world), 0);
+    world->now_ms += 50;
+    assert_int_equal(run(world), 1);
+    world_free(world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(finalizer_is_added_before_the_first_call),
+        cmocka_unit_test(missing_object_is_reconciled_only_on_request),
+        cmocka_unit_test(owned_object_enqueues_its_current_and_previous_owner),
+        cmocka_unit_test(watch_enqueues_its_namespace_after_the_delay),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
