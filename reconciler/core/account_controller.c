@@ -125,8 +125,8 @@ static bool is_done(struct accounts *self, struct tt_pass *pass)
            says(&view, tt_str(self->now.text, self->now.size));
 }
 
-static int plan_accounts(struct tt_controller *controller, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_accounts(struct tt_controller *controller, struct tt_pass *pass,
+                              struct tt_str key, struct tt_err *err)
 {
     struct accounts *self = TT_CONTAINER_OF(controller, struct accounts, base);
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = key};
@@ -136,7 +136,7 @@ static int plan_accounts(struct tt_controller *controller, struct tt_pass *pass,
     if (tt_str_eq_c(key, MARKER)) {
         const struct tt_object_ref all = {.resource = TT_STR("namespaces")};
         struct sweep sweep = {self, pass};
-        pass->recheck_ms = LOOK_MS;
+        pass->requeue_after_ms = LOOK_MS;
         r = is_done(self, pass) ? TT_OK : tt_pass_each(pass, &all, ensure_other, &sweep, err);
     }
     if (r == TT_OK) {
@@ -148,28 +148,32 @@ static int plan_accounts(struct tt_controller *controller, struct tt_pass *pass,
 static void observe_accounts(struct tt_controller *self, const struct tt_change *change,
                              const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    (void)self; /* nothing is remembered between passes */
+    (void)self, (void)change; /* the name of the object is sufficient */
     if (ref->group.len > 0) {
         return;
     }
-    if (tt_str_eq_c(ref->resource, "namespaces") && change->item != NULL) {
-        tt_observe_add(observer, ref->name, 0);
-    } else if ((tt_str_eq_c(ref->resource, "serviceaccounts") &&
-                tt_str_eq_c(ref->name, TT_ACCOUNT_DEFAULT)) ||
-               (tt_str_eq_c(ref->resource, "configmaps") &&
-                tt_str_eq_c(ref->name, TT_ROOT_CA_CONFIG))) {
+    if ((tt_str_eq_c(ref->resource, "serviceaccounts") &&
+         tt_str_eq_c(ref->name, TT_ACCOUNT_DEFAULT)) ||
+        (tt_str_eq_c(ref->resource, "configmaps") && tt_str_eq_c(ref->name, TT_ROOT_CA_CONFIG))) {
         tt_observe_add(observer, ref->ns, 0);
     }
 }
 
+static const struct tt_controller declaration = {
+    .name = "account",
+    .resource = {.plural = "namespaces",
+                 .is_cluster_scoped = true,
+                 .predicate = tt_predicate_exists},
+    .always_key = MARKER,
+    .observe = observe_accounts,
+    .reconcile = reconcile_accounts,
+    .skips_webhooks = true,
+};
+
 struct tt_controller *tt_account_controller_new(struct tt_cell *authority)
 {
     struct accounts *self = TT_NEW(struct accounts);
-    self->base.name = "account";
-    self->base.always_key = MARKER;
-    self->base.observe = observe_accounts;
-    self->base.plan = plan_accounts;
-    self->base.is_machinery = true;
+    tt_controller_init(&self->base, &declaration);
     self->authority = authority;
     return &self->base;
 }

@@ -11,7 +11,7 @@
 #include "reconciler/core/core.h"
 #include "reconciler/engine/condition.h"
 
-enum { DELETE_MAX = 100, RECHECK_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
+enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
 
 /* A finalizer and how many objects it holds. */
 struct holder {
@@ -176,7 +176,7 @@ static int plan_deletion(struct namespace_plan *plan, const struct tt_view *ns, 
         return r;
     }
     if (plan->left > 0) {
-        plan->pass->recheck_ms = RECHECK_MS; /* pods stop, finalizers end */
+        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* pods stop, finalizers end */
         return plan->pass->write_count == 0 ? tell(plan, ns, err) : TT_OK;
     }
     if (tt_json_get(ns->root, "spec.finalizers") == NULL) {
@@ -185,39 +185,31 @@ static int plan_deletion(struct namespace_plan *plan, const struct tt_view *ns, 
     return finish(plan, ns, err);
 }
 
-static int plan_namespace(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                          struct tt_err *err)
+static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass,
+                               const struct tt_view *view, struct tt_err *err)
 {
-    (void)self; /* nothing is remembered between passes */
-    struct namespace_plan plan = {.pass = pass, .name = key};
-    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = key};
-    struct tt_view ns;
-    int r = tt_pass_get(pass, &ref, &ns, err);
-    if (r != TT_OK || ns.item == NULL || !tt_view_is_deleting(&ns)) {
-        return r;
+    struct namespace_plan plan = {.pass = pass, .name = view->ref.name};
+    (void)self; /* the controller has no state */
+    if (!tt_view_is_deleting(view)) {
+        return TT_OK;
     }
     tt_buf_init(&plan.kinds, TEXT_SIZE_MAX);
-    r = plan_deletion(&plan, &ns, err);
+    int r = plan_deletion(&plan, view, err);
     tt_buf_fini(&plan.kinds);
     return r;
 }
 
-static void observe_namespace(struct tt_controller *self, const struct tt_change *change,
-                              const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self; /* nothing is remembered between passes */
-    if (ref->group.len == 0 && tt_str_eq(ref->resource, TT_STR("namespaces")) &&
-        change->item != NULL) {
-        tt_observe_add(observer, ref->name, 0);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "namespace",
+    .resource = {.plural = "namespaces",
+                 .is_cluster_scoped = true,
+                 .predicate = tt_predicate_exists},
+    .reconcile_object = reconcile_namespace,
+    .reconciles_deleting = true,
+    .needs_all_kinds = true,
+};
 
 struct tt_controller *tt_namespace_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "namespace";
-    controller->needs_all_kinds = true;
-    controller->observe = observe_namespace;
-    controller->plan = plan_namespace;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -169,7 +169,7 @@ static void judge(struct balancer_plan *plan, struct server *server)
         .is_applied = tt_drift_is_applied(plan->pass, server->view, start_of(plan)),
         .drift = tt_drift_policy_of(server->view->root)};
     if (server->is.is_there && late_ms > 0 && !server->is.is_late) {
-        tt_pass_recheck_in(plan->pass, left_ms(plan, late_ms));
+        tt_pass_requeue_after(plan->pass, left_ms(plan, late_ms));
     }
 }
 
@@ -287,8 +287,8 @@ static bool take_turn(struct balancer_plan *plan, struct server *server, struct 
         return true;
     }
     plan->mended++;
-    tt_pass_note(plan->pass, server->view, TT_NOTE_NORMAL, "Repaired", "%.*s: it is put back",
-                 TT_STR_ARG(what_happened(server)));
+    tt_pass_event(plan->pass, server->view, TT_EVENT_NORMAL, "Repaired", "%.*s: it is put back",
+                  TT_STR_ARG(what_happened(server)));
     return tt_json_set_str(object->doc, object->root, TURN,
                            tt_str(text, tt_time_format(plan->pass->now_ms, text)));
 }
@@ -318,7 +318,7 @@ static int tell_server(struct balancer_plan *plan, struct server *server, struct
     const struct tt_condition ready = condition_of(plan, server);
     int64_t generation = tt_view_i64(server->view, "metadata.generation", 0);
     if (!tell_drift(plan, server, object) ||
-        !tt_pass_tell(plan->pass, server->view, object, &ready) ||
+        !tt_pass_set_condition(plan->pass, server->view, object, &ready) ||
         !tt_json_set(object->doc, object->root, "status.observedGeneration",
                      yyjson_mut_sint(object->doc, generation))) {
         return no_room(err);
@@ -349,15 +349,11 @@ static int keep_server(struct balancer_plan *plan, struct server *server, struct
     }
     server->is_attached = tt_object_has_finalizer(&object, TT_STR(FINALIZER));
     if (server->is.is_leaving && server->is_attached && is_gone) {
-        bool is_removed;
-        tt_object_remove_finalizer(&object, TT_STR(FINALIZER), &is_removed);
-        return tt_pass_update(plan->pass, server->view, &object, TT_PART_MAIN, err);
+        return tt_pass_remove_finalizer(plan->pass, server->view, &object, FINALIZER, err);
     }
     if (!server->is.is_leaving && !server->is_attached && plan->seen != NULL) {
         plan->attached++;
-        return tt_object_add_finalizer(&object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, server->view, &object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes this key */
+        return tt_pass_add_finalizer(plan->pass, server->view, &object, FINALIZER, err);
     }
     plan->attached += server->is_attached;
     r = tell_server(plan, server, &object, err);
@@ -469,7 +465,7 @@ static int write(struct balancer_plan *plan, struct tt_err *err)
     }
     if (plan->write.state == TT_EFFECT_DONE && plan->seen_ms <= plan->write.ended_ms &&
         left_ms(plan, again_ms) > 0) {
-        tt_pass_recheck_in(plan->pass, left_ms(plan, again_ms));
+        tt_pass_requeue_after(plan->pass, left_ms(plan, again_ms));
         return TT_OK;
     }
     yyjson_mut_val *request =
@@ -494,7 +490,7 @@ static int watch(struct balancer_plan *plan, struct tt_err *err)
         return TT_OK; /* its end wakes this key */
     }
     if (plan->watch.state == TT_EFFECT_DONE && left_ms(plan, again_ms) > 0) {
-        tt_pass_recheck_in(plan->pass, left_ms(plan, again_ms));
+        tt_pass_requeue_after(plan->pass, left_ms(plan, again_ms));
         return TT_OK;
     }
     yyjson_mut_val *request =
@@ -549,7 +545,7 @@ static int tell(struct balancer_plan *plan, struct tt_err *err)
     {
         up += tt_str_eq_c(tt_json_get_str(item, "state"), "Up");
     }
-    bool ok = tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+    bool ok = tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
               tt_json_set(doc, root, "status.servers",
                           yyjson_mut_sint(doc, (int64_t)yyjson_arr_size(servers))) &&
               tt_json_set(doc, root, "status.up", yyjson_mut_sint(doc, up)) &&
@@ -564,9 +560,7 @@ static int tell(struct balancer_plan *plan, struct tt_err *err)
 
 static int let_go(struct balancer_plan *plan, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     if (r == TT_OK) {
         r = tt_effect_forget(plan->pass, &plan->view, WATCH, err);
     }
@@ -576,11 +570,6 @@ static int let_go(struct balancer_plan *plan, struct tt_err *err)
 static int plan_balancer(struct balancer_plan *plan, struct tt_err *err)
 {
     bool is_going = tt_view_is_deleting(&plan->view);
-    if (!is_going && !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
-        return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-                   ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-                   : no_room(err); /* the change wakes this key */
-    }
     read_watch(plan);
     plan->orders = yyjson_mut_arr(plan->object.doc);
     int r = see_servers(plan, err);
@@ -596,21 +585,15 @@ static int plan_balancer(struct balancer_plan *plan, struct tt_err *err)
     return r == TT_OK ? tell(plan, err) : r;
 }
 
-static int balancer_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
+                              const struct tt_view *view, struct tt_err *err)
 {
-    struct balancer_plan plan = {.pass = pass};
-    const struct tt_object_ref ref = {
-        .group = TT_STR(GROUP), .resource = TT_STR("loadbalancers"), .name = key};
-    (void)self;
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r == TT_OK && plan.view.item == NULL) {
-        plan.view.ref = ref;
+    struct balancer_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* the controller has no state */
+    if (view->item == NULL) {
         return see_servers(&plan, err); /* there may be some that wait for it */
     }
-    if (r == TT_OK) {
-        r = tt_pass_edit(pass, &plan.view, &plan.object, err);
-    }
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &plan.view, WATCH, &plan.watch, err);
     }
@@ -620,27 +603,20 @@ static int balancer_plan(struct tt_controller *self, struct tt_pass *pass, struc
     return r == TT_OK ? plan_balancer(&plan, err) : r;
 }
 
-static void balancer_observe(struct tt_controller *self, const struct tt_change *change,
-                             const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    if (!tt_str_eq_c(ref->group, GROUP)) {
-        return;
-    }
-    if (tt_str_eq_c(ref->resource, "loadbalancers")) {
-        tt_observe_add(observer, ref->name, 0);
-    } else if (tt_str_eq_c(ref->resource, "loadbalancerbackends")) {
-        tt_observe_field(observer, change->item != NULL ? change->item : change->prev,
-                         "spec.loadBalancer");
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "loadbalancer",
+    .component = "loadbalancer-controller",
+    .resource = {.group = GROUP, .plural = "loadbalancers", .is_cluster_scoped = true},
+    .watches = {{.group = GROUP,
+                 .plural = "loadbalancerbackends",
+                 .enqueue = TT_ENQUEUE_FIELD,
+                 .field = "spec.loadBalancer"}},
+    .reconcile_object = reconcile_balancer,
+    .reconciles_missing = true,
+    .finalizer = FINALIZER,
+};
 
 struct tt_controller *tt_balancer_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "loadbalancer";
-    controller->component = "loadbalancer-controller";
-    controller->observe = balancer_observe;
-    controller->plan = balancer_plan;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -91,7 +91,7 @@ static int tell(struct rule *rule, struct tt_err *err)
     struct tt_object *object = &rule->object;
     const struct tt_condition ready = condition_of(rule);
     int64_t generation = tt_view_i64(&rule->view, "metadata.generation", 0);
-    bool ok = tt_pass_tell(rule->pass, &rule->view, object, &ready) &&
+    bool ok = tt_pass_set_condition(rule->pass, &rule->view, object, &ready) &&
               tt_drift_write(rule->pass, &rule->view, object, &rule->drift) &&
               tt_json_set(object->doc, object->root, "status.servers",
                           yyjson_mut_sint(object->doc, rule->chosen)) &&
@@ -121,8 +121,8 @@ static int see_rule(void *ctx, const struct tt_view *view, struct tt_err *err)
     return r == TT_OK ? tell(&rule, err) : r;
 }
 
-static int firewall_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                         struct tt_err *err)
+static int reconcile_firewall(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
+                              struct tt_err *err)
 {
     const struct tt_object_ref rules = {
         .group = TT_STR(GROUP), .resource = TT_STR("firewallrules"), .ns = key};
@@ -130,23 +130,15 @@ static int firewall_plan(struct tt_controller *self, struct tt_pass *pass, struc
     return tt_pass_each(pass, &rules, see_rule, pass, err);
 }
 
-static void firewall_observe(struct tt_controller *self, const struct tt_change *change,
-                             const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    (void)change;
-    if (tt_str_eq_c(ref->group, GROUP) &&
-        (tt_str_eq_c(ref->resource, "firewallrules") || tt_str_eq_c(ref->resource, "servers"))) {
-        tt_observe_add(observer, ref->ns, 0);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "firewallrule",
+    .component = "firewallrule-controller",
+    .watches = {{.group = GROUP, .plural = "firewallrules", .enqueue = TT_ENQUEUE_NAMESPACE},
+                {.group = GROUP, .plural = "servers", .enqueue = TT_ENQUEUE_NAMESPACE}},
+    .reconcile = reconcile_firewall,
+};
 
 struct tt_controller *tt_firewall_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "firewallrule";
-    controller->component = "firewallrule-controller";
-    controller->observe = firewall_observe;
-    controller->plan = firewall_plan;
-    return controller;
+    return tt_controller_new(&declaration);
 }

@@ -149,7 +149,7 @@ static int tell(struct record_plan *plan, const char *status, const char *reason
     yyjson_mut_doc *doc = plan->object.doc;
     yyjson_mut_val *root = plan->object.root;
     bool ok =
-        tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready) &&
+        tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
         tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, plan->generation));
     return ok ? TT_OK : no_room(err);
 }
@@ -320,9 +320,7 @@ static void judge(struct record_plan *plan)
 /* Without its finalizer and its effects the object goes. */
 static int let_go(struct record_plan *plan, struct tt_err *err)
 {
-    bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err);
+    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     if (r == TT_OK) {
         r = tt_effect_forget(plan->pass, &plan->view, LOOK, err);
     }
@@ -422,8 +420,8 @@ static int carry_out(struct record_plan *plan, enum record_action action, struct
     case RECORD_IN_PLACE:
         return in_place(plan, err);
     case RECORD_ABANDON:
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_WARNING, "RecordsLeft",
-                     "the records stay in the zone: somebody else has changed them");
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_WARNING, "RecordsLeft",
+                      "the records stay in the zone: somebody else has changed them");
         return let_go(plan, err);
     case RECORD_LET_GO:
         return let_go(plan, err);
@@ -475,13 +473,6 @@ static int act(struct record_plan *plan, struct tt_err *err)
 
 /* ---- the plan ---- */
 
-static int add_finalizer(struct record_plan *plan, struct tt_err *err)
-{
-    return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER))
-               ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-               : no_room(err);
-}
-
 /* An object that goes and leaves nothing of its own on the server needs no answer of it: it must
  * not wait for a server that is gone for good. */
 static bool may_go(const struct record_plan *plan)
@@ -512,7 +503,7 @@ static int plan_by_answer(struct record_plan *plan, struct tt_err *err)
         uint64_t pause = write_waits_ms(plan);
         left = pause > 0 && pause < left ? pause : left;
     }
-    tt_pass_recheck_in(plan->pass, left);
+    tt_pass_requeue_after(plan->pass, left);
     return r;
 }
 
@@ -525,28 +516,16 @@ static int plan_record_set(struct record_plan *plan, struct tt_err *err)
     if (may_go(plan)) {
         return let_go(plan, err);
     }
-    if (!tt_view_is_deleting(&plan->view) &&
-        !tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER))) {
-        return add_finalizer(plan, err); /* the change wakes it */
-    }
     return plan_by_answer(plan, err);
 }
 
-static int record_set_plan(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                           struct tt_err *err)
+static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass,
+                                const struct tt_view *view, struct tt_err *err)
 {
-    struct record_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR(GROUP), .resource = TT_STR("dnsrecordsets")};
-    (void)self;
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK;
-    }
-    int r = tt_pass_get(pass, &ref, &plan.view, err);
-    if (r != TT_OK || plan.view.item == NULL) {
-        return r;
-    }
+    struct record_plan plan = {.pass = pass, .view = *view};
+    (void)self; /* the controller has no state */
     plan.generation = tt_view_i64(&plan.view, "metadata.generation", 0);
-    r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &plan.view, LOOK, &plan.look, err);
     }
@@ -556,22 +535,16 @@ static int record_set_plan(struct tt_controller *self, struct tt_pass *pass, str
     return r == TT_OK ? plan_record_set(&plan, err) : r;
 }
 
-static void record_set_observe(struct tt_controller *self, const struct tt_change *change,
-                               const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    (void)self;
-    (void)change;
-    if (tt_str_eq_c(ref->group, GROUP) && tt_str_eq_c(ref->resource, "dnsrecordsets")) {
-        tt_observe_object(observer, ref->ns, ref->name);
-    }
-}
+static const struct tt_controller declaration = {
+    .name = "dnsrecordset",
+    .component = "dns-controller",
+    .resource = {.group = GROUP, .plural = "dnsrecordsets"},
+    .reconcile_object = reconcile_record_set,
+    .finalizer = FINALIZER,
+    .finalizer_awaits = {LOOK, WRITE},
+};
 
-struct tt_controller *tt_record_set_controller_new(void)
+struct tt_controller *tt_record_controller_new(void)
 {
-    struct tt_controller *controller = TT_NEW(struct tt_controller);
-    controller->name = "dnsrecordset";
-    controller->component = "dns-controller";
-    controller->observe = record_set_observe;
-    controller->plan = record_set_plan;
-    return controller;
+    return tt_controller_new(&declaration);
 }

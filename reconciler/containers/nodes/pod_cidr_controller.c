@@ -98,10 +98,10 @@ static void tell_full(struct range_plan *plan, const struct tt_view *node)
 {
     char text[TT_CIDR_TEXT_SIZE];
     tt_cidr_format(plan->self->all, text);
-    tt_pass_note(plan->pass, node, TT_NOTE_WARNING, "CIDRNotAvailable",
-                 "All of %s, the range of this cluster's pods, is given to nodes: no pod with a "
-                 "network of its own can run here",
-                 text);
+    tt_pass_event(plan->pass, node, TT_EVENT_WARNING, "CIDRNotAvailable",
+                  "All of %s, the range of this cluster's pods, is given to nodes: no pod with a "
+                  "network of its own can run here",
+                  text);
 }
 
 /* Hands out what is free, in turn. */
@@ -129,8 +129,8 @@ static int give_all(struct range_plan *plan, size_t start, struct tt_err *err)
                : r;
 }
 
-static int plan_ranges(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                       struct tt_err *err)
+static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                            struct tt_err *err)
 {
     struct range_controller *self = TT_CONTAINER_OF(base, struct range_controller, base);
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
@@ -152,28 +152,29 @@ static int plan_ranges(struct tt_controller *base, struct tt_pass *pass, struct 
     return r;
 }
 
-static void observe_ranges(struct tt_controller *base, const struct tt_change *change,
-                           const struct tt_object_ref *ref, struct tt_observer *observer)
+/* Accepts a node without a range, and a deleted node, whose range becomes available. */
+static bool affects_ranges(const struct tt_change *change, const struct tt_object_ref *ref,
+                           struct tt_observer *observer)
 {
-    (void)base; /* nothing is remembered */
-    if (ref->group.len > 0 || !tt_str_eq(ref->resource, TT_STR("nodes"))) {
-        return;
-    }
-    if (change->item == NULL ||
-        tt_observe_text(observer, change->item, TT_STR("spec"), TT_STR("podCIDR")).len == 0) {
-        tt_observe_add(observer, TT_STR("all"), 0);
-    }
+    (void)ref; /* the declaration selects the resource */
+    return change->item == NULL ||
+           tt_observe_text(observer, change->item, TT_STR("spec"), TT_STR("podCIDR")).len == 0;
 }
 
-struct tt_controller *tt_range_controller_new(struct tt_cidr all)
+static const struct tt_controller declaration = {
+    .name = "range",
+    .component = "node-controller",
+    .watches =
+        {{.plural = "nodes", .enqueue = TT_ENQUEUE_KEY, .key = "all", .predicate = affects_ranges}},
+    .reconcile = reconcile_ranges,
+    .skips_webhooks = true,
+};
+
+struct tt_controller *tt_pod_cidr_controller_new(struct tt_cidr all)
 {
     TT_ASSERT(tt_cidr_count(all) >> (32 - NODE_BITS) <= RANGES_MAX && all.bits <= NODE_BITS);
     struct range_controller *self = TT_NEW(struct range_controller);
-    self->base.name = "range";
-    self->base.component = "node-controller";
-    self->base.observe = observe_ranges;
-    self->base.plan = plan_ranges;
-    self->base.is_machinery = true;
+    tt_controller_init(&self->base, &declaration);
     self->all = all;
     return &self->base;
 }

@@ -9,16 +9,11 @@
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/containers/workloads/ownership.h"
 
 #define SCHEDULED "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
 enum { JOBS_MAX = 4096, DELETE_MAX = 50, DAY_MS = 86400000, AGAIN_MS = 60000, AHEAD_S_MAX = 3600 };
 
-struct cron_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct adopters *crons;    /* owned: which Jobs are whose */
-};
 enum job_state { JOB_RUNS, JOB_IS_GOOD, JOB_HAS_FAILED };
 struct job {
     const struct tt_item *item; /* borrowed from the version */
@@ -86,8 +81,8 @@ static int delete_job(struct cronjob_plan *plan, const struct job *job, struct t
         r = tt_pass_delete(plan->pass, &view, -1, err);
     }
     if (r == TT_OK) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "SuccessfulDelete",
-                     "Deleted job %.*s", TT_STR_ARG(job->name));
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "SuccessfulDelete",
+                      "Deleted job %.*s", TT_STR_ARG(job->name));
     }
     return r;
 }
@@ -161,8 +156,8 @@ static bool is_open(const struct cronjob_plan *plan, int64_t due)
         return false;
     }
     if (late > late_max) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "MissSchedule",
-                     "Missed scheduled time to start a job: %lld s ago", (long long)late);
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "MissSchedule",
+                      "Missed scheduled time to start a job: %lld s ago", (long long)late);
         return false;
     }
     return true;
@@ -203,8 +198,8 @@ static int create_job(struct cronjob_plan *plan, int64_t due, struct tt_err *err
     }
     int r = tt_pass_create(plan->pass, kind, plan->cron.ref.ns, doc, err);
     if (r == TT_OK) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "SuccessfulCreate", "Created job %s",
-                     name);
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "SuccessfulCreate",
+                      "Created job %s", name);
         plan->jobs[plan->job_count++] = (struct job){
             .name = tt_str_c(name), .uid = keep(plan, tt_json_mut_get_str(job, "metadata.uid"))};
         plan->served = due;
@@ -233,10 +228,10 @@ static int find_made(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
  * room. */
 static int keep_refusal(struct cronjob_plan *plan, struct tt_err *err)
 {
-    tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "FailedCreate", "Error creating job: %s",
-                 tt_err_cause(err));
-    if (plan->pass->recheck_ms > AGAIN_MS) {
-        plan->pass->recheck_ms = AGAIN_MS;
+    tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "FailedCreate",
+                  "Error creating job: %s", tt_err_cause(err));
+    if (plan->pass->requeue_after_ms > AGAIN_MS) {
+        plan->pass->requeue_after_ms = AGAIN_MS;
     }
     tt_err_init(err);
     return TT_OK;
@@ -254,9 +249,9 @@ static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
         running += plan->jobs[i].state == JOB_RUNS;
     }
     if (running > 0 && tt_str_eq_c(policy, "Forbid")) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_NORMAL, "JobAlreadyActive",
-                     "Not starting job because prior execution is running and concurrency policy "
-                     "is Forbid");
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "JobAlreadyActive",
+                      "Not starting job because prior execution is running and concurrency policy "
+                      "is Forbid");
         return TT_OK; /* once it has ended, this time is made up for, or the next one comes */
     }
     if (running > 0 && tt_str_eq_c(policy, "Replace")) {
@@ -267,8 +262,8 @@ static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
         }
     }
     if (plan->job_count == JOBS_MAX) {
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "TooManyJobs",
-                     "Not starting job because there are %d already", JOBS_MAX);
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "TooManyJobs",
+                      "Not starting job because there are %d already", JOBS_MAX);
         return TT_OK;
     }
     r = create_job(plan, due, err);
@@ -332,13 +327,13 @@ static int run(struct cronjob_plan *plan, struct tt_err *err)
     }
     r = find_due(plan, &due, err);
     if (r != TT_OK) { /* the machine may lack the zone's file: it may come */
-        tt_pass_note(plan->pass, &plan->cron, TT_NOTE_WARNING, "UnknownTimeZone", "%s",
-                     tt_err_cause(err));
+        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "UnknownTimeZone", "%s",
+                      tt_err_cause(err));
         tt_err_init(err);
-        plan->pass->recheck_ms = AGAIN_MS;
+        plan->pass->requeue_after_ms = AGAIN_MS;
         return TT_OK;
     }
-    plan->pass->recheck_ms = (uint64_t)due.next_ms;
+    plan->pass->requeue_after_ms = (uint64_t)due.next_ms;
     if (served_until(plan) > (int64_t)(plan->pass->now_ms / 1000) + AHEAD_S_MAX) {
         plan->served = due.time; /* a clock ran ahead: no Job would be made until that time */
         return TT_OK;
@@ -346,24 +341,16 @@ static int run(struct cronjob_plan *plan, struct tt_err *err)
     return is_open(plan, due.time) ? serve(plan, due.time, err) : TT_OK;
 }
 
-static int plan_cron(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                     struct tt_err *err)
+static int reconcile_cron(struct tt_controller *self, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
 {
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    struct cronjob_plan plan = {.pass = pass};
-    struct tt_object_ref ref = {.group = TT_STR("batch"), .resource = TT_STR("cronjobs")};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan.cron, err);
-    if (r != TT_OK || plan.cron.item == NULL || tt_view_is_deleting(&plan.cron)) {
-        return r;
-    }
+    struct cronjob_plan plan = {.pass = pass, .cron = *view};
     plan.spec = yyjson_obj_get(plan.cron.root, "spec");
     plan.jobs = tt_arena_alloc(pass->arena, (JOBS_MAX + 1) * sizeof *plan.jobs);
     if (plan.jobs == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for the jobs of a cron job");
     }
-    r = adopters_visit(self->crons, pass, &plan.cron, see_job, &plan, err);
+    int r = tt_controller_each_owned(self, pass, &plan.cron, see_job, &plan, err);
     if (r == TT_OK) {
         qsort(plan.jobs, plan.job_count, sizeof *plan.jobs, newest_first);
         r = run(&plan, err);
@@ -371,43 +358,15 @@ static int plan_cron(struct tt_controller *base, struct tt_pass *pass, struct tt
     return r == TT_OK ? write_status(&plan, err) : r;
 }
 
-static void observe_cron(struct tt_controller *base, const struct tt_change *change,
-                         const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    if (!tt_str_eq_c(ref->group, "batch")) {
-        return;
-    }
-    if (tt_str_eq_c(ref->resource, "cronjobs")) {
-        adopters_see(self->crons, change, ref, observer);
-    } else if (tt_str_eq_c(ref->resource, "jobs")) {
-        adopters_see_owned(self->crons, change, ref, observer);
-    }
-}
-
-static void reset_cron(struct tt_controller *base)
-{
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    adopters_free(self->crons);
-    self->crons = adopters_new("CronJob");
-}
-
-static void free_cron(struct tt_controller *base)
-{
-    struct cron_controller *self = TT_CONTAINER_OF(base, struct cron_controller, base);
-    adopters_free(self->crons);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "cronjob",
+    .component = "cronjob-controller",
+    .resource = {.group = "batch", .plural = "cronjobs", .kind = "CronJob"},
+    .owns = {{.group = "batch", .plural = "jobs", .adopts = true}},
+    .reconcile_object = reconcile_cron,
+};
 
 struct tt_controller *tt_cronjob_controller_new(void)
 {
-    struct cron_controller *self = TT_NEW(struct cron_controller);
-    self->base.name = "cronjob";
-    self->base.component = "cronjob-controller";
-    self->base.reset = reset_cron;
-    self->base.observe = observe_cron;
-    self->base.plan = plan_cron;
-    self->base.free = free_cron;
-    reset_cron(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

@@ -12,7 +12,6 @@
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/containers/workloads/ownership.h"
 #include "reconciler/containers/workloads/retention.h"
 #include "reconciler/containers/workloads/revisions.h"
 
@@ -21,10 +20,6 @@
 
 enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, REFUSED_AGAIN_MS = 5000 };
 
-struct set_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct adopters *sets;     /* owned: which pods are whose */
-};
 struct member {
     const struct tt_item *item; /* borrowed from the version; NULL: there is none */
     int64_t number;             /* in its name */
@@ -93,8 +88,9 @@ static int remember(struct statefulset_plan *plan, const struct tt_view *pod, in
         .is_ready = tt_view_condition_true(pod, "Ready", NULL),
         .is_available = pod_is_available(pod, tt_view_i64(&plan->set, "spec.minReadySeconds", 0),
                                          plan->pass->now_ms, &wait_ms)};
-    if (wait_ms > 0 && (plan->pass->recheck_ms == 0 || wait_ms < plan->pass->recheck_ms)) {
-        plan->pass->recheck_ms = wait_ms;
+    if (wait_ms > 0 &&
+        (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms)) {
+        plan->pass->requeue_after_ms = wait_ms;
     }
     return TT_OK;
 }
@@ -154,8 +150,8 @@ static int create_claim(const struct statefulset_plan *plan, yyjson_val *templat
     int r = ok ? tt_pass_create(plan->pass, kind, plan->set.ref.ns, doc, err)
                : TT_FAIL(err, TT_ETOOLARGE, "no room for a claim");
     if (r != TT_OK && r != TT_EBUSY) {
-        tt_pass_note(plan->pass, &plan->set, TT_NOTE_WARNING, "FailedCreate",
-                     "Error creating claim %s: %s", name, tt_err_cause(err));
+        tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
+                      "Error creating claim %s: %s", name, tt_err_cause(err));
     }
     return r;
 }
@@ -184,7 +180,7 @@ static int settle_claims(struct statefulset_plan *plan, struct tt_str pod_name, 
             r = create_claim(plan, template, name, err);
         } else if (r == TT_OK && tt_view_is_deleting(&claim)) {
             *ret_ready = false;
-            plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+            plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         }
     }
     return r;
@@ -276,15 +272,16 @@ static int create_if_free(struct statefulset_plan *plan, int64_t number, struct 
     int r = name != NULL ? tt_pass_get(plan->pass, &ref, &other, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
     if (r == TT_OK && other.item != NULL) {
-        tt_pass_note(plan->pass, &plan->set, TT_NOTE_WARNING, "FailedCreate",
-                     "create Pod %s failed: there is one of this name that is not the set's", name);
-        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+        tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
+                      "create Pod %s failed: there is one of this name that is not the set's",
+                      name);
+        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         return TT_OK;
     }
     r = r == TT_OK ? settle_claims(plan, tt_str_c(name), &has_claims, err) : r;
     r = r == TT_OK && has_claims ? create(plan, number, err) : r;
     if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
-        plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         tt_err_init(err);
         return TT_OK;
     }
@@ -314,7 +311,7 @@ static int renew_claims(struct statefulset_plan *plan, const struct member *pod,
     if (yyjson_arr_size(tt_json_get(plan->set.root, "spec.volumeClaimTemplates")) == 0) {
         return TT_OK;
     }
-    plan->pass->recheck_ms = REFUSED_AGAIN_MS;
+    plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
     int r = name != NULL ? settle_claims(plan, tt_str_c(name), &ready, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
     if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
@@ -524,9 +521,9 @@ static int read_set(struct statefulset_plan *plan, struct tt_err *err)
                                    &plan->selector, err);
 }
 
-static int run(struct set_controller *self, struct statefulset_plan *plan, struct tt_err *err)
+static int run(const struct tt_controller *self, struct statefulset_plan *plan, struct tt_err *err)
 {
-    int r = adopters_visit(self->sets, plan->pass, &plan->set, see_pod, plan, err);
+    int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
     if (r == TT_OK && plan->moved) { /* one write a key a pass */
         r = tt_pass_rely(plan->pass, &plan->set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
@@ -553,64 +550,28 @@ static int run(struct set_controller *self, struct statefulset_plan *plan, struc
     return status != TT_OK ? status : r;
 }
 
-static int plan_set(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                    struct tt_err *err)
+static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
+                         const struct tt_view *view, struct tt_err *err)
 {
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    struct tt_object_ref ref = {.group = TT_STR("apps"), .resource = TT_STR("statefulsets")};
     struct statefulset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     if (plan == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
     }
-    *plan = (struct statefulset_plan){.pass = pass};
-    bool split = tt_object_key_split(key, &ref.ns, &ref.name);
-    TT_ASSERT(split);
-    int r = tt_pass_get(pass, &ref, &plan->set, err);
-    if (r != TT_OK || plan->set.item == NULL || tt_view_is_deleting(&plan->set)) {
-        return r; /* gone or going: the garbage collector takes its pods */
-    }
-    r = read_set(plan, err);
+    *plan = (struct statefulset_plan){.pass = pass, .set = *view};
+    int r = read_set(plan, err);
     return r == TT_OK ? run(self, plan, err) : r;
 }
 
-static void observe_set(struct tt_controller *base, const struct tt_change *change,
-                        const struct tt_object_ref *ref, struct tt_observer *observer)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    if (tt_str_eq_c(ref->group, "apps") && tt_str_eq_c(ref->resource, "statefulsets")) {
-        adopters_see(self->sets, change, ref, observer);
-    } else if (tt_str_eq_c(ref->group, "apps") &&
-               tt_str_eq_c(ref->resource, "controllerrevisions")) {
-        tt_observe_owner(observer, change->prev, "StatefulSet");
-        tt_observe_owner(observer, change->item, "StatefulSet");
-    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
-        adopters_see_owned(self->sets, change, ref, observer);
-    }
-}
-
-static void reset_set(struct tt_controller *base)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    adopters_free(self->sets);
-    self->sets = adopters_new("StatefulSet");
-}
-
-static void free_set(struct tt_controller *base)
-{
-    struct set_controller *self = TT_CONTAINER_OF(base, struct set_controller, base);
-    adopters_free(self->sets);
-    tt_free(self);
-}
+static const struct tt_controller declaration = {
+    .name = "statefulset",
+    .component = "statefulset-controller",
+    .resource = {.group = "apps", .plural = "statefulsets", .kind = "StatefulSet"},
+    .owns = {{.plural = "pods", .adopts = true},
+             {.group = "apps", .plural = "controllerrevisions"}},
+    .reconcile_object = reconcile_set,
+};
 
 struct tt_controller *tt_statefulset_controller_new(void)
 {
-    struct set_controller *self = TT_NEW(struct set_controller);
-    self->base.name = "statefulset";
-    self->base.component = "statefulset-controller";
-    self->base.reset = reset_set;
-    self->base.observe = observe_set;
-    self->base.plan = plan_set;
-    self->base.free = free_set;
-    reset_set(&self->base);
-    return &self->base;
+    return tt_controller_new(&declaration);
 }

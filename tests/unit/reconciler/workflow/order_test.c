@@ -21,7 +21,7 @@ static int setup(void **state)
     b->world = world_new();
     world_add(b->world, tt_execution_controller_new());
     world_add(b->world, tt_expiry_controller_new(tt_executions_kept_max()));
-    world_add(b->world, tt_machine_controller_new());
+    world_add(b->world, tt_state_machine_controller_new());
     tt_buf_init(&b->done, 1 << 16);
     tt_buf_c(&b->done, "");
     *state = b;
@@ -43,8 +43,8 @@ static void change_leader(struct world *world)
     for (size_t i = 0; i < world->controller_count; i++) {
         struct tt_controller *controller = world->controllers[i];
         tt_key_queue_clear(world->queues[i]);
-        if (controller->reset != NULL) {
-            controller->reset(controller);
+        if (tt_controller_has_cache(controller)) {
+            tt_controller_reset(controller);
         }
     }
     world_show_all(world);
