@@ -6,6 +6,7 @@ project(tutti VERSION 0.1.0 LANGUAGES C)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(TuttiFlags)
 include(TuttiDependencies)
+include(TuttiEmbed)
 include(TuttiModule)
 enable_testing()
 

@@ -1,121 +1,44 @@
-/* What the shipped roles allow, in the words of rules.
+/* admin, edit and view are aggregated as in Kubernetes: a ClusterRole with the label
+ * rbac.authorization.k8s.io/aggregate-to-view: "true" becomes part of view, and therefore of edit
+ * and admin. Secrets are in edit but not in view, because reading them allows acting as other
+ * users. Stacks can contain Secrets, so neither view nor tutti:readers includes them. Only admin
+ * includes impersonation. The group tutti:admins always has every permission, so it cannot be
+ * locked out; its binding only documents that.
  *
- * admin, edit and view are aggregated as Kubernetes' are: a ClusterRole with the label
- * rbac.authorization.k8s.io/aggregate-to-view: "true" becomes part of view, and so of edit and
- * admin. Secrets are in edit, not in view, for who can read them can act as others; nor are Stacks,
- * which may hold some. Impersonation is in admin alone. The group tutti:admins needs none of these:
- * it may always do everything, so that nobody can lock it out; its binding says so where people
- * look for it. */
+ * Bootstrap reads the roles every second, so this file does not parse them. A manifest must begin
+ * with "kind", its metadata must begin with "name", and "rules" must be its last member. */
 #include "api/auth/roles.h"
 
-#define META(name, labels)                                                                         \
-    "\"metadata\":{\"name\":\"" name "\",\"labels\":{\"kubernetes.io/bootstrapping\":"             \
-    "\"rbac-defaults\"" labels "}}"
-#define TO(role) ",\"rbac.authorization.k8s.io/aggregate-to-" role "\":\"true\""
-#define ROLE(name, labels, rest)                                                                   \
-    "clusterroles", name,                                                                          \
-        "{\"kind\":\"ClusterRole\",\"apiVersion\":\"rbac.authorization.k8s.io/v1\"," META(         \
-            name, labels) "," rest "}"
-#define MADE_OF(role)                                                                              \
-    "\"aggregationRule\":{\"clusterRoleSelectors\":[{\"matchLabels\":{"                            \
-    "\"rbac.authorization.k8s.io/aggregate-to-" role "\":\"true\"}}]}"
-#define RULES(rules) "\"rules\":[" rules "]"
-#define ON(verbs, groups, resources)                                                               \
-    "{\"verbs\":[" verbs "],\"apiGroups\":[" groups "],\"resources\":[" resources "]}"
-#define PATHS(verbs, paths) "{\"verbs\":[" verbs "],\"nonResourceURLs\":[" paths "]}"
-#define BINDING(name, role, group)                                                                 \
-    "clusterrolebindings", name,                                                                   \
-        "{\"kind\":\"ClusterRoleBinding\",\"apiVersion\":\"rbac.authorization.k8s.io/v1\"," META(  \
-            name, "") ",\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"         \
-                      "\"ClusterRole\",\"name\":\"" role "\"},\"subjects\":[{\"kind\":\"Group\","  \
-                      "\"apiGroup\":\"rbac.authorization.k8s.io\",\"name\":\"" group "\"}]}"
+#include <string.h>
 
-#define READ  "\"get\",\"list\",\"watch\""
-#define WRITE "\"create\",\"delete\",\"deletecollection\",\"patch\",\"update\""
-#define CORE_READ                                                                                  \
-    "\"configmaps\",\"endpoints\",\"events\",\"limitranges\",\"namespaces\",\"namespaces/status\"" \
-    ",\"persistentvolumeclaims\",\"persistentvolumeclaims/status\",\"pods\",\"pods/log\","         \
-    "\"pods/status\",\"replicationcontrollers\",\"replicationcontrollers/scale\","                 \
-    "\"replicationcontrollers/status\",\"resourcequotas\",\"resourcequotas/status\","              \
-    "\"serviceaccounts\",\"services\",\"services/status\""
-#define MORE_READ                                                                                  \
-    CORE_READ                                                                                      \
-    ",\"nodes\",\"nodes/status\",\"persistentvolumes\",\"persistentvolumes/status\","              \
-    "\"podtemplates\""
-#define WORKLOADS                                                                                  \
-    "\"apps\",\"autoscaling\",\"batch\",\"networking.k8s.io\",\"policy\",\"workflow.tutti.dev\""
-#define OTHERS                                                                                     \
-    WORKLOADS                                                                                      \
-    ",\"admissionregistration.k8s.io\","                                                           \
-    "\"apiextensions.k8s.io\",\"apiregistration.k8s.io\",\"events.k8s.io\","                       \
-    "\"certificates.k8s.io\",\"coordination.k8s.io\",\"discovery.k8s.io\",\"node.k8s.io\","        \
-    "\"flowcontrol.apiserver.k8s.io\","                                                            \
-    "\"rbac.authorization.k8s.io\",\"scheduling.k8s.io\",\"storage.k8s.io\","                      \
-    "\"dns.tutti.dev\",\"network.tutti.dev\""
-#define PUBLIC_PATHS                                                                               \
-    "\"/metrics\",\"/tutti/v1/cluster\",\"/tutti/v1/token-keys\","                                 \
-    "\"/tutti/v1/certificates/revoked\""
-/* Stacks may hold Secrets: they are not among these. */
-#define INFRASTRUCTURE                                                                             \
-    "\"firewallrules\",\"firewallrules/status\",\"loadbalancers\",\"loadbalancers/"                \
-    "status\",\"loadbalancerbackends\","                                                           \
-    "\"loadbalancerbackends/status\",\"s3buckets\",\"s3buckets/"                                   \
-    "status\",\"serverpools\",\"serverpools/"                                                      \
-    "status\",\"servers\",\"servers/status\",\"software\",\"software/"                             \
-    "status\",\"terraformstates\""
-#define SITES "\"placements\",\"placements/status\",\"sites\",\"sites/status\""
+#include "base/embed.h"
+#include "base/err.h"
+#include "base/str.h"
 
-static const struct tt_default_role roles[] = {
-    {ROLE("cluster-admin", "", RULES(ON("\"*\"", "\"*\"", "\"*\"") "," PATHS("\"*\"", "\"*\"")))},
-    {ROLE("admin", "", MADE_OF("admin"))},
-    {ROLE("edit", TO("admin"), MADE_OF("edit"))},
-    {ROLE("view", TO("edit"), MADE_OF("view"))},
-    {ROLE(
-        "system:aggregate-to-admin", TO("admin"),
-        RULES(ON(
-            READ "," WRITE, "\"rbac.authorization.k8s.io\"",
-            "\"rolebindings\",\"roles\"") "," ON("\"create\"", "\"authorization.k8s.io\"",
-                                                 "\"localsubjectaccessreviews\"") "," ON("\"imperso"
-                                                                                         "nate\"",
-                                                                                         "\"\"",
-                                                                                         "\"service"
-                                                                                         "accounts"
-                                                                                         "\"")))},
-    {ROLE(
-        "system:aggregate-to-edit", TO("edit"),
-        RULES(ON(READ, "\"\"", "\"pods/proxy\",\"secrets\",\"services/proxy\"") "," ON(
-            WRITE, "\"\"",
-            "\"configmaps\",\"events\",\"persistentvolumeclaims\",\"pods\","
-            "\"pods/ephemeralcontainers\",\"pods/proxy\",\"services/proxy\","
-            "\"replicationcontrollers\",\"replicationcontrollers/scale\",\"secrets\","
-            "\"serviceaccounts\",\"services\"") "," ON("\"create\"", "\"\"",
-                                                       "\"pods/attach\",\"pods/eviction\",\"pods/"
-                                                       "exec\",\"pods/"
-                                                       "portforward\",\"serviceaccounts/"
-                                                       "token\"") "," ON(WRITE,
-                                                                         WORKLOADS
-                                                                         ",\"events.k8s.io\"",
-                                                                         "\"*\"") "," ON(READ
-                                                                                         "," WRITE,
-                                                                                         "\"coordin"
-                                                                                         "ation."
-                                                                                         "k8s.io\"",
-                                                                                         "\"leases"
-                                                                                         "\"")))},
-    {ROLE("system:aggregate-to-view", TO("view"),
-          RULES(ON(READ, "\"\"", CORE_READ) "," ON(
-              READ, WORKLOADS ",\"discovery.k8s.io\",\"events.k8s.io\"", "\"*\"")))},
-    {ROLE("tutti:readers", "",
-          RULES(ON(READ, "\"\"", MORE_READ) "," ON(READ, OTHERS, "\"*\"") "," ON(
-              READ, "\"infra.tutti.dev\"", INFRASTRUCTURE) "," ON(READ, "\"site.tutti.dev\"",
-                                                                  SITES) "," PATHS("\"get\"",
-                                                                                   PUBLIC_PATHS)))},
-    {BINDING("cluster-admin", "cluster-admin", "tutti:admins")},
-    {BINDING("tutti:readers", "tutti:readers", "tutti:readers")},
-};
+/* Generated from api/auth/roles/ (module.cmake). */
+extern const struct tt_embedded_file auth_role_files[];
+extern const size_t auth_role_files_count;
 
-const struct tt_default_role *tt_default_roles(size_t *ret_count)
+size_t tt_default_role_count(void)
 {
-    *ret_count = sizeof roles / sizeof roles[0];
-    return roles;
+    return auth_role_files_count;
+}
+
+struct tt_default_role tt_default_role_get(size_t index)
+{
+    static const char name_prefix[] = "\"metadata\":{\"name\":\"";
+    TT_ASSERT(index < auth_role_files_count);
+    const char *json = (const char *)auth_role_files[index].bytes;
+    struct tt_str text = tt_str(json, auth_role_files[index].size);
+    bool is_binding = tt_str_starts(text, TT_STR("{\"kind\":\"ClusterRoleBinding\""));
+    TT_ASSERT(is_binding || tt_str_starts(text, TT_STR("{\"kind\":\"ClusterRole\"")));
+    struct tt_default_role role = {.resource = is_binding ? "clusterrolebindings" : "clusterroles",
+                                   .json = json};
+    const char *name = strstr(json, name_prefix);
+    TT_ASSERT(name != NULL);
+    name += sizeof name_prefix - 1;
+    size_t name_size = strcspn(name, "\"");
+    TT_ASSERT(name_size < sizeof role.name);
+    memcpy(role.name, name, name_size);
+    return role;
 }

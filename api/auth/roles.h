@@ -1,17 +1,25 @@
-/* The roles that every cluster has: Kubernetes' cluster-admin, admin, edit and view, and tutti's
- * own. Created when they are missing (api/routes/bootstrap.c).
+/* The default ClusterRoles and ClusterRoleBindings: Kubernetes' cluster-admin, admin, edit and view,
+ * and tutti's own. Each is a file in api/auth/roles/. Bootstrap (api/routes/bootstrap.c) creates the
+ * missing ones in file-name order.
  *
- * Ownership: static. Thread: any. Errors: none. */
+ * Ownership: the strings that a role points to are static.
+ * Thread: any.
+ * Errors: none; a malformed file fails an assertion. */
 #ifndef API_AUTH_ROLES_H
 #define API_AUTH_ROLES_H
 
 #include <stddef.h>
 
+enum { TT_DEFAULT_ROLE_NAME_SIZE = 64 };
+
 struct tt_default_role {
     const char *resource; /* "clusterroles" or "clusterrolebindings" */
-    const char *name;     /* of the object */
-    const char *json;     /* the whole object, without what a server adds */
+    char name[TT_DEFAULT_ROLE_NAME_SIZE];
+    const char *json; /* the compact manifest, without the fields that the server sets */
 };
-const struct tt_default_role *tt_default_roles(size_t *ret_count);
+
+size_t tt_default_role_count(void);
+/* Returns the role or binding at `index`, which must be less than tt_default_role_count(). */
+struct tt_default_role tt_default_role_get(size_t index);
 
 #endif

@@ -238,15 +238,14 @@ static int grow(struct bootstrap *b, const struct tt_kind *kind, const struct tt
 
 static int add_roles(struct bootstrap *b, struct tt_err *err)
 {
-    size_t count;
-    const struct tt_default_role *roles = tt_default_roles(&count);
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < count; i++) {
+    for (size_t i = 0; r == TT_OK && i < tt_default_role_count(); i++) {
+        const struct tt_default_role role = tt_default_role_get(i);
         const struct tt_kind *kind = tt_kinds_resource(b->kinds, TT_STR(TT_RBAC_GROUP),
-                                                       TT_STR("v1"), tt_str_c(roles[i].resource));
+                                                       TT_STR("v1"), tt_str_c(role.resource));
         TT_ASSERT(kind != NULL);
-        r = add(b, kind, roles[i].name, roles[i].json, err);
-        r = r ? r : grow(b, kind, &roles[i], err);
+        r = add(b, kind, role.name, role.json, err);
+        r = r ? r : grow(b, kind, &role, err);
     }
     return r;
 }

@@ -171,13 +171,13 @@ int tt_registry_new(struct tt_registry **ret_registry, struct tt_err *err)
     return r;
 }
 
-int kinds_registry_of(const struct kinds_builtin *files, size_t count,
+int kinds_registry_of(const struct tt_embedded_file *files, size_t count,
                       struct tt_registry **ret_registry, struct tt_err *err)
 {
     TT_AUTO_FREE struct kinds_source *sources = tt_xcalloc(count, sizeof *sources);
     for (size_t i = 0; i < count; i++) {
         const char *text = (const char *)files[i].bytes;
-        sources[i] = (struct kinds_source){files[i].file, tt_str(text, files[i].size)};
+        sources[i] = (struct kinds_source){files[i].name, tt_str(text, files[i].size)};
     }
     struct kinds_unit *unit = NULL;
     int r = kinds_unit_load(sources, count, NULL, &unit, err);

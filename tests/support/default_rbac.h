@@ -21,14 +21,13 @@ static inline struct tt_rbac *rbac_of(struct store_fixture *f)
 /* Puts the shipped roles first. */
 static inline struct tt_rbac *default_rbac(struct store_fixture *f)
 {
-    size_t count;
-    const struct tt_default_role *roles = tt_default_roles(&count);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < tt_default_role_count(); i++) {
+        const struct tt_default_role role = tt_default_role_get(i);
         char key[256];
         int size =
-            snprintf(key, sizeof key, TT_RBAC_PREFIX "%s//%s", roles[i].resource, roles[i].name);
+            snprintf(key, sizeof key, TT_RBAC_PREFIX "%s//%s", role.resource, role.name);
         TT_ASSERT(size > 0 && (size_t)size < sizeof key);
-        (void)store_fixture_put(f, key, roles[i].json);
+        (void)store_fixture_put(f, key, role.json);
     }
     return rbac_of(f);
 }

@@ -107,7 +107,7 @@ static void there_may_be_any_number_of_schema_files(void **state)
     enum { MORE = 300, SCHEMA_SIZE = 512 };
     (void)state;
     size_t count = kinds_builtin_count + MORE;
-    struct kinds_builtin *files = tt_xcalloc(count, sizeof *files);
+    struct tt_embedded_file *files = tt_xcalloc(count, sizeof *files);
     char *texts = tt_xcalloc(MORE, SCHEMA_SIZE);
     memcpy(files, kinds_builtin, kinds_builtin_count * sizeof *files);
     for (size_t i = 0; i < MORE; i++) {
@@ -118,7 +118,7 @@ static void there_may_be_any_number_of_schema_files(void **state)
                             "\"com.e.v1.Thing%zu\":{\"fields\":{\"spec\":{\"type\":\"string\"}}}}}",
                             i, i, i);
         files[kinds_builtin_count + i] =
-            (struct kinds_builtin){"more.json", (const unsigned char *)text, (size_t)size};
+            (struct tt_embedded_file){"more.json", (const unsigned char *)text, (size_t)size};
     }
     struct tt_registry *registry = NULL;
     assert_int_equal(kinds_registry_of(files, count, &registry, NULL), TT_OK);
