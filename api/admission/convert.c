@@ -1,6 +1,6 @@
 #include "api/admission/convert.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 #include "base/json.h"
 #include "base/rng.h"
 #include "model/crd/conversion.h"

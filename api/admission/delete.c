@@ -2,12 +2,9 @@
  * happens to the object is model/object/deletion.h.
  *
  * Failure: a precondition that does not hold is a conflict; Namespaces every cluster has stay. */
-#include "api/admission/hooks.h"
-
+#include "api/admission/chain.h"
 #include "base/intmath.h"
 #include "model/object/strategy.h"
-
-enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 16 << 20 };
 
 static int read_preconditions(yyjson_mut_val *root, struct tt_delete_options *options,
                               struct tt_err *err)
@@ -114,64 +111,10 @@ static int check_protected(const struct tt_object *object, struct tt_err *err)
     return TT_OK;
 }
 
-enum { CONTENT_COMPARES_MAX = TT_ADMISSION_COMPARES_MAX / 2 };
-
-struct ns_content {
-    struct tt_admission *admission;       /* borrowed */
-    const struct tt_behaviour *behaviour; /* of the kind that is looked at */
-};
-
-/* It becomes a compare: what is written into it before the Namespace is marked counts, too. Where
- * there are very many, the rest is left to the Namespace's controller, which looks at each again.
- */
-static int check_content(void *ctx, const struct tt_item *item, struct tt_err *err)
-{
-    const struct ns_content *content = ctx;
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct tt_object object = {.arena = scratch};
-    int r = tt_json_parse(scratch, item->value.bytes, TT_JSON_DUPLICATES_REFUSE, NULL, &object.doc,
-                          err);
-    if (r == TT_OK) {
-        object.root = yyjson_mut_doc_get_root(object.doc);
-        r = content->behaviour->check_delete(&object, err);
-    }
-    bool has_room = content->admission->compare_count < CONTENT_COMPARES_MAX;
-    return r || !has_room
-               ? r
-               : tt_admission_compare(content->admission, item->key, item->mod_revision, err);
-}
-
-/* A Namespace takes along all that is in it, and nobody asks its Terraform states any more. */
-static int check_namespace(struct tt_admission *admission, const struct tt_object *ns,
-                           struct tt_err *err)
-{
-    const struct tt_object_ref states = {TT_STR("infra.tutti.dev"), TT_STR("terraformstates"),
-                                         tt_object_name(ns), TT_STR("")};
-    struct ns_content content = {admission, tt_behaviour_of(states.group, states.resource)};
-    return tt_object_is_deleting(ns)
-               ? TT_OK
-               : admission_each(admission, &states, check_content, &content, err);
-}
-
-static int check_kind(struct tt_admission *admission, struct tt_object *object,
-                      const struct tt_delete_options *options, struct tt_err *err)
-{
-    enum tt_admission_hook hook = tt_kind_behaviour(object->kind)->admission;
-    return hook == TT_ADMIT_STACK ? admission_stack_delete(admission, object, options->orphan, err)
-           : hook == TT_ADMIT_NAMESPACE ? check_namespace(admission, object, err)
-           : hook == TT_ADMIT_PLACEMENT ? admission_placement_delete(admission, object, err)
-           : hook == TT_ADMIT_VERSION
-               ? admission_version_delete(admission, tt_object_namespace(object),
-                                          tt_object_name(object), err)
-               : TT_OK;
-}
-
 int tt_admit_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
                      struct tt_err *err)
 {
-    return tt_behaviour_of(ref->group, ref->resource)->admission == TT_ADMIT_VERSION
-               ? admission_version_delete(admission, ref->ns, ref->name, err)
-               : TT_OK;
+    return admission_chain_check_unused(admission, ref, err);
 }
 
 int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, uint64_t mod_revision,
@@ -182,7 +125,9 @@ int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, ui
     if (r == TT_OK) {
         r = check_protected(object, err);
     }
-    r = r ? r : check_kind(admission, object, options, err);
+    if (r == TT_OK) {
+        r = admission_chain_delete(admission, object, options, err);
+    }
     if (r) {
         return r;
     }

@@ -4,7 +4,7 @@
  * the object is then told as that version. */
 #include "api/admission/filter.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 
 const char *tt_review_operation_name(enum tt_review_operation operation)
 {

@@ -1,5 +1,5 @@
 /* How admission looks at what is there beside the object. */
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                    int (*each)(void *ctx, const struct tt_item *item, struct tt_err *err),

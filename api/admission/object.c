@@ -1,90 +1,14 @@
-/* Happy path of a create: what the server sets and the schema's defaults, the kind's hook, the
+/* Happy path of a create: what the server sets and the schema's defaults, the plugins, the
  * schema's checks, the Namespace's row (read and compared), the grant's demands. Failure: the
  * messages of Kubernetes' own lifecycle admission, since clients show and match them. */
 #include "api/admission/object.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/chain.h"
+#include "api/admission/context.h"
 #include "api/admission/review.h"
-#include "base/intmath.h"
 #include "model/crd/crd.h"
-#include "model/object/strategy.h"
 
-enum { SITE_STATUS_SIZE_MAX = 16 << 10, COMPARES_USUAL = 8 };
-
-/* Most writes rely on a row or two, and one of a saved plan on hundreds. */
-static bool make_room(struct tt_admission *admission)
-{
-    size_t cap = tt_size_min(tt_size_max(2 * admission->compare_cap, COMPARES_USUAL),
-                             TT_ADMISSION_COMPARES_MAX);
-    struct tt_compare *more = tt_arena_alloc(admission->arena, cap * sizeof *more);
-    if (more != NULL && admission->compare_count > 0) {
-        memcpy(more, admission->compares, admission->compare_count * sizeof *more);
-    }
-    if (more != NULL) {
-        admission->compares = more;
-        admission->compare_cap = cap;
-    }
-    return more != NULL;
-}
-
-int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint64_t mod_revision,
-                         struct tt_err *err)
-{
-    for (size_t i = 0; i < admission->compare_count; i++) {
-        if (tt_str_eq(admission->compares[i].key, key)) {
-            return admission->compares[i].mod_revision == mod_revision
-                       ? TT_OK
-                       : TT_FAIL(err, TT_ECONFLICT, "%.*s changed meanwhile", TT_STR_ARG(key));
-        }
-    }
-    if (admission->compare_count == TT_ADMISSION_COMPARES_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the write depends on more than %d other objects",
-                       TT_ADMISSION_COMPARES_MAX);
-    }
-    if (admission->compare_count == admission->compare_cap && !make_room(admission)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
-    }
-    admission->compares[admission->compare_count++] = (struct tt_compare){key, mod_revision};
-    return TT_OK;
-}
-
-int tt_admission_also(struct tt_admission *admission, const struct tt_txn_op *change,
-                      struct tt_err *err)
-{
-    size_t i = 0;
-    while (i < admission->also_count && !tt_str_eq(admission->also[i].key, change->key)) {
-        i++;
-    }
-    if (i == TT_ADMISSION_ALSO_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the write changes more than %d other objects",
-                       TT_ADMISSION_ALSO_MAX);
-    }
-    admission->also[i] = *change;
-    admission->also_count += i == admission->also_count;
-    const struct tt_item *item = tt_version_get(admission->version, change->key);
-    return tt_admission_compare(admission, change->key, item ? item->mod_revision : 0, err);
-}
-
-const char *admission_title(const struct tt_object *object, struct tt_arena *arena)
-{
-    const char *text =
-        tt_arena_printf(arena, "%.*s%s%.*s \"%.*s\"", TT_STR_ARG(object->kind->plural),
-                        object->kind->group.len > 0 ? "." : "", TT_STR_ARG(object->kind->group),
-                        TT_STR_ARG(tt_object_name(object)));
-    return text ? text : "the object";
-}
-
-struct tt_str admission_key(const struct tt_admission *admission, const struct tt_object_ref *ref)
-{
-    struct tt_str key = TT_STR_NONE;
-    TT_AUTO_BUF struct tt_buf buf;
-    tt_buf_init(&buf, TT_OBJECT_KEY_SIZE_MAX);
-    if (tt_key_object(&buf, ref, NULL) == TT_OK && tt_buf_ok(&buf)) {
-        key.ptr = tt_arena_strndup(admission->arena, buf.ptr, buf.len);
-        key.len = key.ptr ? buf.len : 0;
-    }
-    return key;
-}
+enum { SITE_STATUS_SIZE_MAX = 16 << 10 };
 
 /* The mark is looked for as bytes first: nearly every Namespace lives, and an annotation may carry
  * the same name. */
@@ -157,46 +81,6 @@ int tt_admit_grant(const struct tt_admission *admission, const struct tt_object 
     return tt_admit_own_event(admission, object, err);
 }
 
-typedef int (*create_hook)(struct tt_admission *admission, struct tt_object *object,
-                           struct tt_err *err);
-typedef int (*update_hook)(struct tt_admission *admission, struct tt_object *object,
-                           const struct tt_object *old, struct tt_err *err);
-/* Of the kinds with more to them than a schema says. */
-static const struct {
-    create_hook create; /* before the schema's checks; NULL: nothing */
-    update_hook update; /* of the main part, likewise; NULL: nothing */
-    update_hook status; /* of the status, by clients; NULL: nothing */
-} hooks[TT_ADMIT_COUNT] = {
-    [TT_ADMIT_NAMESPACE] = {.create = admission_namespace_create,
-                            .update = admission_namespace_update},
-    [TT_ADMIT_POD] = {.create = admission_pod_create, .update = admission_pod_update},
-    [TT_ADMIT_NODE] = {.create = admission_node_create, .update = admission_node_update},
-    [TT_ADMIT_RIGHTS] = {.create = admission_rights_create, .update = admission_rights_update},
-    [TT_ADMIT_STACK] = {.create = admission_stack_create, .update = admission_stack_update},
-    [TT_ADMIT_DEFINITION] = {.create = admission_definition_create},
-    [TT_ADMIT_SECRET] = {.create = admission_secret_create},
-    [TT_ADMIT_PROVIDER] = {.create = admission_provider_create,
-                           .update = admission_provider_update},
-    [TT_ADMIT_MACHINE] = {.create = admission_machine_create, .update = admission_machine_update},
-    [TT_ADMIT_VERSION] = {.create = admission_version_create, .update = admission_stay_owned},
-    [TT_ADMIT_ALIAS] = {.create = admission_alias_create, .update = admission_alias_update},
-    [TT_ADMIT_EXECUTION] = {.create = admission_execution_create,
-                            .update = admission_execution_update,
-                            .status = admission_execution_status},
-    [TT_ADMIT_APPROVAL] = {.status = admission_approval_status},
-    [TT_ADMIT_SERVICE] = {.create = admission_service_create, .update = admission_service_update},
-    [TT_ADMIT_JOB] = {.create = admission_job_create},
-    [TT_ADMIT_INGRESS] = {.create = admission_ingress_create},
-    [TT_ADMIT_CLAIM] = {.create = admission_claim_create},
-    [TT_ADMIT_VOLUME] = {.create = admission_volume_create},
-    [TT_ADMIT_SIGNING] = {.create = admission_signing_create, .status = admission_signing_status},
-    [TT_ADMIT_WEBHOOKS] = {.create = admission_webhooks_create,
-                           .update = admission_webhooks_update},
-    [TT_ADMIT_DELIVERY] = {.status = admission_delivery_status},
-    [TT_ADMIT_PLACEMENT] = {.create = admission_placement_create,
-                            .update = admission_placement_update},
-};
-
 /* What webhooks make of a new object is prepared once more: nothing that they write passes by what
  * all objects pass. */
 static int create_prepared(struct tt_admission *admission, struct tt_object *object,
@@ -212,15 +96,6 @@ static int create_prepared(struct tt_admission *admission, struct tt_object *obj
     return r || !is_changed ? r : tt_object_prepare_create(object, params, err);
 }
 
-/* What can be said only of an object that the schema has nothing against. */
-static int check_valid(const struct tt_admission *admission, const struct tt_object *object,
-                       struct tt_err *err)
-{
-    return tt_kind_behaviour(object->kind)->admission == TT_ADMIT_WEBHOOKS
-               ? admission_webhooks_try(admission, object, err)
-               : TT_OK;
-}
-
 static int review_create(struct tt_admission *admission, const struct tt_object *object,
                          const struct tt_object_create *params, struct tt_err *err)
 {
@@ -230,7 +105,7 @@ static int review_create(struct tt_admission *admission, const struct tt_object 
                                      .name = tt_object_name(object),
                                      .doc = object->doc,
                                      .object = object->root};
-    int r = check_valid(admission, object, err);
+    int r = admission_chain_validate(admission, object, err);
     return r ? r : tt_review_validate(admission, &review, err);
 }
 
@@ -238,12 +113,11 @@ int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object_create *params, struct tt_err *err)
 {
     TT_ASSERT(admission->causes != NULL);
-    const struct tt_behaviour *behaviour = tt_kind_behaviour(object->kind);
     admission->missing_ns = TT_STR("");
     admission->ns_is_ending = false;
     int r = create_prepared(admission, object, params, err);
-    if (r == TT_OK && hooks[behaviour->admission].create != NULL) {
-        r = hooks[behaviour->admission].create(admission, object, err);
+    if (r == TT_OK) {
+        r = admission_chain_create(admission, object, err);
     }
     if (r == TT_OK) {
         r = tt_object_validate(object, admission->causes, err);
@@ -298,7 +172,7 @@ int tt_admit_reviewed(struct tt_admission *admission, const struct tt_object *ob
                       const struct tt_object *old, enum tt_object_part part, struct tt_err *err)
 {
     const struct tt_review review = update_of(object, old, part);
-    int r = part == TT_PART_MAIN ? check_valid(admission, object, err) : TT_OK;
+    int r = part == TT_PART_MAIN ? admission_chain_validate(admission, object, err) : TT_OK;
     return r ? r : tt_review_validate(admission, &review, err);
 }
 
@@ -321,13 +195,12 @@ static int check_report(const struct tt_object *object, struct tt_err *err)
 int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err)
 {
-    update_hook status = hooks[tt_kind_behaviour(object->kind)->admission].status;
     bool is_site = admission->subject != NULL && admission->subject->kind == TT_SUBJECT_SITE;
     int r = is_site ? check_report(object, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
-    return status != NULL ? status(admission, object, old, err) : TT_OK;
+    return admission_chain_status_update(admission, object, old, err);
 }
 
 static bool has_string(yyjson_mut_val *array, struct tt_str text)
@@ -367,11 +240,7 @@ static int check_finalizers(const struct tt_object *object, const struct tt_obje
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err)
 {
-    const struct tt_behaviour *behaviour = tt_kind_behaviour(object->kind);
-    int r = TT_OK;
-    if (hooks[behaviour->admission].update != NULL) {
-        r = hooks[behaviour->admission].update(admission, object, old, err);
-    }
+    int r = admission_chain_update(admission, object, old, err);
     if (r == TT_OK) {
         r = tt_admit_own_event_update(admission, old, err);
     }

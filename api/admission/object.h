@@ -38,7 +38,7 @@ struct tt_admission {
 };
 
 /* The one way in: whatever is created, by a client or by the control plane itself, passes it.
- * Defaults and what the server sets, the kind's hook (model/object/strategy.h), the schema's checks,
+ * Defaults and what the server sets, the plugins (plugin.h), the schema's checks,
  * the Namespace, the grant. object: decoded; changed in place. That its key is free is the caller's
  * to compare. */
 int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
@@ -52,11 +52,11 @@ int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
 int tt_admit_reviewed(struct tt_admission *admission, const struct tt_object *object,
                       const struct tt_object *old, enum tt_object_part part,
                       struct tt_err *err) TT_MUST_USE;
-/* Of an update, main part: the kind's hook; no finalizer is added while deleting, an agent leaves
+/* Of an update, main part: the plugins; no finalizer is added while deleting, an agent leaves
  * of its Events what is not its own. */
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
-/* Of an update of the status, by a client: the kind's hook. */
+/* Of an update of the status, by a client: the plugins. */
 int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 

@@ -5,7 +5,7 @@
  * failurePolicy is Ignore. */
 #include "api/admission/policies.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 #include "api/admission/review.h"
 #include "api/admission/seal.h"
 

@@ -42,4 +42,11 @@ bool tt_policies_own(struct tt_str key); /* of a policy or a binding */
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
                      yyjson_val *root, struct tt_err *err) TT_MUST_USE;
 
+/* Evaluates the ValidatingAdmissionPolicies that match a request. */
+int admission_policies(struct tt_admission *admission, const struct tt_review *review,
+                       struct tt_err *err) TT_MUST_USE;
+/* Checks that the user who writes a policy or binding may read the parameters that it refers to. */
+int admission_policy_rights(struct tt_admission *admission, const struct tt_object *object,
+                            struct tt_err *err) TT_MUST_USE;
+
 #endif

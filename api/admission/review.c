@@ -8,7 +8,7 @@
  * One that was not asked for lack of room is asked later: that is no reason to pass it over. */
 #include "api/admission/review.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 #include "api/admission/review_text.h"
 #include "api/admission/seal.h"
 #include "lib/json/patch.h"
@@ -186,12 +186,6 @@ static void warn(struct tt_reviews *reviews, yyjson_val *warnings)
                           TT_STR_ARG(text));
         }
     }
-}
-
-int admission_refuse(struct tt_admission *admission, int code, const char *text, struct tt_err *err)
-{
-    admission->reviews->refusal = tt_str_c(text);
-    return TT_FAIL(err, code, "%s", text != NULL ? text : "a webhook refuses the request");
 }
 
 static int failed(struct tt_admission *admission, const struct tt_webhook *webhook, const char *why,

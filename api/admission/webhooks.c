@@ -2,7 +2,7 @@
  * each by name, as Kubernetes asks them. */
 #include "api/admission/webhooks.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
@@ -142,64 +142,6 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
                                                   "worked out: %s",
                                                   TT_STR_ARG(webhook->name), tt_err_cause(&why)),
                                   err);
-}
-
-/* ---- the limit ---- */
-
-struct sum {
-    const struct tt_object *but; /* is left out: it is about to be written */
-    size_t size;                 /* bytes of all others */
-};
-
-static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
-{
-    struct sum *sum = ctx;
-    struct tt_object_ref ref;
-    (void)err;
-    bool is_other = !tt_key_parse(item->key, &ref) ||
-                    !tt_str_eq(ref.name, tt_object_name(sum->but)) ||
-                    !tt_str_eq(ref.resource, sum->but->kind->plural);
-    sum->size += is_other ? item->value.bytes.len : 0;
-    return TT_OK;
-}
-
-/* The object itself has its own limit, so that all stay below TT_WEBHOOKS_SIZE_MAX. */
-static int check_size(struct tt_admission *admission, const struct tt_object *object,
-                      struct tt_err *err)
-{
-    static const char *const resources[] = {
-        "mutatingwebhookconfigurations", "validatingadmissionpolicies",
-        "validatingadmissionpolicybindings", "validatingwebhookconfigurations"};
-    struct sum sum = {.but = object};
-    int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < sizeof resources / sizeof resources[0]; i++) {
-        const struct tt_object_ref all = {.group = TT_STR(TT_REVIEW_GROUP),
-                                          .resource = tt_str_c(resources[i])};
-        r = admission_each(admission, &all, add_size, &sum, err);
-    }
-    if (r == TT_OK && sum.size > TT_WEBHOOKS_SIZE_MAX - TT_OBJECT_SIZE_MAX) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is forbidden: webhooks and policies may have %d MiB together",
-                       admission_title(object, admission->arena), TT_WEBHOOKS_SIZE_MAX >> 20);
-    }
-    return r;
-}
-
-int admission_webhooks_create(struct tt_admission *admission, struct tt_object *object,
-                              struct tt_err *err)
-{
-    int r = check_size(admission, object, err);
-    return r ? r : admission_policy_rights(admission, object, err);
-}
-
-int admission_webhooks_update(struct tt_admission *admission, struct tt_object *object,
-                              const struct tt_object *old, struct tt_err *err)
-{
-    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
-    yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
-    bool is_same = spec != NULL && before != NULL && tt_json_equal(spec, before);
-    int r = check_size(admission, object, err);
-    return r || is_same ? r : admission_policy_rights(admission, object, err);
 }
 
 /* The object as it will be stored, beside the others. */

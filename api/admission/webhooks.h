@@ -47,5 +47,8 @@ static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)
 int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admission,
                      const struct tt_review *review, const struct tt_kind **ret_as,
                      struct tt_err *err) TT_MUST_USE;
+/* Checks that every server will be able to load a configuration that passed schema validation. */
+int admission_webhooks_try(const struct tt_admission *admission, const struct tt_object *object,
+                           struct tt_err *err) TT_MUST_USE;
 
 #endif

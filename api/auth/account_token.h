@@ -2,7 +2,7 @@
  * who trust our issuer read.
  *
  * A token is bound by uid to its ServiceAccount and, when asked for, to a Pod, a Secret or a Node:
- * it is dead once that object is gone, whatever bears the name since (api/admission/plugins/token.h).
+ * it is dead once that object is gone, whatever bears the name since (api/admission/token.h).
  * Ownership: texts lie in the arena given, or borrow from the caller's. Thread: any.
  * Errors: TT_EUNAUTHORIZED says what is wrong with a token, never its text. */
 #ifndef API_AUTH_ACCOUNT_TOKEN_H

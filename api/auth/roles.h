@@ -1,6 +1,6 @@
-/* The default ClusterRoles and ClusterRoleBindings: Kubernetes' cluster-admin, admin, edit and view,
- * and tutti's own. Each is a file in api/auth/roles/. Bootstrap (api/routes/bootstrap.c) creates the
- * missing ones in file-name order.
+/* The default ClusterRoles and ClusterRoleBindings: Kubernetes' cluster-admin, admin, edit and
+ * view, and tutti's own. Each is a file in api/auth/roles/. Bootstrap (api/routes/bootstrap.c)
+ * creates the missing ones in file-name order.
  *
  * Ownership: the strings that a role points to are static.
  * Thread: any.

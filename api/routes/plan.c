@@ -8,11 +8,11 @@
  * that is not there. */
 #include "api/routes/features.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
+#include "api/admission/plugins/stack.h"
 #include "api/admission/preview.h"
 #include "api/admission/seal.h"
 #include "api/serve/worker.h"
-#include "model/object/strategy.h"
 #include "model/stack/plan.h"
 
 enum { PLAN_MEMORY_MAX = 64 << 20 };
@@ -73,8 +73,8 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
     const char *verb = write->is_changing && write->old ? "update" : "create";
     bool may = !write->is_changing && ask(planning, &ref, "update", NULL) == TT_OK;
     int r = may ? TT_OK : ask(planning, &ref, verb, err);
-    if (!r && tt_kind_behaviour(kind)->admission == TT_ADMIT_RIGHTS) {
-        r = admission_rights_create(&planning->admission, &object, err);
+    if (!r && admission_plugin_applies(&admission_roles_plugin, kind)) {
+        r = admission_roles_plugin.on_create(&planning->admission, &object, err);
     }
     return r || !write->edit
                ? r

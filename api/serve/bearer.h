@@ -9,7 +9,7 @@
 #ifndef API_SERVE_BEARER_H
 #define API_SERVE_BEARER_H
 
-#include "api/admission/plugins/token.h"
+#include "api/admission/token.h"
 #include "api/auth/auth.h"
 #include "base/map.h"
 #include "base/queue.h"

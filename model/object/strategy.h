@@ -3,41 +3,13 @@
  * users, have no row: their schema says everything.
  *
  * Layers above this one name their part of a row by a value of an enum and keep one function for
- * each (api/admission/hooks.c, api/auth/agent.c).
+ * each (api/auth/agent.c, api/auth/site.c).
  * Ownership: static, immutable. Thread: any. Errors: as the functions say. */
 #ifndef MODEL_OBJECT_STRATEGY_H
 #define MODEL_OBJECT_STRATEGY_H
 
 #include "model/object/object.h"
 
-/* What is added to, and demanded of, an object that is created or changed; api/admission/hooks.c.
- */
-enum tt_admission_hook {
-    TT_ADMIT_PLAIN = 0,  /* nothing beyond the schema */
-    TT_ADMIT_NAMESPACE,  /* finalizer, phase, name label */
-    TT_ADMIT_POD,        /* what it has of its ServiceAccount */
-    TT_ADMIT_JOB,        /* how it selects its pods */
-    TT_ADMIT_NODE,       /* an agent steers no pods with it */
-    TT_ADMIT_RIGHTS,     /* gives away only what its writer has */
-    TT_ADMIT_STACK,      /* makes only what its writer may make */
-    TT_ADMIT_DEFINITION, /* the finalizer that takes its objects along */
-    TT_ADMIT_PLACEMENT,  /* its writer may send things to sites */
-    TT_ADMIT_DELIVERY,   /* its status says when the site said it */
-    TT_ADMIT_SERVICE,    /* address and ports of its own */
-    TT_ADMIT_SECRET,     /* access keys: who may act as their ServiceAccount */
-    TT_ADMIT_INGRESS,    /* the default class */
-    TT_ADMIT_CLAIM,      /* likewise, and the finalizer that keeps it while pods use it */
-    TT_ADMIT_VOLUME,     /* the finalizer that keeps it while a claim has it */
-    TT_ADMIT_APPROVAL,   /* decided once, by an assignee */
-    TT_ADMIT_EXECUTION,  /* what needs nothing from outside ends at once */
-    TT_ADMIT_PROVIDER,   /* hands out only Secrets that its writer may read */
-    TT_ADMIT_MACHINE,    /* acts on objects only as its writer may */
-    TT_ADMIT_VERSION,    /* is what its StateMachine is now; stays while an alias leads to it */
-    TT_ADMIT_ALIAS,      /* leads to versions that are there */
-    TT_ADMIT_WEBHOOKS,   /* all of them together stay small enough to be read at once */
-    TT_ADMIT_SIGNING,    /* says who asks; decided and signed by who may */
-    TT_ADMIT_COUNT
-};
 /* What the agent of a node may do with objects of the kind; api/auth/agent.c. */
 enum tt_agent_right {
     TT_AGENT_NOTHING = 0,
@@ -63,10 +35,9 @@ enum tt_site_right {
 #define TT_SITE_NAMESPACE "site-"
 
 struct tt_behaviour {
-    const char *group, *resource;     /* "" for the core group; plural */
-    enum tt_admission_hook admission; /* of creates and updates */
-    enum tt_agent_right agents;       /* of node agents */
-    enum tt_site_right sites;         /* of other clusters */
+    const char *group, *resource; /* "" for the core group; plural */
+    enum tt_agent_right agents;   /* of node agents */
+    enum tt_site_right sites;     /* of other clusters */
     /* Stored encrypted, shown to no server, and deleted last with its namespace: whoever cleans up
      * outside may need it. */
     bool is_sealed;

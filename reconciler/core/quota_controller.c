@@ -1,6 +1,6 @@
 /* ResourceQuotas: status.used is the sum of what there is.
  *
- * What is created is charged by admission in the same transaction (api/admission/plugins/quota.c), so a
+ * What is created is charged by admission in the same transaction (api/admission/quota.c), so a
  * quota is summed up only when it is new or changed, when something of its namespace goes, and now
  * and then. Whoever was admitted a moment before there was a quota is found a few seconds later.
  * Both write the quota's row with a compare: neither overlooks the other. */

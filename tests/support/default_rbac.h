@@ -24,8 +24,7 @@ static inline struct tt_rbac *default_rbac(struct store_fixture *f)
     for (size_t i = 0; i < tt_default_role_count(); i++) {
         const struct tt_default_role role = tt_default_role_get(i);
         char key[256];
-        int size =
-            snprintf(key, sizeof key, TT_RBAC_PREFIX "%s//%s", role.resource, role.name);
+        int size = snprintf(key, sizeof key, TT_RBAC_PREFIX "%s//%s", role.resource, role.name);
         TT_ASSERT(size > 0 && (size_t)size < sizeof key);
         (void)store_fixture_put(f, key, role.json);
     }

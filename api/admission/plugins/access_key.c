@@ -3,7 +3,7 @@
  * writes it later. */
 #include "api/admission/plugins/access_key.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
 enum { TEXT_SIZE_MAX = 512 };
 
@@ -41,8 +41,8 @@ static bool put_uid(struct tt_object *secret, struct tt_str uid)
            tt_json_set(secret->doc, secret->root, "immutable", yyjson_mut_true(secret->doc));
 }
 
-int admission_secret_create(struct tt_admission *admission, struct tt_object *secret,
-                            struct tt_err *err)
+static int secret_create(struct tt_admission *admission, struct tt_object *secret,
+                         struct tt_err *err)
 {
     const struct tt_token_source source = {admission->version, NULL, admission->arena,
                                            admission->now_ms};
@@ -99,3 +99,9 @@ int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
     *ret_key = key;
     return tt_token_check(source, &key.token, err);
 }
+
+const struct tt_admission_plugin admission_access_key_plugin = {
+    .name = "AccessKey",
+    .resources = {ADMISSION_RESOURCE("", "secrets")},
+    .on_create = secret_create,
+};

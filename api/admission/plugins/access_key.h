@@ -8,7 +8,7 @@
 #ifndef API_ADMISSION_PLUGINS_ACCESS_KEY_H
 #define API_ADMISSION_PLUGINS_ACCESS_KEY_H
 
-#include "api/admission/plugins/token.h"
+#include "api/admission/token.h"
 
 #define TT_ACCESS_KEY_TYPE "tutti.dev/access-key" /* of the Secret */
 

@@ -6,13 +6,14 @@
  *                         t/workflow/aliases is written
  *   a version is deleted → no alias leads to it, and nobody wrote that row meanwhile
  * So no alias is left without its version, though two requests do not see each other. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
+#include "api/admission/plugins/version.h"
 #include "base/clock.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/workflow/workflow.h"
 
-enum { ALIASES_MAX = 100 /* of one StateMachine */, ROUTES_MAX = 2, WHOLE = 100 };
+enum { ROUTES_MAX = 2, WHOLE = 100 };
 
 static int too_large(struct tt_err *err)
 {
@@ -91,17 +92,6 @@ static int check_routes(struct tt_admission *admission, const struct tt_object *
                : refuse(alias, err, "spec.routes: the weights together are to be 100");
 }
 
-/* The row that all write who lead an alias somewhere; ret_key in the arena. */
-static int row_key(const struct tt_admission *admission, struct tt_str *ret_key, struct tt_err *err)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_row(&key, TT_STR("workflow"), TT_STR("aliases"), err);
-    char *copy = r == TT_OK ? tt_arena_strndup(admission->arena, key.ptr, key.len) : NULL;
-    *ret_key = tt_str(copy, key.len);
-    return r != TT_OK || copy != NULL ? r : too_large(err);
-}
-
 static int note_change(struct tt_admission *admission, const struct tt_object *alias,
                        struct tt_err *err)
 {
@@ -112,12 +102,11 @@ static int note_change(struct tt_admission *admission, const struct tt_object *a
     if (!tt_json_set_str(alias->doc, alias->root, "status.updateTime", tt_str(now, size))) {
         return too_large(err);
     }
-    int r = row_key(admission, &turn.key, err);
+    int r = admission_alias_row_key(admission, &turn.key, err);
     return r == TT_OK ? tt_admission_also(admission, &turn, err) : r;
 }
 
-int admission_alias_create(struct tt_admission *admission, struct tt_object *alias,
-                           struct tt_err *err)
+static int alias_create(struct tt_admission *admission, struct tt_object *alias, struct tt_err *err)
 {
     const struct tt_item *item;
     yyjson_val *machine;
@@ -129,15 +118,15 @@ int admission_alias_create(struct tt_admission *admission, struct tt_object *ali
     int r = admission_machine_read(admission, alias, &item, &machine, err);
     r = r == TT_OK ? settle_name(admission, alias, all.name, err) : r;
     r = r == TT_OK ? check_routes(admission, alias, all.name, err) : r;
-    r = r == TT_OK ? admission_count(admission, &all, ALIASES_MAX, err) : r;
+    r = r == TT_OK ? admission_count(admission, &all, ADMISSION_ALIASES_MAX, err) : r;
     if (r == TT_OK && !admission_own(alias, machine)) {
         r = too_large(err);
     }
     return r == TT_OK ? note_change(admission, alias, err) : r;
 }
 
-int admission_alias_update(struct tt_admission *admission, struct tt_object *alias,
-                           const struct tt_object *old, struct tt_err *err)
+static int alias_update(struct tt_admission *admission, struct tt_object *alias,
+                        const struct tt_object *old, struct tt_err *err)
 {
     static const char title[] = "spec.title"; /* it was settled when the alias was created */
     if (tt_json_mut_get(alias->root, title) == NULL &&
@@ -151,64 +140,6 @@ int admission_alias_update(struct tt_admission *admission, struct tt_object *ali
     }
     r = check_routes(admission, alias, tt_json_mut_get_str(old->root, "spec.stateMachine"), err);
     return r == TT_OK ? note_change(admission, alias, err) : r;
-}
-
-/* ---- a version that is deleted ---- */
-
-struct search {
-    struct tt_arena *arena; /* borrowed */
-    uint64_t version;       /* who leads to it? */
-    struct tt_buf names;    /* of those, with commas */
-};
-
-static int see_alias(void *ctx, const struct tt_item *item, struct tt_err *err)
-{
-    struct search *search = ctx;
-    size_t i, count;
-    yyjson_val *route;
-    yyjson_doc *doc = NULL;
-    int r = tt_json_read(search->arena, item->value.bytes, &doc, err);
-    yyjson_val *alias = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
-    yyjson_arr_foreach(tt_json_get(alias, "spec.routes"), i, count, route)
-    {
-        if ((uint64_t)tt_json_get_i64(route, "version", 0) == search->version) {
-            tt_buf_printf(&search->names, "%s%.*s", search->names.len > 0 ? ", " : "",
-                          TT_STR_ARG(tt_json_get_str(alias, "spec.title")));
-        }
-    }
-    return r;
-}
-
-int admission_version_delete(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
-                             struct tt_err *err)
-{
-    size_t dot = name.len; /* <machine>.<number>: admission saw to that */
-    while (dot > 0 && name.ptr[dot - 1] != '.') {
-        dot--;
-    }
-    const struct tt_object_ref aliases = {.group = TT_STR("workflow.tutti.dev"),
-                                          .resource = TT_STR("statemachinealiases"),
-                                          .ns = ns,
-                                          .name = tt_str_head(name, dot > 0 ? dot - 1 : 0)};
-    struct search search = {.arena = admission->arena};
-    struct tt_str key;
-    if (!tt_str_to_u64(tt_str_skip(name, dot), &search.version)) {
-        return TT_OK;
-    }
-    tt_buf_init(&search.names, ALIASES_MAX * 100);
-    int r = admission_each_of_machine(admission, &aliases, see_alias, &search, err);
-    if (r == TT_OK && search.names.len > 0) {
-        r = TT_FAIL(err, TT_ECONFLICT,
-                    "Version to be deleted must not be referenced by an alias. Current list of "
-                    "aliases referencing this version: [%.*s]",
-                    TT_STR_ARG(tt_buf_view(&search.names)));
-    }
-    tt_buf_fini(&search.names);
-    r = r == TT_OK ? row_key(admission, &key, err) : r;
-    const struct tt_item *item = r == TT_OK ? tt_version_get(admission->version, key) : NULL;
-    return r == TT_OK
-               ? tt_admission_compare(admission, key, item != NULL ? item->mod_revision : 0, err)
-               : r;
 }
 
 /* ---- an execution that is started ---- */
@@ -243,3 +174,10 @@ bool admission_alias_choose(const struct tt_admission *admission, const struct t
     return chosen == 0 || tt_json_set(execution->doc, execution->root, field,
                                       yyjson_mut_sint(execution->doc, chosen));
 }
+
+const struct tt_admission_plugin admission_alias_plugin = {
+    .name = "StateMachineAlias",
+    .resources = {ADMISSION_RESOURCE("workflow.tutti.dev", "statemachinealiases")},
+    .on_create = alias_create,
+    .on_update = alias_update,
+};

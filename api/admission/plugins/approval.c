@@ -1,5 +1,5 @@
 /* Who decides on an Approval: one of its assignees, once, under his own name. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
 static bool is_assignee(const struct tt_subject *subject, yyjson_mut_val *assignees)
 {
@@ -14,8 +14,8 @@ static bool is_assignee(const struct tt_subject *subject, yyjson_mut_val *assign
     return found;
 }
 
-int admission_approval_status(struct tt_admission *admission, struct tt_object *approval,
-                              const struct tt_object *old, struct tt_err *err)
+static int approval_status(struct tt_admission *admission, struct tt_object *approval,
+                           const struct tt_object *old, struct tt_err *err)
 {
     struct tt_str decided = tt_json_mut_get_str(old->root, "status.decision");
     struct tt_str decision = tt_json_mut_get_str(approval->root, "status.decision");
@@ -35,3 +35,9 @@ int admission_approval_status(struct tt_admission *admission, struct tt_object *
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
+
+const struct tt_admission_plugin admission_approval_plugin = {
+    .name = "Approval",
+    .resources = {ADMISSION_RESOURCE("workflow.tutti.dev", "approvals")},
+    .on_status_update = approval_status,
+};

@@ -2,12 +2,18 @@
  * removes them, then the finalizer that is added here. */
 #include "model/crd/crd.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
-int admission_definition_create(struct tt_admission *admission, struct tt_object *definition,
-                                struct tt_err *err)
+static int definition_create(struct tt_admission *admission, struct tt_object *definition,
+                             struct tt_err *err)
 {
     (void)admission; /* the same for everybody */
     bool ok = tt_object_add_finalizer(definition, TT_STR(TT_DEFINITION_FINALIZER));
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
+
+const struct tt_admission_plugin admission_definition_plugin = {
+    .name = "CustomResourceDefinition",
+    .resources = {ADMISSION_RESOURCE("apiextensions.k8s.io", "customresourcedefinitions")},
+    .on_create = definition_create,
+};

@@ -1,12 +1,12 @@
 /* What a site says of a Delivery is as old as status.reportedTime. The clock is ours, since that of
  * a shop may be wrong; what says nothing new keeps its time, so that it changes nothing. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 #include "base/clock.h"
 
 #define REPORTED "status.reportedTime"
 
-int admission_delivery_status(struct tt_admission *admission, struct tt_object *delivery,
-                              const struct tt_object *old, struct tt_err *err)
+static int delivery_status(struct tt_admission *admission, struct tt_object *delivery,
+                           const struct tt_object *old, struct tt_err *err)
 {
     yyjson_mut_doc *doc = delivery->doc;
     struct tt_str before = tt_json_mut_get_str(old->root, REPORTED);
@@ -20,3 +20,9 @@ int admission_delivery_status(struct tt_admission *admission, struct tt_object *
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
+
+const struct tt_admission_plugin admission_delivery_plugin = {
+    .name = "Delivery",
+    .resources = {ADMISSION_RESOURCE("site.tutti.dev", "deliveries")},
+    .on_status_update = delivery_status,
+};

@@ -7,7 +7,8 @@
  * Anything else (it has tasks, fails, or takes more than a request may) leaves the object as it is:
  * the reconciler takes the same step, and what was tried here never happened. Limits are smaller
  * here, but what succeeds within them does the same within larger ones. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
+#include "api/admission/plugins/version.h"
 #include "model/execution/journal.h"
 #include "model/kinds/workflow/workflow.h"
 
@@ -144,8 +145,8 @@ static bool fill_ttl(const struct tt_object *execution, yyjson_val *machine)
 
 /* Whoever replaces it by the manifest that it was made from does not name what it got since.
  * Whoever wants it once more takes an earlier stop back. */
-int admission_execution_update(struct tt_admission *admission, struct tt_object *execution,
-                               const struct tt_object *old, struct tt_err *err)
+static int execution_update(struct tt_admission *admission, struct tt_object *execution,
+                            const struct tt_object *old, struct tt_err *err)
 {
     static const char *const fields[] = {ttl_field, logging_field, "spec.version"};
     static const char *const stops[] = {"spec.stop", "spec.stopError", "spec.stopCause"};
@@ -230,12 +231,12 @@ static int admit_definition(struct tt_admission *admission, struct tt_object *ex
                        "executions.workflow.tutti.dev: one with a definition is for those who may "
                        "create statemachines");
     }
-    int r = admission_machine_create(admission, execution, err);
+    int r = admission_state_machine_plugin.on_create(admission, execution, err);
     return r == TT_OK ? admission_rely_on_choice(admission, execution, err) : r;
 }
 
-int admission_execution_create(struct tt_admission *admission, struct tt_object *execution,
-                               struct tt_err *err)
+static int execution_create(struct tt_admission *admission, struct tt_object *execution,
+                            struct tt_err *err)
 {
     bool is_chosen = admission_alias_choose(admission, execution);
     bool is_own = tt_json_mut_get_str(execution->root, "spec.definition").len > 0;
@@ -265,8 +266,8 @@ int admission_execution_create(struct tt_admission *admission, struct tt_object 
     return write_step(admission, execution, item, &now, err);
 }
 
-int admission_execution_status(struct tt_admission *admission, struct tt_object *execution,
-                               const struct tt_object *old, struct tt_err *err)
+static int execution_status(struct tt_admission *admission, struct tt_object *execution,
+                            const struct tt_object *old, struct tt_err *err)
 {
     static const char field[] = "status.machineRevision";
     yyjson_mut_val *revision = tt_json_mut_get(old->root, field);
@@ -277,3 +278,11 @@ int admission_execution_status(struct tt_admission *admission, struct tt_object 
                ? TT_OK
                : too_large(err);
 }
+
+const struct tt_admission_plugin admission_execution_plugin = {
+    .name = "Execution",
+    .resources = {ADMISSION_RESOURCE("workflow.tutti.dev", "executions")},
+    .on_create = execution_create,
+    .on_update = execution_update,
+    .on_status_update = execution_status,
+};

@@ -1,8 +1,8 @@
 /* An Ingress that names no class gets the default class. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
-int admission_ingress_create(struct tt_admission *admission, struct tt_object *ingress,
-                             struct tt_err *err)
+static int ingress_create(struct tt_admission *admission, struct tt_object *ingress,
+                          struct tt_err *err)
 {
     const struct tt_object_ref classes = {.group = TT_STR("networking.k8s.io"),
                                           .resource = TT_STR("ingressclasses")};
@@ -21,3 +21,9 @@ int admission_ingress_create(struct tt_admission *admission, struct tt_object *i
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
+
+const struct tt_admission_plugin admission_ingress_plugin = {
+    .name = "DefaultIngressClass",
+    .resources = {ADMISSION_RESOURCE("networking.k8s.io", "ingresses")},
+    .on_create = ingress_create,
+};

@@ -1,8 +1,8 @@
 /* A Job selects its pods by its own uid, which their labels carry, unless its writer says that the
  * selector is his own. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
-int admission_job_create(struct tt_admission *admission, struct tt_object *job, struct tt_err *err)
+static int job_create(struct tt_admission *admission, struct tt_object *job, struct tt_err *err)
 {
     static const char *const uid_labels[] = {"batch.kubernetes.io/controller-uid",
                                              "controller-uid"};
@@ -27,3 +27,9 @@ int admission_job_create(struct tt_admission *admission, struct tt_object *job, 
          tt_json_set(job->doc, job->root, "spec.selector.matchLabels", wanted);
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
+
+const struct tt_admission_plugin admission_job_plugin = {
+    .name = "JobSelector",
+    .resources = {ADMISSION_RESOURCE("batch", "jobs")},
+    .on_create = job_create,
+};

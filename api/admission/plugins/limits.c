@@ -4,7 +4,7 @@
  *   too, and its class follows) → least, most and ratio of all ranges, for each container and for
  *   the pod as a whole
  * Failure: 403 in the words of Kubernetes, the first finding. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/quota_usage.h"
 
@@ -214,7 +214,7 @@ static int check_bounds(void *ctx, const struct tt_item *item, struct tt_err *er
     return r;
 }
 
-int admission_limits(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
+static int limits_create(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
 {
     const struct tt_object_ref ranges = {.resource = TT_STR("limitranges"),
                                          .ns = tt_object_namespace(pod)};
@@ -226,3 +226,9 @@ int admission_limits(struct tt_admission *admission, struct tt_object *pod, stru
     }
     return r == TT_OK ? admission_each(admission, &ranges, check_bounds, &limits, err) : r;
 }
+
+const struct tt_admission_plugin admission_limits_plugin = {
+    .name = "LimitRanger",
+    .resources = {ADMISSION_RESOURCE("", "pods")},
+    .on_create = limits_create,
+};

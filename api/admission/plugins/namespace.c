@@ -1,6 +1,7 @@
 /* What a Namespace has from its creation on: the finalizer that keeps it until its content is gone,
  * and the label with its own name, by which selectors of namespaces find it. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
+#include "model/object/strategy.h"
 
 static bool set_name_label(struct tt_object *ns)
 {
@@ -16,8 +17,8 @@ static bool set_name_label(struct tt_object *ns)
                            tt_object_name(ns));
 }
 
-int admission_namespace_create(struct tt_admission *admission, struct tt_object *ns,
-                               struct tt_err *err)
+static int namespace_create(struct tt_admission *admission, struct tt_object *ns,
+                            struct tt_err *err)
 {
     (void)admission; /* the same for everybody */
     yyjson_mut_val *finalizers = yyjson_mut_arr(ns->doc);
@@ -30,10 +31,60 @@ int admission_namespace_create(struct tt_admission *admission, struct tt_object 
     return TT_OK;
 }
 
-int admission_namespace_update(struct tt_admission *admission, struct tt_object *ns,
-                               const struct tt_object *old, struct tt_err *err)
+static int namespace_update(struct tt_admission *admission, struct tt_object *ns,
+                            const struct tt_object *old, struct tt_err *err)
 {
     (void)admission; /* the same for everybody */
     (void)old;       /* the label follows the name, whatever was there */
     return set_name_label(ns) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
+
+enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 16 << 20 };
+
+enum { CONTENT_COMPARES_MAX = TT_ADMISSION_COMPARES_MAX / 2 };
+
+struct ns_content {
+    struct tt_admission *admission;       /* borrowed */
+    const struct tt_behaviour *behaviour; /* of the kind that is looked at */
+};
+
+/* It becomes a compare: what is written into it before the Namespace is marked counts, too. Where
+ * there are very many, the rest is left to the Namespace's controller, which looks at each again.
+ */
+static int check_content(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    const struct ns_content *content = ctx;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct tt_object object = {.arena = scratch};
+    int r = tt_json_parse(scratch, item->value.bytes, TT_JSON_DUPLICATES_REFUSE, NULL, &object.doc,
+                          err);
+    if (r == TT_OK) {
+        object.root = yyjson_mut_doc_get_root(object.doc);
+        r = content->behaviour->check_delete(&object, err);
+    }
+    bool has_room = content->admission->compare_count < CONTENT_COMPARES_MAX;
+    return r || !has_room
+               ? r
+               : tt_admission_compare(content->admission, item->key, item->mod_revision, err);
+}
+
+/* A Namespace takes along all that is in it, and nobody asks its Terraform states any more. */
+static int namespace_delete(struct tt_admission *admission, struct tt_object *ns,
+                            const struct tt_delete_options *options, struct tt_err *err)
+{
+    (void)options;
+    const struct tt_object_ref states = {TT_STR("infra.tutti.dev"), TT_STR("terraformstates"),
+                                         tt_object_name(ns), TT_STR("")};
+    struct ns_content content = {admission, tt_behaviour_of(states.group, states.resource)};
+    return tt_object_is_deleting(ns)
+               ? TT_OK
+               : admission_each(admission, &states, check_content, &content, err);
+}
+
+const struct tt_admission_plugin admission_namespace_plugin = {
+    .name = "Namespace",
+    .resources = {ADMISSION_RESOURCE("", "namespaces")},
+    .on_create = namespace_create,
+    .on_update = namespace_update,
+    .on_delete = namespace_delete,
+};

@@ -8,7 +8,7 @@
  * Failure: 403 in the words of Kubernetes' admission, naming what may not be changed. */
 #include <stdio.h>
 
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
 enum { KEYS_SHOWN_MAX = 256 };
 
@@ -65,8 +65,7 @@ static bool may_label(struct tt_str key)
     return is_below(domain, "node.kubernetes.io") || is_below(domain, "kubelet.kubernetes.io");
 }
 
-int admission_node_create(struct tt_admission *admission, struct tt_object *object,
-                          struct tt_err *err)
+static int node_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
     if (!is_by_agent(admission)) {
         return TT_OK;
@@ -110,8 +109,8 @@ static bool is_same(const struct tt_object *object, const struct tt_object *old,
     return tt_json_equal(a, b);
 }
 
-int admission_node_update(struct tt_admission *admission, struct tt_object *object,
-                          const struct tt_object *old, struct tt_err *err)
+static int node_update(struct tt_admission *admission, struct tt_object *object,
+                       const struct tt_object *old, struct tt_err *err)
 {
     static const struct {
         const char *path; /* dotted; must stay equal */
@@ -133,3 +132,10 @@ int admission_node_update(struct tt_admission *admission, struct tt_object *obje
     }
     return TT_OK;
 }
+
+const struct tt_admission_plugin admission_node_plugin = {
+    .name = "NodeRestriction",
+    .resources = {ADMISSION_RESOURCE("", "nodes")},
+    .on_create = node_create,
+    .on_update = node_update,
+};

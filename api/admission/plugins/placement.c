@@ -4,7 +4,7 @@
  * from sites, too, so he needs it for those that it reached before; so does whoever deletes it. And
  * he needs the right to read the Secrets of the namespace, and its Stacks, which may hold some,
  * when he places those. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 #include "model/kinds/site/placed.h"
 
 enum { TOLD_MAX = 3 }; /* sites that a refusal names */
@@ -95,22 +95,17 @@ static bool has_new_owners(const struct tt_object *placement, const struct tt_ob
            !tt_json_equal(owners, tt_json_mut_get(old->root, field));
 }
 
-int admission_placement_delete(struct tt_admission *admission, const struct tt_object *placement,
-                               struct tt_err *err)
+static int placement_delete(struct tt_admission *admission, struct tt_object *placement,
+                            const struct tt_delete_options *options, struct tt_err *err)
 {
+    (void)options;
     return admission->subject == NULL || tt_object_is_deleting(placement)
                ? TT_OK
                : judge_reached(admission, placement, err);
 }
 
-int admission_placement_create(struct tt_admission *admission, struct tt_object *placement,
-                               struct tt_err *err)
-{
-    return admission_placement_update(admission, placement, NULL, err);
-}
-
-int admission_placement_update(struct tt_admission *admission, struct tt_object *placement,
-                               const struct tt_object *old, struct tt_err *err)
+static int placement_update(struct tt_admission *admission, struct tt_object *placement,
+                            const struct tt_object *old, struct tt_err *err)
 {
     const struct tt_rbac_request read = {.verb = TT_STR("get"),
                                          .group = TT_STR(""),
@@ -141,3 +136,17 @@ int admission_placement_update(struct tt_admission *admission, struct tt_object 
                          "namespace; its stacks, too, to place those",
                          admission_title(placement, admission->arena));
 }
+
+static int placement_create(struct tt_admission *admission, struct tt_object *placement,
+                            struct tt_err *err)
+{
+    return placement_update(admission, placement, NULL, err);
+}
+
+const struct tt_admission_plugin admission_placement_plugin = {
+    .name = "Placement",
+    .resources = {ADMISSION_RESOURCE("site.tutti.dev", "placements")},
+    .on_create = placement_create,
+    .on_update = placement_update,
+    .on_delete = placement_delete,
+};

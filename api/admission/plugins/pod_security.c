@@ -6,7 +6,7 @@
  * Without them anything goes, as in Kubernetes. Its labels for versions count for nothing: there is
  * one version of the rules. */
 #include "model/kinds/core/pod_security.h"
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
 enum { FINDINGS_SIZE_MAX = 8 << 10 };
 #define LABEL "pod-security.kubernetes.io/"
@@ -34,8 +34,8 @@ static enum tt_pod_security level_of(yyjson_val *labels, const char *label)
     return tt_pod_security_level(tt_json_str_of(yyjson_obj_get(labels, label)));
 }
 
-int admission_pod_security(struct tt_admission *admission, const struct tt_object *pod,
-                           struct tt_err *err)
+static int pod_security_create(struct tt_admission *admission, struct tt_object *pod,
+                               struct tt_err *err)
 {
     yyjson_val *labels = NULL;
     TT_AUTO_BUF struct tt_buf found;
@@ -57,13 +57,13 @@ int admission_pod_security(struct tt_admission *admission, const struct tt_objec
     return TT_FAIL(err, TT_EFORBIDDEN, "%s", text != NULL ? text : "the pod is too large");
 }
 
-int admission_pod_update(struct tt_admission *admission, struct tt_object *pod,
-                         const struct tt_object *old, struct tt_err *err)
+static int pod_update(struct tt_admission *admission, struct tt_object *pod,
+                      const struct tt_object *old, struct tt_err *err)
 {
     static const char added[] = "spec.ephemeralContainers"; /* nothing else of it can change */
     return tt_json_equal(tt_json_mut_get(pod->root, added), tt_json_mut_get(old->root, added))
                ? TT_OK
-               : admission_pod_security(admission, pod, err);
+               : pod_security_create(admission, pod, err);
 }
 
 static bool has_pods(const struct tt_object *object)
@@ -86,3 +86,10 @@ enum tt_pod_security tt_admission_wished(struct tt_admission *admission,
     enum tt_pod_security audits = level_of(labels, LABEL "audit");
     return warns > audits ? warns : audits;
 }
+
+const struct tt_admission_plugin admission_pod_security_plugin = {
+    .name = "PodSecurity",
+    .resources = {ADMISSION_RESOURCE("", "pods")},
+    .on_create = pod_security_create,
+    .on_update = pod_update,
+};

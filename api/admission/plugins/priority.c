@@ -1,6 +1,6 @@
 /* What a pod has of its PriorityClass. The number is written into the pod, so that the class may go
  * later; nobody gives himself another one. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
 #define POLICY_DEFAULT "PreemptLowerPriority"
 
@@ -40,7 +40,8 @@ static int find_class(struct tt_admission *admission, struct tt_str name, yyjson
     return r;
 }
 
-int admission_priority(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
+static int priority_create(struct tt_admission *admission, struct tt_object *pod,
+                           struct tt_err *err)
 {
     struct tt_str name = tt_json_mut_get_str(pod->root, "spec.priorityClassName");
     yyjson_mut_val *given = tt_json_mut_get(pod->root, "spec.priority");
@@ -73,3 +74,9 @@ int admission_priority(struct tt_admission *admission, struct tt_object *pod, st
                          tt_json_get_str(class, "metadata.name")));
     return is_set ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for the pod's priority");
 }
+
+const struct tt_admission_plugin admission_priority_plugin = {
+    .name = "Priority",
+    .resources = {ADMISSION_RESOURCE("", "pods")},
+    .on_create = priority_create,
+};

@@ -1,15 +1,9 @@
 /* A Provider hands Secrets to a program, which does with them what objects of other people ask for.
  * So who names a Secret in one must be allowed to read it. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
-int admission_provider_create(struct tt_admission *admission, struct tt_object *provider,
-                              struct tt_err *err)
-{
-    return admission_provider_update(admission, provider, NULL, err);
-}
-
-int admission_provider_update(struct tt_admission *admission, struct tt_object *provider,
-                              const struct tt_object *old, struct tt_err *err)
+static int provider_update(struct tt_admission *admission, struct tt_object *provider,
+                           const struct tt_object *old, struct tt_err *err)
 {
     yyjson_mut_val *spec = yyjson_mut_obj_get(provider->root, "spec"), *item;
     bool is_same = old != NULL && tt_json_equal(spec, yyjson_mut_obj_get(old->root, "spec"));
@@ -34,3 +28,16 @@ int admission_provider_update(struct tt_admission *admission, struct tt_object *
     }
     return TT_OK;
 }
+
+static int provider_create(struct tt_admission *admission, struct tt_object *provider,
+                           struct tt_err *err)
+{
+    return provider_update(admission, provider, NULL, err);
+}
+
+const struct tt_admission_plugin admission_provider_plugin = {
+    .name = "Provider",
+    .resources = {ADMISSION_RESOURCE("infra.tutti.dev", "providers")},
+    .on_create = provider_create,
+    .on_update = provider_update,
+};

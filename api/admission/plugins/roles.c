@@ -6,7 +6,7 @@
  * said yes become compares: a right that is revoked meanwhile is not given away any more. Failure:
  * 403 that names the first right that is missing, as Kubernetes writes it. A role whose rules
  * multiply out to more than QUESTIONS_MAX rights is refused to those who must be asked. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 #include "api/auth/rbac.h"
 
 enum { QUESTIONS_MAX = 20000, RULE_SHOWN_MAX = 512 };
@@ -25,38 +25,6 @@ static int forbid(const struct tt_object *object, const char *what, struct tt_er
 {
     return TT_FAIL(err, TT_EFORBIDDEN, "%.*s." TT_RBAC_GROUP " \"%.*s\" is forbidden: %s",
                    TT_STR_ARG(object->kind->plural), TT_STR_ARG(tt_object_name(object)), what);
-}
-
-/* What allowed it is compared; false: there is no room for it, or it is another by now. */
-static bool rely_on(struct tt_admission *admission, const struct tt_rbac_grant *rows)
-{
-    const struct tt_item *const items[] = {rows->binding, rows->role, rows->part};
-    int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < sizeof items / sizeof items[0]; i++) {
-        if (items[i]) {
-            r = tt_admission_compare(admission, items[i]->key, items[i]->mod_revision, NULL);
-        }
-    }
-    return r == TT_OK;
-}
-
-bool tt_admission_may(struct tt_admission *admission, const struct tt_rbac_request *question)
-{
-    const struct tt_auth_basis basis = {admission->version, admission->rbac};
-    struct tt_rbac_grant rows = {0};
-    return tt_auth_may(admission->subject, question, &basis, &rows) && rely_on(admission, &rows);
-}
-
-bool admission_may_do_everything(struct tt_admission *admission)
-{
-    const struct tt_rbac_request question = {.verb = TT_STR("*"),
-                                             .group = TT_STR("*"),
-                                             .resource = TT_STR("*"),
-                                             .subresource = TT_STR(""),
-                                             .ns = TT_STR(""),
-                                             .name = TT_STR(""),
-                                             .every_name = true};
-    return admission->subject && tt_admission_may(admission, &question);
 }
 
 static bool may_do(struct tt_admission *admission, const char *verb, const char *resource,
@@ -196,7 +164,7 @@ static bool ask_part(void *ctx, const struct tt_rbac_grant *grant)
     struct asking *asking = ctx;
     const struct tt_item *part = grant->part ? grant->part : grant->role;
     yyjson_doc *doc = NULL;
-    if (!rely_on(asking->admission, grant)) {
+    if (!admission_rely_on_grant(asking->admission, grant)) {
         asking->code =
             forbid(asking->object, "its role is made of too many others: have the verb bind on it",
                    asking->err);
@@ -234,8 +202,8 @@ static int admit_binding(struct asking *asking, const struct tt_object *object)
     return asking->code;
 }
 
-int admission_rights_create(struct tt_admission *admission, struct tt_object *object,
-                            struct tt_err *err)
+static int rights_create(struct tt_admission *admission, struct tt_object *object,
+                         struct tt_err *err)
 {
     if (!admission->subject) {
         return TT_OK; /* the cluster's own roles come without a subject */
@@ -248,9 +216,19 @@ int admission_rights_create(struct tt_admission *admission, struct tt_object *ob
     return is_role ? admit_role(&asking, object) : admit_binding(&asking, object);
 }
 
-int admission_rights_update(struct tt_admission *admission, struct tt_object *object,
-                            const struct tt_object *old, struct tt_err *err)
+static int rights_update(struct tt_admission *admission, struct tt_object *object,
+                         const struct tt_object *old, struct tt_err *err)
 {
     (void)old; /* who writes a role gives all of it away, also what was in it */
-    return admission_rights_create(admission, object, err);
+    return rights_create(admission, object, err);
 }
+
+const struct tt_admission_plugin admission_roles_plugin = {
+    .name = "RoleEscalation",
+    .resources = {ADMISSION_RESOURCE(TT_RBAC_GROUP, "roles"),
+                  ADMISSION_RESOURCE(TT_RBAC_GROUP, "rolebindings"),
+                  ADMISSION_RESOURCE(TT_RBAC_GROUP, "clusterroles"),
+                  ADMISSION_RESOURCE(TT_RBAC_GROUP, "clusterrolebindings")},
+    .on_create = rights_create,
+    .on_update = rights_update,
+};

@@ -1,6 +1,6 @@
 /* What a pod gets of the RuntimeClass it names: the nodes that have it, and what it takes beyond
  * its containers. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
 static int merge_selector(const struct tt_admission *admission, struct tt_object *pod,
                           yyjson_val *selector, struct tt_err *err)
@@ -67,8 +67,8 @@ static int set_overhead(const struct tt_admission *admission, struct tt_object *
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-int admission_runtime_class(struct tt_admission *admission, struct tt_object *pod,
-                            struct tt_err *err)
+static int runtime_class_create(struct tt_admission *admission, struct tt_object *pod,
+                                struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR("node.k8s.io"),
                                       .resource = TT_STR("runtimeclasses"),
@@ -91,3 +91,9 @@ int admission_runtime_class(struct tt_admission *admission, struct tt_object *po
                ? r
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
+
+const struct tt_admission_plugin admission_runtime_class_plugin = {
+    .name = "RuntimeClass",
+    .resources = {ADMISSION_RESOURCE("", "pods")},
+    .on_create = runtime_class_create,
+};

@@ -7,7 +7,7 @@
  * see each other: each also writes the row t/network/services, and one of them has to decide again.
  * So nothing has to be given back, and a restored cluster forgets nothing. Failure: 422 in the
  * words of Kubernetes, since clients show them. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 #include "model/kinds/core/service_range.h"
 
 enum {
@@ -324,17 +324,24 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
     return r != TT_OK ? r : take_turn(admission, err);
 }
 
-int admission_service_create(struct tt_admission *admission, struct tt_object *service,
-                             struct tt_err *err)
+static int service_create(struct tt_admission *admission, struct tt_object *service,
+                          struct tt_err *err)
 {
     return admit(admission, service, err);
 }
 
-int admission_service_update(struct tt_admission *admission, struct tt_object *service,
-                             const struct tt_object *old, struct tt_err *err)
+static int service_update(struct tt_admission *admission, struct tt_object *service,
+                          const struct tt_object *old, struct tt_err *err)
 {
     if (!keep(service, old)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     return is_settled(service, old) ? set_families(service, err) : admit(admission, service, err);
 }
+
+const struct tt_admission_plugin admission_service_plugin = {
+    .name = "ServiceAllocation",
+    .resources = {ADMISSION_RESOURCE("", "services")},
+    .on_create = service_create,
+    .on_update = service_update,
+};

@@ -1,7 +1,7 @@
 /* Requests for certificates. Signers are programs of users', which trust what stands here: the
  * identity of who asks comes from the request's own, and each decision needs its own right.
  * Source: Kubernetes 1.32, admission plugins CertificateApproval and CertificateSigning. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 
 static bool put_groups(struct tt_object *request, yyjson_mut_val *spec,
                        const struct tt_subject *subject)
@@ -35,8 +35,8 @@ static bool put_extra(struct tt_object *request, yyjson_mut_val *spec,
     return subject->extra_count == 0 || tt_json_put(request->doc, spec, TT_STR("extra"), extra);
 }
 
-int admission_signing_create(struct tt_admission *admission, struct tt_object *request,
-                             struct tt_err *err)
+static int signing_create(struct tt_admission *admission, struct tt_object *request,
+                          struct tt_err *err)
 {
     static const char *const given[] = {"username", "uid", "groups", "extra"};
     const struct tt_subject *subject = admission->subject;
@@ -97,8 +97,8 @@ static bool is_same(const struct tt_object *a, const struct tt_object *b, const 
     return one == other || (one != NULL && other != NULL && tt_json_equal(one, other));
 }
 
-int admission_signing_status(struct tt_admission *admission, struct tt_object *request,
-                             const struct tt_object *old, struct tt_err *err)
+static int signing_status(struct tt_admission *admission, struct tt_object *request,
+                          const struct tt_object *old, struct tt_err *err)
 {
     static const char certificate[] = "status.certificate";
     struct tt_str signer = tt_json_mut_get_str(old->root, "spec.signerName");
@@ -116,3 +116,10 @@ int admission_signing_status(struct tt_admission *admission, struct tt_object *r
                          "signerName \"%.*s\"",
                          admission_title(request, admission->arena), verb, TT_STR_ARG(signer));
 }
+
+const struct tt_admission_plugin admission_signing_plugin = {
+    .name = "CertificateSigning",
+    .resources = {ADMISSION_RESOURCE("certificates.k8s.io", "certificatesigningrequests")},
+    .on_create = signing_create,
+    .on_status_update = signing_status,
+};

@@ -8,8 +8,10 @@
  * stack is another's. What leaves the stack, or an inner one, is deleted by it: that needs the
  * right as well, and what is protected cannot leave. Failure: 422 with the field, 403 with the
  * resource and the right. */
-#include "api/admission/hooks.h"
-#include "model/object/strategy.h"
+#include "api/admission/plugins/stack.h"
+
+#include "api/admission/plugin.h"
+#include "api/admission/policies.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
 #include "model/stack/retention.h"
@@ -109,8 +111,8 @@ static int merge_stored(const struct judge *judge, struct tt_object *object, str
         return r;
     }
     r = tt_object_stored(kind, judge->scratch, item->value.bytes, 0, &merged, err);
-    if (r == TT_OK && tt_kind_behaviour(kind)->admission == TT_ADMIT_PLACEMENT) {
-        r = admission_placement_update(judge->admission, object, &merged, err);
+    if (r == TT_OK && admission_plugin_applies(&admission_placement_plugin, kind)) {
+        r = admission_placement_plugin.on_update(judge->admission, object, &merged, err);
     }
     if (r != TT_OK) {
         return r;
@@ -125,13 +127,12 @@ static int merge_stored(const struct judge *judge, struct tt_object *object, str
 /* The field by which such an object gives something away; NULL: it does not. */
 static const char *gift_of(const struct tt_kind *kind)
 {
-    enum tt_admission_hook hook = tt_kind_behaviour(kind)->admission;
     bool is_binding = tt_str_ends(kind->plural, TT_STR("bindings"));
-    return hook == TT_ADMIT_STACK      ? "spec.resources"
-           : hook == TT_ADMIT_PROVIDER ? "spec.secrets"
-           : hook != TT_ADMIT_RIGHTS   ? NULL
-           : is_binding                ? "roleRef.name"
-                                       : "rules";
+    return admission_plugin_applies(&admission_stack_plugin, kind)      ? "spec.resources"
+           : admission_plugin_applies(&admission_provider_plugin, kind) ? "spec.secrets"
+           : !admission_plugin_applies(&admission_roles_plugin, kind)   ? NULL
+           : is_binding                                                 ? "roleRef.name"
+                                                                        : "rules";
 }
 
 /* Fields that the stack does not name stay as others make them, today or one day, and the stack
@@ -159,41 +160,56 @@ static int check_named(const struct judge *judge, struct tt_err *err)
 }
 
 /* What an object of such a kind gives away is there to be read. */
-static int check_gifts(const struct judge *judge, enum tt_admission_hook hook, struct tt_err *err)
+static int check_gifts(const struct judge *judge, struct tt_err *err)
 {
     static const char *const of_policies[] = {"paramKind", "paramRef", "policyName"};
-    int r = hook == TT_ADMIT_PLACEMENT  ? check_written_out(judge, "kinds", err)
-            : hook == TT_ADMIT_PROVIDER ? check_written_out(judge, "secrets", err)
-                                        : TT_OK;
-    if (r == TT_OK && hook == TT_ADMIT_PLACEMENT) {
-        r = check_written_out(judge, "siteNames", err);
+    const struct tt_kind *kind = judge->part->kind;
+    if (admission_plugin_applies(&admission_placement_plugin, kind)) {
+        int r = check_written_out(judge, "kinds", err);
+        if (r != TT_OK) {
+            return r;
+        }
+        return check_written_out(judge, "siteNames", err);
     }
-    for (size_t i = 0; r == TT_OK && hook == TT_ADMIT_WEBHOOKS && i < 3; i++) {
+    if (admission_plugin_applies(&admission_provider_plugin, kind)) {
+        return check_written_out(judge, "secrets", err);
+    }
+    bool is_policy = admission_plugin_applies(&admission_webhook_configuration_plugin, kind);
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && is_policy && i < 3; i++) {
         r = check_written_out(judge, of_policies[i], err);
     }
     return r;
 }
 
-static int judge_content(const struct judge *judge, enum tt_admission_hook hook,
-                         struct tt_object *object, struct tt_err *err)
+static int judge_content(const struct judge *judge, struct tt_object *object, struct tt_err *err)
 {
-    return hook == TT_ADMIT_PLACEMENT  ? admission_placement_create(judge->admission, object, err)
-           : hook == TT_ADMIT_PROVIDER ? admission_provider_create(judge->admission, object, err)
-           : hook == TT_ADMIT_WEBHOOKS ? admission_policy_rights(judge->admission, object, err)
-                                       : admission_rights_create(judge->admission, object, err);
+    const struct tt_kind *kind = judge->part->kind;
+    if (admission_plugin_applies(&admission_placement_plugin, kind)) {
+        return admission_placement_plugin.on_create(judge->admission, object, err);
+    }
+    if (admission_plugin_applies(&admission_provider_plugin, kind)) {
+        return admission_provider_plugin.on_create(judge->admission, object, err);
+    }
+    if (admission_plugin_applies(&admission_webhook_configuration_plugin, kind)) {
+        return admission_policy_rights(judge->admission, object, err);
+    }
+    return admission_roles_plugin.on_create(judge->admission, object, err);
 }
 
 /* Roles and bindings give rights away, Placements give objects to other clusters, Providers give
  * Secrets to programs, policies give parameters to whoever reads their messages. */
 static int judge_rights(const struct judge *judge, struct tt_err *err)
 {
-    struct tt_object object = {.kind = judge->part->kind, .arena = judge->scratch};
-    enum tt_admission_hook hook = tt_kind_behaviour(object.kind)->admission;
-    if (hook != TT_ADMIT_PLACEMENT && hook != TT_ADMIT_PROVIDER && hook != TT_ADMIT_WEBHOOKS &&
+    const struct tt_kind *kind = judge->part->kind;
+    struct tt_object object = {.kind = kind, .arena = judge->scratch};
+    if (!admission_plugin_applies(&admission_placement_plugin, kind) &&
+        !admission_plugin_applies(&admission_provider_plugin, kind) &&
+        !admission_plugin_applies(&admission_webhook_configuration_plugin, kind) &&
         !tt_str_eq_c(object.kind->group, TT_RBAC_GROUP)) {
         return TT_OK;
     }
-    int r = check_gifts(judge, hook, err);
+    int r = check_gifts(judge, err);
     r = r == TT_OK ? tt_json_mutable(judge->scratch, judge->part->object, &object.doc, err) : r;
     if (r != TT_OK) {
         return r;
@@ -204,11 +220,12 @@ static int judge_rights(const struct judge *judge, struct tt_err *err)
          !tt_json_set_str(object.doc, object.root, "metadata.namespace", judge->part->ref.ns))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
-    if (hook == TT_ADMIT_PLACEMENT) { /* sites that others named there, they may take away again */
-        r = judge_content(judge, hook, &object, err);
+    if (admission_plugin_applies(&admission_placement_plugin, kind)) {
+        /* sites that others named there, they may take away again */
+        r = judge_content(judge, &object, err);
     }
     r = r == TT_OK ? merge_stored(judge, &object, err) : r;
-    return r == TT_OK ? judge_content(judge, hook, &object, err) : r;
+    return r == TT_OK ? judge_content(judge, &object, err) : r;
 }
 
 /* One with successors has many names: without one, only rights to all of the kind count. */
@@ -403,12 +420,6 @@ static int take_leave(const struct judge *now, struct judge *before, struct tt_o
     return r ? r : tt_stay_note(&edit, old, object, err);
 }
 
-int admission_stack_create(struct tt_admission *admission, struct tt_object *stack,
-                           struct tt_err *err)
-{
-    return admission_stack_update(admission, stack, NULL, err);
-}
-
 static bool is_as_before(const struct tt_admission *admission, const struct tt_object *object,
                          const struct tt_object *old)
 {
@@ -417,8 +428,8 @@ static bool is_as_before(const struct tt_admission *admission, const struct tt_o
            (!admission->subject || tt_str_eq(mark_of(object), mark_of(old)));
 }
 
-int admission_stack_update(struct tt_admission *admission, struct tt_object *object,
-                           const struct tt_object *old, struct tt_err *err)
+static int stack_update(struct tt_admission *admission, struct tt_object *object,
+                        const struct tt_object *old, struct tt_err *err)
 {
     if (old && is_as_before(admission, object, old)) {
         return tt_stay_keep(old, object, err);
@@ -464,10 +475,10 @@ static int retain(struct tt_object *object, struct tt_err *err)
                : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
-int admission_stack_delete(struct tt_admission *admission, struct tt_object *object, bool is_orphan,
-                           struct tt_err *err)
+static int stack_delete(struct tt_admission *admission, struct tt_object *object,
+                        const struct tt_delete_options *options, struct tt_err *err)
 {
-    if (is_orphan && !tt_object_is_deleting(object)) {
+    if (options->orphan && !tt_object_is_deleting(object)) {
         return retain(object, err);
     }
     if (!admission->subject ||
@@ -485,3 +496,16 @@ int admission_stack_delete(struct tt_admission *admission, struct tt_object *obj
     r = judge_leaving(&judge, NULL, err);
     return r ? r : tt_stay_note_deletion(admission->version, admission->kinds, object, err);
 }
+
+static int stack_create(struct tt_admission *admission, struct tt_object *stack, struct tt_err *err)
+{
+    return stack_update(admission, stack, NULL, err);
+}
+
+const struct tt_admission_plugin admission_stack_plugin = {
+    .name = "Stack",
+    .resources = {ADMISSION_RESOURCE("infra.tutti.dev", "stacks")},
+    .on_create = stack_create,
+    .on_update = stack_update,
+    .on_delete = stack_delete,
+};

@@ -6,8 +6,7 @@
  * other state machines) are not for workflows to make. Of those, a Stack may be made, changed and
  * deleted if the writer may do everything: what will be in it is not known yet. Nor do workflows
  * touch what clients cannot create: it is written by the system, or has an API of its own. */
-#include "api/admission/hooks.h"
-#include "model/object/strategy.h"
+#include "api/admission/plugin.h"
 #include "model/schema/registry.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
@@ -43,12 +42,14 @@ static int ask(const struct machine_judge *judge, const struct tt_kind *kind, co
  * that applies two of its own kind would never come to an end. */
 static bool is_refused(const struct tt_kind *kind, bool is_delete)
 {
-    enum tt_admission_hook hook = tt_kind_behaviour(kind)->admission;
     bool is_execution =
         tt_str_eq_c(kind->group, "workflow.tutti.dev") && tt_str_eq_c(kind->plural, "executions");
     bool is_made = tt_kind_has_verb(kind, TT_STR("create"));
-    return !is_made || hook == TT_ADMIT_RIGHTS || hook == TT_ADMIT_SECRET ||
-           hook == TT_ADMIT_MACHINE || hook == TT_ADMIT_APPROVAL || hook == TT_ADMIT_PLACEMENT ||
+    return !is_made || admission_plugin_applies(&admission_roles_plugin, kind) ||
+           admission_plugin_applies(&admission_access_key_plugin, kind) ||
+           admission_plugin_applies(&admission_state_machine_plugin, kind) ||
+           admission_plugin_applies(&admission_approval_plugin, kind) ||
+           admission_plugin_applies(&admission_placement_plugin, kind) ||
            (is_execution && !is_delete);
 }
 
@@ -68,7 +69,7 @@ static int judge_task(const struct machine_judge *judge, yyjson_val *task, struc
     if (is_refused(kind, is_delete)) {
         return forbid(judge, name, "is refused: workflows do not make those");
     }
-    if (tt_kind_behaviour(kind)->admission == TT_ADMIT_STACK &&
+    if (admission_plugin_applies(&admission_stack_plugin, kind) &&
         !admission_may_do_everything(judge->admission)) {
         return forbid(judge, name, "is for those who may do everything");
     }
@@ -99,8 +100,8 @@ static int judge_all(const struct machine_judge *judge, yyjson_val *value)
     return r;
 }
 
-int admission_machine_create(struct tt_admission *admission, struct tt_object *machine,
-                             struct tt_err *err)
+static int machine_create(struct tt_admission *admission, struct tt_object *machine,
+                          struct tt_err *err)
 {
     const struct machine_judge judge = {admission, tt_object_namespace(machine), err};
     struct tt_str text = tt_json_mut_get_str(machine->root, "spec.definition");
@@ -114,11 +115,18 @@ int admission_machine_create(struct tt_admission *admission, struct tt_object *m
                : TT_OK; /* the schema's check tells what is wrong */
 }
 
-int admission_machine_update(struct tt_admission *admission, struct tt_object *machine,
-                             const struct tt_object *old, struct tt_err *err)
+static int machine_update(struct tt_admission *admission, struct tt_object *machine,
+                          const struct tt_object *old, struct tt_err *err)
 {
     return tt_str_eq(tt_json_mut_get_str(machine->root, "spec.definition"),
                      tt_json_mut_get_str(old->root, "spec.definition"))
                ? TT_OK
-               : admission_machine_create(admission, machine, err);
+               : machine_create(admission, machine, err);
 }
+
+const struct tt_admission_plugin admission_state_machine_plugin = {
+    .name = "StateMachine",
+    .resources = {ADMISSION_RESOURCE("workflow.tutti.dev", "statemachines")},
+    .on_create = machine_create,
+    .on_update = machine_update,
+};

@@ -12,7 +12,9 @@
  *
  * Failure: TT_ECONFLICT when it is not the next one or not what was to be published: somebody else
  * was faster. */
-#include "api/admission/hooks.h"
+#include "api/admission/plugins/version.h"
+
+#include "api/admission/plugin.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/workflow/workflow.h"
@@ -278,8 +280,8 @@ static int check_new(const struct tt_admission *admission, struct tt_str ns, yyj
                : TT_OK;
 }
 
-int admission_version_create(struct tt_admission *admission, struct tt_object *version,
-                             struct tt_err *err)
+static int version_create(struct tt_admission *admission, struct tt_object *version,
+                          struct tt_err *err)
 {
     const struct tt_item *item;
     yyjson_val *machine;
@@ -311,3 +313,83 @@ int admission_version_create(struct tt_admission *admission, struct tt_object *v
     }
     return r == TT_OK ? note_latest(admission, item, machine, number, err) : r;
 }
+
+int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
+                            struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_row(&key, TT_STR("workflow"), TT_STR("aliases"), err);
+    char *copy = r == TT_OK ? tt_arena_strndup(admission->arena, key.ptr, key.len) : NULL;
+    *ret_key = tt_str(copy, key.len);
+    return r != TT_OK || copy != NULL ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+/* ---- a version that is deleted ---- */
+
+struct search {
+    struct tt_arena *arena; /* borrowed */
+    uint64_t version;       /* who leads to it? */
+    struct tt_buf names;    /* of those, with commas */
+};
+
+static int see_alias(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct search *search = ctx;
+    size_t i, count;
+    yyjson_val *route;
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read(search->arena, item->value.bytes, &doc, err);
+    yyjson_val *alias = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    yyjson_arr_foreach(tt_json_get(alias, "spec.routes"), i, count, route)
+    {
+        if ((uint64_t)tt_json_get_i64(route, "version", 0) == search->version) {
+            tt_buf_printf(&search->names, "%s%.*s", search->names.len > 0 ? ", " : "",
+                          TT_STR_ARG(tt_json_get_str(alias, "spec.title")));
+        }
+    }
+    return r;
+}
+
+/* Fails with TT_ECONFLICT if an alias routes to the version. The compare on the alias row prevents
+ * a concurrent write from adding such a route. */
+static int version_check_unused(struct tt_admission *admission, const struct tt_object_ref *ref,
+                                struct tt_err *err)
+{
+    struct tt_str name = ref->name;
+    size_t dot = name.len; /* <machine>.<number>: admission saw to that */
+    while (dot > 0 && name.ptr[dot - 1] != '.') {
+        dot--;
+    }
+    const struct tt_object_ref aliases = {.group = TT_STR("workflow.tutti.dev"),
+                                          .resource = TT_STR("statemachinealiases"),
+                                          .ns = ref->ns,
+                                          .name = tt_str_head(name, dot > 0 ? dot - 1 : 0)};
+    struct search search = {.arena = admission->arena};
+    struct tt_str key;
+    if (!tt_str_to_u64(tt_str_skip(name, dot), &search.version)) {
+        return TT_OK;
+    }
+    tt_buf_init(&search.names, ADMISSION_ALIASES_MAX * 100);
+    int r = admission_each_of_machine(admission, &aliases, see_alias, &search, err);
+    if (r == TT_OK && search.names.len > 0) {
+        r = TT_FAIL(err, TT_ECONFLICT,
+                    "Version to be deleted must not be referenced by an alias. Current list of "
+                    "aliases referencing this version: [%.*s]",
+                    TT_STR_ARG(tt_buf_view(&search.names)));
+    }
+    tt_buf_fini(&search.names);
+    r = r == TT_OK ? admission_alias_row_key(admission, &key, err) : r;
+    const struct tt_item *item = r == TT_OK ? tt_version_get(admission->version, key) : NULL;
+    return r == TT_OK
+               ? tt_admission_compare(admission, key, item != NULL ? item->mod_revision : 0, err)
+               : r;
+}
+
+const struct tt_admission_plugin admission_version_plugin = {
+    .name = "StateMachineVersion",
+    .resources = {ADMISSION_RESOURCE("workflow.tutti.dev", "statemachineversions")},
+    .on_create = version_create,
+    .on_update = admission_stay_owned,
+    .check_unused = version_check_unused,
+};

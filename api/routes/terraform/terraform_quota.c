@@ -2,7 +2,7 @@
  * at the same moment may both get the last room; the bounds leave some for that. */
 #include "api/routes/terraform/terraform_quota.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 #include "api/routes/terraform/terraform.h"
 #include "api/routes/terraform/terraform_text.h"
 

@@ -8,7 +8,7 @@
  * (terraform_room.h). */
 #include <openssl/evp.h>
 
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 #include "api/routes/objects/write.h"
 #include "api/routes/terraform/terraform.h"
 #include "api/routes/terraform/terraform_quota.h"

@@ -1,4 +1,4 @@
-/* What an object takes of a ResourceQuota: asked when it is written (api/admission/plugins/quota.c), and by
+/* What an object takes of a ResourceQuota: asked when it is written (api/admission/quota.c), and by
  * the reconciler that sums up what is there.
  *
  * Pure. Ownership: borrows. Thread: any. Errors: none; what cannot be read counts as nothing. */

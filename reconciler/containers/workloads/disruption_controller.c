@@ -2,7 +2,7 @@
  *
  *   pods it selects → how many there should be (as their controllers say), are ready, and must be
  * An eviction takes one from status.disruptionsAllowed and names the pod in status.disruptedPods,
- * in the same transaction that ends the pod (api/admission/plugins/eviction.c); until the pod goes, or two
+ * in the same transaction that ends the pod (api/admission/eviction.c); until the pod goes, or two
  * minutes are over, it does not count as ready here. */
 #include "lib/json/build.h"
 #include "model/object/selector.h"

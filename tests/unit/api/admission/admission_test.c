@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
-#include "api/admission/hooks.h"
 #include "api/admission/object.h"
+#include "api/admission/plugin.h"
 #include "api/admission/seal.h"
 #include "tests/support/store_fixture.h"
 
@@ -452,7 +452,8 @@ static void a_workflow_touches_no_terraform_state(void **state)
             wishes[i]);
         assert_int_equal(tt_object_stored(kind, b->arena, tt_str_c(json), 0, &machine, NULL),
                          TT_OK);
-        assert_int_equal(admission_machine_create(&b->admission, &machine, &err), TT_EFORBIDDEN);
+        assert_int_equal(admission_state_machine_plugin.on_create(&b->admission, &machine, &err),
+                         TT_EFORBIDDEN);
         assert_non_null(strstr(tt_err_cause(&err), "is refused: workflows do not make those"));
     }
 }
@@ -473,7 +474,7 @@ static void a_namespace_says_what_pods_may_ask_of_nodes(void **state)
             tt_xasprintf("{\"metadata\":{\"name\":\"x\",\"namespace\":\"%s\"},\"spec\":%s}",
                          specs[i][0], specs[i][1]);
         struct tt_object pod = object(b, "pods", json);
-        assert_int_equal(admission_pod_security(&b->admission, &pod, NULL),
+        assert_int_equal(admission_pod_security_plugin.on_create(&b->admission, &pod, NULL),
                          i == 1 ? TT_EFORBIDDEN : TT_OK);
     }
     assert_true(tt_str_eq_c(causes.refusal,
@@ -489,8 +490,10 @@ static void a_namespace_says_what_pods_may_ask_of_nodes(void **state)
                "{\"metadata\":{\"name\":\"x\",\"namespace\":\"safe\"},\"spec\":{"
                "\"ephemeralContainers\":[{\"name\":\"d\",\"securityContext\":{\"privileged\":"
                "true}}]}}");
-    assert_int_equal(admission_pod_update(&b->admission, &old, &old, NULL), TT_OK);
-    assert_int_equal(admission_pod_update(&b->admission, &debugged, &old, NULL), TT_EFORBIDDEN);
+    assert_int_equal(admission_pod_security_plugin.on_update(&b->admission, &old, &old, NULL),
+                     TT_OK);
+    assert_int_equal(admission_pod_security_plugin.on_update(&b->admission, &debugged, &old, NULL),
+                     TT_EFORBIDDEN);
     assert_int_equal(tt_admission_wished(&b->admission, &old), TT_POD_RESTRICTED);
 }
 

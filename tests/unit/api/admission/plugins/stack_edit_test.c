@@ -3,7 +3,8 @@
  * write. */
 #include "tests/support/random.h"
 
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
+#include "api/admission/plugins/stack.h"
 #include "model/stack/plan_output.h"
 #include "tests/support/default_rbac.h"
 
@@ -190,13 +191,15 @@ static const char *line_of_whole(struct play *play, const struct tt_part *part)
     lines.changes = yyjson_mut_arr(lines.doc);
     assert_int_equal(tt_step_find(&world, part, &step, NULL), TT_OK);
     if (step.kind == TT_STEP_UPDATE &&
-        admission_stack_update(&play->admission, &step.wanted, &step.old, &cause) != TT_OK) {
+        admission_stack_plugin.on_update(&play->admission, &step.wanted, &step.old, &cause) !=
+            TT_OK) {
         step.kind = TT_STEP_REFUSED;
         step.why = tt_err_cause(&cause);
     }
     assert_int_equal(tt_lines_add_step(&lines, &world, &step, NULL), TT_OK);
     if (step.kind == TT_STEP_UPDATE) { /* what was not checked again is fine */
-        assert_int_equal(admission_stack_create(&play->admission, &step.wanted, NULL), TT_OK);
+        assert_int_equal(admission_stack_plugin.on_create(&play->admission, &step.wanted, NULL),
+                         TT_OK);
     }
     return first_line(play, lines.changes);
 }

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "api/admission/hooks.h"
+#include "api/admission/plugin.h"
 #include "tests/support/default_rbac.h"
 
 #define SECRET                                                                                     \
@@ -108,8 +108,9 @@ static void judge(struct tt_admission *admission, const char *spec, bool is_dele
     TT_AUTO_FREE char *json =
         tt_xasprintf("{\"metadata\":{\"name\":\"s\",\"namespace\":\"shop\"},\"spec\":{%s}}", spec);
     assert_int_equal(tt_object_stored(kind, arena, tt_str_c(json), 0, &stack, NULL), TT_OK);
-    int r = is_deletion ? admission_stack_delete(admission, &stack, false, &err)
-                        : admission_stack_create(admission, &stack, &err);
+    const struct tt_delete_options options = {0};
+    int r = is_deletion ? admission_stack_plugin.on_delete(admission, &stack, &options, &err)
+                        : admission_stack_plugin.on_create(admission, &stack, &err);
     if (r != code) {
         fail_msg("%s: %d, not %d: %s", json, r, code, tt_err_cause(&err));
     }

@@ -5,7 +5,7 @@
  *     pod says why it ends
  *   nothing left → 429 with the cause DisruptionBudget; the client asks again later
  * Source: Kubernetes 1.32, the eviction subresource. */
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 #include "base/clock.h"
 #include "lib/json/build.h"
 #include "model/object/selector.h"

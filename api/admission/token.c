@@ -1,6 +1,6 @@
 /* Happy path: the row is there, and what lies in it bears the uid. An object that is being deleted
  * counts until its time is over: a pod needs its token to end well. */
-#include "api/admission/plugins/token.h"
+#include "api/admission/token.h"
 
 #include "base/clock.h"
 #include "base/intmath.h"

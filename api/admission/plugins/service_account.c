@@ -1,9 +1,7 @@
-/* What a pod gets of its ServiceAccount, its RuntimeClass and the LimitRanges of its namespace,
- * from the version it is admitted against, and whether the namespace allows what comes out. A
- * refusal is only told from a version that is up to date (api/routes/objects/write.h), so an account may be
- * made a moment before its pods. */
-#include "api/admission/hooks.h"
-#include "api/admission/plugins/token.h"
+/* Applies a pod's ServiceAccount to the pod. A rejection is only reported from an up-to-date store
+ * version (api/routes/objects/write.h), so the account may be created just before its pods. */
+#include "api/admission/plugin.h"
+#include "api/admission/token.h"
 #include "model/kinds/core/pod_account.h"
 
 /* Of the pod's uid, which is random: another attempt to create it gives the same pod. */
@@ -14,8 +12,7 @@ static uint64_t random_of(struct tt_str uid)
     return random;
 }
 
-int admission_pod_create(struct tt_admission *admission, struct tt_object *object,
-                         struct tt_err *err)
+static int pod_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
     const struct tt_token_source source = {admission->version, NULL, admission->arena,
                                            admission->now_ms};
@@ -31,12 +28,11 @@ int admission_pod_create(struct tt_admission *admission, struct tt_object *objec
     if (r == TT_EFORBIDDEN) {
         return TT_WRAP(err, r, "pods \"%.*s\" is forbidden", TT_STR_ARG(tt_object_name(object)));
     }
-    if (r == TT_OK) {
-        r = admission_runtime_class(admission, object, err);
-    }
-    if (r == TT_OK) {
-        r = admission_priority(admission, object, err);
-    }
-    r = r != TT_OK ? r : admission_limits(admission, object, err);
-    return r != TT_OK ? r : admission_pod_security(admission, object, err);
+    return r;
 }
+
+const struct tt_admission_plugin admission_service_account_plugin = {
+    .name = "ServiceAccount",
+    .resources = {ADMISSION_RESOURCE("", "pods")},
+    .on_create = pod_create,
+};

@@ -7,7 +7,7 @@
  *     else → used grows, the quota is written, too
  * What is given back is summed up anew by the reconciler (reconciler/core/quota_controller.c).
  * Failure: 403 in the words of Kubernetes. */
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 #include "model/kinds/core/quota_usage.h"
 
 enum { TEXT_SIZE_MAX = 8 << 10 };

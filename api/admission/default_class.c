@@ -1,6 +1,6 @@
 /* Kinds with classes (Ingresses, claims of volumes): which one an object gets that names none. Of
  * several that are marked it is the newest, and of those of one moment the first by name. */
-#include "api/admission/hooks.h"
+#include "api/admission/context.h"
 
 struct choice {
     struct tt_admission *admission; /* borrowed */

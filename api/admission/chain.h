@@ -1,0 +1,26 @@
+/* Runs the admission plugins (plugin.h). Each function calls the corresponding callback of every
+ * plugin that applies to the object's resource, in the order of ADMISSION_PLUGINS.
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: returns the first error of a plugin and skips the remaining plugins. */
+#ifndef API_ADMISSION_CHAIN_H
+#define API_ADMISSION_CHAIN_H
+
+#include "api/admission/object.h"
+
+int admission_chain_create(struct tt_admission *admission, struct tt_object *object,
+                           struct tt_err *err) TT_MUST_USE;
+int admission_chain_update(struct tt_admission *admission, struct tt_object *object,
+                           const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
+int admission_chain_status_update(struct tt_admission *admission, struct tt_object *object,
+                                  const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
+int admission_chain_validate(const struct tt_admission *admission, const struct tt_object *object,
+                             struct tt_err *err) TT_MUST_USE;
+/* Runs on_delete, then check_unused. */
+int admission_chain_delete(struct tt_admission *admission, struct tt_object *object,
+                           const struct tt_delete_options *options, struct tt_err *err) TT_MUST_USE;
+int admission_chain_check_unused(struct tt_admission *admission, const struct tt_object_ref *ref,
+                                 struct tt_err *err) TT_MUST_USE;
+
+#endif

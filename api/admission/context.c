@@ -1,0 +1,122 @@
+/* Records what an admission decision depends on and produces: compares, additional writes,
+ * permission checks and rejections. */
+#include "api/admission/context.h"
+
+#include "api/admission/review.h"
+#include "api/auth/rbac.h"
+#include "base/intmath.h"
+
+enum { COMPARES_USUAL = 8 };
+
+/* Most writes rely on a row or two, and one of a saved plan on hundreds. */
+static bool make_room(struct tt_admission *admission)
+{
+    size_t cap = tt_size_min(tt_size_max(2 * admission->compare_cap, COMPARES_USUAL),
+                             TT_ADMISSION_COMPARES_MAX);
+    struct tt_compare *more = tt_arena_alloc(admission->arena, cap * sizeof *more);
+    if (more != NULL && admission->compare_count > 0) {
+        memcpy(more, admission->compares, admission->compare_count * sizeof *more);
+    }
+    if (more != NULL) {
+        admission->compares = more;
+        admission->compare_cap = cap;
+    }
+    return more != NULL;
+}
+
+int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint64_t mod_revision,
+                         struct tt_err *err)
+{
+    for (size_t i = 0; i < admission->compare_count; i++) {
+        if (tt_str_eq(admission->compares[i].key, key)) {
+            return admission->compares[i].mod_revision == mod_revision
+                       ? TT_OK
+                       : TT_FAIL(err, TT_ECONFLICT, "%.*s changed meanwhile", TT_STR_ARG(key));
+        }
+    }
+    if (admission->compare_count == TT_ADMISSION_COMPARES_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the write depends on more than %d other objects",
+                       TT_ADMISSION_COMPARES_MAX);
+    }
+    if (admission->compare_count == admission->compare_cap && !make_room(admission)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    admission->compares[admission->compare_count++] = (struct tt_compare){key, mod_revision};
+    return TT_OK;
+}
+
+int tt_admission_also(struct tt_admission *admission, const struct tt_txn_op *change,
+                      struct tt_err *err)
+{
+    size_t i = 0;
+    while (i < admission->also_count && !tt_str_eq(admission->also[i].key, change->key)) {
+        i++;
+    }
+    if (i == TT_ADMISSION_ALSO_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the write changes more than %d other objects",
+                       TT_ADMISSION_ALSO_MAX);
+    }
+    admission->also[i] = *change;
+    admission->also_count += i == admission->also_count;
+    const struct tt_item *item = tt_version_get(admission->version, change->key);
+    return tt_admission_compare(admission, change->key, item ? item->mod_revision : 0, err);
+}
+
+const char *admission_title(const struct tt_object *object, struct tt_arena *arena)
+{
+    const char *text =
+        tt_arena_printf(arena, "%.*s%s%.*s \"%.*s\"", TT_STR_ARG(object->kind->plural),
+                        object->kind->group.len > 0 ? "." : "", TT_STR_ARG(object->kind->group),
+                        TT_STR_ARG(tt_object_name(object)));
+    return text ? text : "the object";
+}
+
+struct tt_str admission_key(const struct tt_admission *admission, const struct tt_object_ref *ref)
+{
+    struct tt_str key = TT_STR_NONE;
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TT_OBJECT_KEY_SIZE_MAX);
+    if (tt_key_object(&buf, ref, NULL) == TT_OK && tt_buf_ok(&buf)) {
+        key.ptr = tt_arena_strndup(admission->arena, buf.ptr, buf.len);
+        key.len = key.ptr ? buf.len : 0;
+    }
+    return key;
+}
+
+bool admission_rely_on_grant(struct tt_admission *admission, const struct tt_rbac_grant *rows)
+{
+    const struct tt_item *const items[] = {rows->binding, rows->role, rows->part};
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < sizeof items / sizeof items[0]; i++) {
+        if (items[i]) {
+            r = tt_admission_compare(admission, items[i]->key, items[i]->mod_revision, NULL);
+        }
+    }
+    return r == TT_OK;
+}
+
+bool tt_admission_may(struct tt_admission *admission, const struct tt_rbac_request *question)
+{
+    const struct tt_auth_basis basis = {admission->version, admission->rbac};
+    struct tt_rbac_grant rows = {0};
+    return tt_auth_may(admission->subject, question, &basis, &rows) &&
+           admission_rely_on_grant(admission, &rows);
+}
+
+bool admission_may_do_everything(struct tt_admission *admission)
+{
+    const struct tt_rbac_request question = {.verb = TT_STR("*"),
+                                             .group = TT_STR("*"),
+                                             .resource = TT_STR("*"),
+                                             .subresource = TT_STR(""),
+                                             .ns = TT_STR(""),
+                                             .name = TT_STR(""),
+                                             .every_name = true};
+    return admission->subject && tt_admission_may(admission, &question);
+}
+
+int admission_refuse(struct tt_admission *admission, int code, const char *text, struct tt_err *err)
+{
+    admission->reviews->refusal = tt_str_c(text);
+    return TT_FAIL(err, code, "%s", text != NULL ? text : "a webhook refuses the request");
+}
