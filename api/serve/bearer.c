@@ -2,8 +2,9 @@
  * not known: signature, claims, objects, then it is.
  *
  * "As they were" is one number, the newest revision among the rows the token rests on; while it
- * stays, nothing is parsed. Every RECHECK_MS they are parsed anyway: an object that is being
- * deleted counts only until its time is over. Failure: what this server has may be old, so a token
+ * stays, nothing is parsed. Every API_BEARER_RECHECK_MS they are parsed anyway, because an object
+ * that is being deleted is valid only until its grace period ends.
+ * Failure: what this server has may be old, so a token
  * that is not borne out is refused only by a version that is up to date. */
 #include "api/serve/bearer.h"
 
@@ -18,7 +19,6 @@ enum {
     ARENA_MAX = 64 << 10,
     CHECK_ARENA_CHUNK = 16 << 10,
     CHECK_ARENA_MAX = 32 << 20,
-    RECHECK_MS = 500,
     EXTRA_MAX = 5,
 };
 
@@ -150,7 +150,7 @@ static int confirm(struct tt_api_worker *worker, struct tt_version *version,
     }
     uint64_t stamp =
         tt_u64_max(tt_token_stamp(version, &bearer->token), worker->bearers.keys_revision);
-    if (stamp == bearer->stamp && now_ms - bearer->checked_ms < RECHECK_MS) {
+    if (stamp == bearer->stamp && now_ms - bearer->checked_ms < API_BEARER_RECHECK_MS) {
         return TT_OK;
     }
     const struct tt_token_key *key = keys ? tt_token_keys_find(keys, bearer->token.key_id) : NULL;
@@ -300,26 +300,7 @@ void api_bearer_release(struct api_request *rq)
     }
 }
 
-void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)
+int api_bearer_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    struct api_bearers *bearers = &worker->bearers;
-    uint64_t now_ms = api_now_ms(worker);
-    uint64_t revision = tt_version_revision(version);
-    if (now_ms - bearers->swept_ms < RECHECK_MS || revision < bearers->swept_revision) {
-        return; /* the second: a snapshot is being installed, and what is not there yet is not gone
-                 */
-    }
-    bearers->swept_ms = now_ms;
-    bearers->swept_revision = revision;
-    struct tt_list *next;
-    for (struct tt_list *node = bearers->requests.next; node != &bearers->requests; node = next) {
-        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, bearer_link);
-        struct tt_err err;
-        next = node->next;
-        tt_err_init(&err);
-        if (tt_sm_state(&rq->sm) == API_STREAMING &&
-            confirm(worker, version, rq->bearer, &err) != TT_OK) {
-            api_stream_revoke(rq);
-        }
-    }
+    return confirm(rq->worker, version, rq->bearer, err);
 }

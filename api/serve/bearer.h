@@ -21,6 +21,7 @@ struct tt_api;
 struct tt_api_worker;
 
 enum { API_BEARERS_MAX = 1024 }; /* known to one worker; then the least used is forgotten */
+enum { API_BEARER_RECHECK_MS = 500 };
 
 struct api_bearers {
     struct tt_map *known;       /* struct api_bearer by digest; a reference each */
@@ -42,8 +43,9 @@ int api_bearer_identify(struct api_request *rq, struct tt_version *version,
 bool api_bearer_is_ours(struct api_request *rq);
 void api_bearer_release(
     struct api_request *rq); /* at the request's end; without a token: nothing */
-/* Ends streams whose token counts no more. */
-void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
+/* Checks that the token of an authenticated request is still valid in this version. */
+int api_bearer_confirm(struct api_request *rq, struct tt_version *version,
+                       struct tt_err *err) TT_MUST_USE;
 
 /* token_keys.c: the signing keys as of the version; *ret_keys NULL: it has none. Borrowed until the
  * next call. */

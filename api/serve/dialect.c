@@ -23,31 +23,6 @@ void api_ask(struct api_request *rq, const struct tt_http_request *http)
     api_settle(rq, api_serve(rq, &err), &err);
 }
 
-void api_dialect_answer(struct api_request *rq, int http_status, const struct tt_http_part *parts,
-                        size_t part_count)
-{
-    size_t size = 0, at = 0;
-    for (size_t i = 0; i < part_count; i++) {
-        size += parts[i].bytes.len;
-    }
-    char *text = tt_arena_alloc(rq->arena, size + 1);
-    for (size_t i = 0; i < part_count; i++) {
-        if (text && parts[i].bytes.len > 0) {
-            memcpy(text + at, parts[i].bytes.ptr, parts[i].bytes.len);
-            at += parts[i].bytes.len;
-        }
-        if (parts[i].release) {
-            parts[i].release(parts[i].owner);
-        }
-    }
-    void (*cleanup)(struct api_request * rq) = rq->cleanup;
-    rq->cleanup = NULL;
-    if (cleanup) {
-        cleanup(rq);
-    }
-    rq->dialect->answer(rq, text ? http_status : 503, tt_str(text ? text : "", at));
-}
-
 void api_tell(struct api_request *rq, int http_status, const char *content_type, struct tt_str body)
 {
     char id[TT_UUID_TEXT_SIZE]; /* clients that sign expect one, and show it with errors */

@@ -8,25 +8,6 @@
  * while it lives.) Failure: history was cut (a snapshot was installed): every guarded watch is
  * authorised again. */
 #include "api/serve/worker.h"
-#include "model/object/strategy.h"
-
-bool api_guard_needed(const struct api_request *rq)
-{
-    return rq->subject.kind == TT_SUBJECT_AGENT &&
-           tt_behaviour_of(rq->path.group, rq->path.resource)->agents == TT_AGENT_NEEDED;
-}
-
-void api_guard_add(struct api_request *rq)
-{
-    struct api_guards *guards = &rq->worker->guards;
-    TT_ASSERT(tt_list_empty(&rq->guard));
-    if (api_guard_needed(rq)) {
-        tt_list_push_back(&guards->requests, &rq->guard);
-    } else if (rq->by_rules) {
-        tt_list_push_back(&guards->ruled, &rq->guard);
-    }
-    rq->guard_due = true; /* it was authorised on a version that may be older by now */
-}
 
 static void mark(struct api_guards *guards, const struct tt_object_ref *pod, struct tt_str bytes)
 {
@@ -99,4 +80,28 @@ void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
     }
     guards->revision = revision;
     judge(&guards->requests, version);
+}
+
+void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)
+{
+    struct api_bearers *bearers = &worker->bearers;
+    uint64_t now_ms = api_now_ms(worker);
+    uint64_t revision = tt_version_revision(version);
+    if (now_ms - bearers->swept_ms < API_BEARER_RECHECK_MS || revision < bearers->swept_revision) {
+        return; /* the second: a snapshot is being installed, and what is not there yet is not gone
+                 */
+    }
+    bearers->swept_ms = now_ms;
+    bearers->swept_revision = revision;
+    struct tt_list *next;
+    for (struct tt_list *node = bearers->requests.next; node != &bearers->requests; node = next) {
+        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, bearer_link);
+        struct tt_err err;
+        next = node->next;
+        tt_err_init(&err);
+        if (tt_sm_state(&rq->sm) == API_STREAMING &&
+            api_bearer_confirm(rq, version, &err) != TT_OK) {
+            api_stream_revoke(rq);
+        }
+    }
 }

@@ -3,15 +3,13 @@
  * Building: at most one build is out; it takes versions until the newest has no newer rules, so
  * that a burst of changes costs a build or two. The question whether there is more to do is asked
  * under the lock on both sides: a change is either seen by the running build or begins the next.
- * Waiting: a request keeps the version it waits with, so that it is judged by the rules of what it
- * sees, not of something later. Failure: the pool is full: the next tick asks again. */
+ * Failure: the pool is full: the next tick asks again. */
 #include "api/serve/rbac_cache.h"
 
 #include "api/admission/definitions.h"
 #include "api/serve/worker.h"
 
-/* What the rules of a version need. */
-static bool is_known(const struct tt_version *version, uint64_t revision)
+bool api_rules_cover(const struct tt_version *version, uint64_t revision)
 {
     return revision >= tt_version_marked(version, TT_MARK_RIGHTS);
 }
@@ -39,7 +37,7 @@ static void build(struct tt_work *work)
     (void)pthread_mutex_lock(&rules->lock);
     for (;;) {
         struct tt_version *version = tt_store_version(api->config.store);
-        bool is_ruled = is_known(version, tt_rbac_revision(rules->newest));
+        bool is_ruled = api_rules_cover(version, tt_rbac_revision(rules->newest));
         if (rules->closed ||
             (is_ruled && tt_definitions_are_known(api->config.registry, version))) {
             tt_version_unref(version);
@@ -79,9 +77,9 @@ void api_rules_follow(struct tt_api *api)
 bool api_rules_are_known(struct tt_api *api)
 {
     struct tt_version *version = tt_store_version(api->config.store);
-    bool known =
-        is_known(version, atomic_load_explicit(&api->rules.revision, memory_order_acquire)) &&
-        tt_definitions_are_known(api->config.registry, version);
+    bool known = api_rules_cover(
+                     version, atomic_load_explicit(&api->rules.revision, memory_order_acquire)) &&
+                 tt_definitions_are_known(api->config.registry, version);
     tt_version_unref(version);
     return known;
 }
@@ -138,59 +136,6 @@ const struct tt_rbac *api_rules_of(struct tt_api_worker *worker)
     return worker->rbac;
 }
 
-/* Is what the request waits for there? */
-static bool is_ready(const struct api_request *rq, const struct tt_version *version)
-{
-    return rq->wants_kinds ? tt_definitions_are_known(rq->worker->api->config.registry, version)
-                           : is_known(version, tt_rbac_revision(api_rules_of(rq->worker)));
-}
-
-static void wait(struct api_request *rq, struct tt_version *version,
-                 int (*resume)(struct api_request *rq, struct tt_version *version,
-                               struct tt_err *err))
-{
-    TT_ASSERT(rq->unruled == NULL);
-    rq->unruled = tt_version_ref(version);
-    rq->resume = resume;
-    rq->deadline_ms = api_now_ms(rq->worker) + API_WRITE_WAIT_MS;
-    tt_list_push_back(&rq->worker->unruled, &rq->link);
-    tt_sm_move(&rq->sm, API_WAITING);
-    api_rules_follow(rq->worker->api);
-}
-
-bool api_rules_wait(struct api_request *rq, struct tt_version *version,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err))
-{
-    rq->wants_kinds = false;
-    if (!rq->by_rules || is_ready(rq, version)) {
-        return false;
-    }
-    wait(rq, version, resume);
-    return true;
-}
-
-bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err))
-{
-    rq->wants_kinds = true;
-    if (is_ready(rq, version)) {
-        return false;
-    }
-    wait(rq, version, resume);
-    return true;
-}
-
-int api_rules_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
-{
-    if (rq->judged_by == 0 || rq->judged_by > tt_version_marked(version, TT_MARK_RIGHTS) ||
-        !rq->by_rules) {
-        return TT_OK;
-    }
-    return api_authorise(rq, version, err);
-}
-
 size_t api_rules_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RULES_ROWS_MAX])
 {
     const struct tt_rbac_grant *grant = &rq->grant.rows;
@@ -207,26 +152,4 @@ size_t api_rules_rows(const struct api_request *rq, struct tt_compare ret_rows[A
         }
     }
     return count;
-}
-
-void api_rules_resume(struct tt_api_worker *worker)
-{
-    uint64_t now_ms = api_now_ms(worker);
-    struct tt_list ready;
-    struct tt_list *next;
-    tt_list_init(&ready);
-    for (struct tt_list *node = worker->unruled.next; node != &worker->unruled; node = next) {
-        next = node->next;
-        const struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, link);
-        if (is_ready(rq, rq->unruled) || now_ms >= rq->deadline_ms) {
-            tt_list_remove(node);
-            tt_list_push_back(&ready, node);
-        }
-    }
-    while (!tt_list_empty(&ready)) {
-        struct api_request *rq = TT_CONTAINER_OF(ready.next, struct api_request, link);
-        struct tt_version *version = TT_TAKE(rq->unruled);
-        api_resume(rq, version, is_ready(rq, version) ? TT_OK : TT_ETIMEOUT);
-        tt_version_unref(version);
-    }
 }

@@ -38,6 +38,8 @@ void api_rules_close(struct tt_api *api);
 void api_rules_fini(struct tt_api *api);
 /* Any thread: has a new index built when the newest version has newer rules. */
 void api_rules_follow(struct tt_api *api);
+/* Returns true if an index built at `revision` includes every RBAC change of the version. */
+bool api_rules_cover(const struct tt_version *version, uint64_t revision);
 /* Are the rules of the newest version known here? */
 bool api_rules_are_known(struct tt_api *api);
 

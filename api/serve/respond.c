@@ -4,6 +4,7 @@
  * re-encoded; small ones are copied by the HTTP server, large ones stay in the store's item, which
  * is referenced until they are sent. Each answer ends the request exactly once. Failure: what
  * cannot be rendered becomes a Status. */
+#include "api/serve/dialect.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
 #include "model/object/status.h"
@@ -58,11 +59,37 @@ static size_t make_headers(struct api_request *rq, int http_status, const char *
     return count;
 }
 
+/* Passes the response to the request's dialect instead of the client. */
+static void respond_to_dialect(struct api_request *rq, int http_status,
+                               const struct tt_http_part *parts, size_t part_count)
+{
+    size_t size = 0, at = 0;
+    for (size_t i = 0; i < part_count; i++) {
+        size += parts[i].bytes.len;
+    }
+    char *text = tt_arena_alloc(rq->arena, size + 1);
+    for (size_t i = 0; i < part_count; i++) {
+        if (text && parts[i].bytes.len > 0) {
+            memcpy(text + at, parts[i].bytes.ptr, parts[i].bytes.len);
+            at += parts[i].bytes.len;
+        }
+        if (parts[i].release) {
+            parts[i].release(parts[i].owner);
+        }
+    }
+    void (*cleanup)(struct api_request * rq) = rq->cleanup;
+    rq->cleanup = NULL;
+    if (cleanup) {
+        cleanup(rq);
+    }
+    rq->dialect->answer(rq, text ? http_status : 503, tt_str(text ? text : "", at));
+}
+
 static void respond(struct api_request *rq, int http_status, const char *content_type,
                     const struct tt_http_part *parts, size_t part_count)
 {
     if (rq->dialect) {
-        api_dialect_answer(rq, http_status, parts, part_count);
+        respond_to_dialect(rq, http_status, parts, part_count);
         return;
     }
     struct tt_http_header headers[HEADERS_MAX];
@@ -175,7 +202,7 @@ void api_fail(struct api_request *rq, const struct tt_err *err)
     struct tt_http_part part = {.bytes = tt_buf_view(buf)};
     struct tt_http_exchange *ex = rq->ex;
     if (rq->dialect) {
-        api_dialect_answer(rq, status.http_code, &part, 1);
+        respond_to_dialect(rq, status.http_code, &part, 1);
         return;
     }
     if (tt_sm_state(&rq->sm) == API_STREAMING) {
@@ -184,6 +211,13 @@ void api_fail(struct api_request *rq, const struct tt_err *err)
     }
     api_request_end(rq, status.http_code);
     tt_http_respond(ex, status.http_code, headers, count, &part, 1);
+}
+
+void api_settle(struct api_request *rq, int code, struct tt_err *err)
+{
+    if (code) {
+        api_fail(rq, err);
+    }
 }
 
 static int respond_table(struct api_request *rq, int http_status, const struct tt_table_row *row,
@@ -312,6 +346,19 @@ int api_not_found(struct api_request *rq, struct tt_str name, struct tt_err *err
     return TT_FAIL(err, TT_ENOTFOUND, "%s not found", api_object_title(rq, name));
 }
 
+/* Registers a stream whose permission can end before the stream does; guard.c checks it again. */
+static void add_guard(struct api_request *rq)
+{
+    struct api_guards *guards = &rq->worker->guards;
+    TT_ASSERT(tt_list_empty(&rq->guard));
+    if (api_guard_needed(rq)) {
+        tt_list_push_back(&guards->requests, &rq->guard);
+    } else if (rq->by_rules) {
+        tt_list_push_back(&guards->ruled, &rq->guard);
+    }
+    rq->guard_due = true; /* it was authorised on a version that may be older by now */
+}
+
 void api_stream_begin(struct api_request *rq, const char *content_type,
                       void (*on_drain)(void *ctx, struct tt_http_exchange *ex))
 {
@@ -319,14 +366,14 @@ void api_stream_begin(struct api_request *rq, const char *content_type,
     size_t count = make_headers(rq, 200, content_type, headers);
     TT_ASSERT(!rq->dialect); /* it gets whole answers */
     tt_sm_move(&rq->sm, API_STREAMING);
-    api_guard_add(rq); /* first: the client may be gone behind the next line */
+    add_guard(rq); /* first: the client may be gone behind the next line */
     tt_http_stream_begin(rq->ex, 200, headers, count, on_drain);
 }
 
 void api_stream_upgrade(struct api_request *rq, const struct tt_http_upgrade *upgrade)
 {
     tt_sm_move(&rq->sm, API_STREAMING);
-    api_guard_add(rq);
+    add_guard(rq);
     tt_http_upgrade(rq->ex, upgrade);
 }
 
@@ -334,7 +381,7 @@ void api_stream_pass(struct api_request *rq, int http_status, const struct tt_ht
                      size_t header_count, void (*on_drain)(void *ctx, struct tt_http_exchange *ex))
 {
     tt_sm_move(&rq->sm, API_STREAMING);
-    api_guard_add(rq);
+    add_guard(rq);
     tt_http_stream_begin(rq->ex, http_status, headers, header_count, on_drain);
 }
 

@@ -5,17 +5,6 @@
 
 #include "api/serve/worker.h"
 
-static void answered(struct tt_asking *asking);
-
-struct api_reviews {
-    struct tt_asking asking;      /* questions and answers */
-    struct tt_list link;          /* in worker->reviews */
-    struct tt_api_worker *worker; /* borrowed */
-    struct api_request *rq;       /* NULL: it has ended */
-    /* Of the request, when all are answered. */
-    int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
-};
-
 /* What nodes, other servers and sites report is how things are: nobody is asked whether that may
  * be, and the cluster's life does not hang on a webhook. */
 static bool is_reviewed(const struct api_request *rq)
@@ -37,7 +26,6 @@ static struct api_reviews *reviews_new(struct api_request *rq)
     reviews->asking.reply = tt_loop_mailbox(rq->worker->loop);
     reviews->asking.clock = config->clock;
     reviews->asking.until_ms = rq->start_ns / UINT64_C(1000000) + API_REVIEW_MS_MAX;
-    reviews->asking.done = answered;
     tt_list_push_back(&rq->worker->reviews, &reviews->link);
     return reviews;
 }
@@ -66,7 +54,7 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
     return TT_OK;
 }
 
-static void reviews_free(struct api_reviews *reviews)
+void api_reviews_free(struct api_reviews *reviews)
 {
     tt_list_remove(&reviews->link);
     tt_reviews_fini(&reviews->asking.reviews);
@@ -80,7 +68,7 @@ void api_reviews_leave(struct api_request *rq)
         reviews->rq = NULL;
         tt_reviews_forget(&reviews->asking.reviews); /* what was not asked yet never is */
         if (reviews->asking.out == 0) {
-            reviews_free(reviews);
+            api_reviews_free(reviews);
         }
     }
 }
@@ -88,36 +76,9 @@ void api_reviews_leave(struct api_request *rq)
 void api_reviews_fini(struct tt_api_worker *worker)
 {
     while (!tt_list_empty(&worker->reviews)) {
-        reviews_free(TT_CONTAINER_OF(worker->reviews.next, struct api_reviews, link));
+        api_reviews_free(TT_CONTAINER_OF(worker->reviews.next, struct api_reviews, link));
     }
     tt_webhooks_fini(&worker->webhooks);
-}
-
-/* ---- asking ---- */
-
-static void answered(struct tt_asking *asking)
-{
-    struct api_reviews *reviews = TT_CONTAINER_OF(asking, struct api_reviews, asking);
-    struct api_request *rq = reviews->rq;
-    struct tt_err err;
-    if (rq == NULL) {
-        reviews_free(reviews);
-        return;
-    }
-    tt_err_init(&err);
-    tt_loop_mark(reviews->worker->loop, "api reviews");
-    struct tt_version *version = tt_store_version(reviews->worker->api->config.store);
-    api_settle(rq, asking->is_busy ? tt_ask_busy(&err) : reviews->resume(rq, version, &err), &err);
-    tt_version_unref(version);
-}
-
-int api_reviews_ask(struct api_request *rq,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err),
-                    struct tt_err *err)
-{
-    rq->reviews->resume = resume;
-    return tt_ask(&rq->reviews->asking, err);
 }
 
 void api_reviews_forget(struct api_request *rq)

@@ -16,6 +16,15 @@ struct tt_api_worker;
 
 enum { API_REVIEW_MS_MAX = 60000 }; /* from the request's start until all have answered */
 
+struct api_reviews {
+    struct tt_asking asking;      /* questions and answers */
+    struct tt_list link;          /* in worker->reviews */
+    struct tt_api_worker *worker; /* borrowed */
+    struct api_request *rq;       /* NULL: it has ended */
+    /* Of the request, when all are answered. */
+    int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+};
+
 /* For an admission on this version; *ret_reviews NULL: nobody is to be asked. */
 int api_reviews_begin(struct api_request *rq, struct tt_version *version,
                       struct tt_reviews **ret_reviews, struct tt_err *err) TT_MUST_USE;
@@ -31,6 +40,8 @@ void api_reviews_forget(struct api_request *rq);
 void api_reviews_tell(struct api_request *rq);
 /* The request has ended. */
 void api_reviews_leave(struct api_request *rq);
+/* Frees the reviews of a request that has ended, after their last call has returned. */
+void api_reviews_free(struct api_reviews *reviews);
 /* The worker is freed: no call comes back any more. */
 void api_reviews_fini(struct tt_api_worker *worker);
 

@@ -121,32 +121,43 @@ struct tt_api_worker {
     void *closed_ctx;                /* of closed */
 };
 
-/* worker.c: the queues. */
+/* worker.c: services for requests and features. */
 /* System randomness for uids and names, fetched in bulk; size at most API_RANDOM_SIZE. */
 void api_worker_random(struct tt_api_worker *worker, void *out, size_t size);
 /* The registry's newest snapshot, until it is put back. */
 struct api_kinds *api_kinds_get(struct tt_api_worker *worker);
 void api_kinds_put(struct api_kinds *kinds);             /* NULL is fine */
 uint64_t api_now_ms(const struct tt_api_worker *worker); /* monotonic */
-/* request.c: the HTTP handler. */
+
+/* dispatch.c: the HTTP handler. */
 void api_on_request(void *ctx, struct tt_http_exchange *ex);
 void api_on_cancelled(void *ctx, struct tt_http_exchange *ex);
 void api_on_announced(void *ctx, struct tt_http_exchange *ex);
 /* Goes on with rq->http, as rq->subject. */
 int api_serve(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* dialect.c: what respond.c would send goes to the dialect instead. */
-void api_dialect_answer(struct api_request *rq, int http_status, const struct tt_http_part *parts,
-                        size_t part_count);
+
+/* lifecycle.c: creates the request of an exchange in its arena; NULL if the arena is full. */
+struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_http_exchange *ex);
 /* Unlinks and counts; the response has been handed over, or the client is gone. */
 void api_request_end(struct api_request *rq, int http_status);
-/* Runs rq->resume with the version, or answers code. */
-void api_resume(struct api_request *rq, struct tt_version *version, int code);
-/* guard.c: does the right of an agent to this watch rest on stored pods? */
+
+/* wait.c: submits one read index for all requests in worker->barrier. */
+void api_reads_submit(struct tt_api_worker *worker);
+/* Submits the proposals in worker->corked. */
+void api_writes_submit(struct tt_api_worker *worker);
+/* Resumes the requests whose revision the version has reached. With `tick`, also handles those
+ * whose deadline has passed. */
+void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick);
+/* Frees the pools of read batches and proposals. */
+void api_pools_free(struct tt_api_worker *worker);
+
+/* authorize.c: returns true if an agent's permission for this request depends on stored pods. */
 bool api_guard_needed(const struct api_request *rq);
-/* A stream has begun: it is guarded until its request ends (unlink rq->guard) when its right may
- * end before. The tick ends those that have lost it. */
-void api_guard_add(struct api_request *rq);
+
+/* guard.c: ends the streams that have lost their permission. */
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
+/* Ends the streams whose bearer token is no longer valid. */
+void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 
 /* tunnels.c: the request has a connection to an agent until its end. TT_EBUSY: there are too many,
  * of all clients or of this one. */

@@ -1,0 +1,298 @@
+/* Creates, drives and stops the API and its workers: listeners, the work at the end of each loop
+ * iteration, the periodic tick, and the notification of new store versions. */
+#include "api/serve/api.h"
+
+#include "api/serve/dialect.h"
+#include "api/serve/names.h"
+#include "api/serve/worker.h"
+#include "base/log.h"
+
+/* Bytes queued on one stream: a slow watch or list is read again from the store, not queued for, so
+ * that a thousand of them cost 256 MiB at the very worst. */
+enum { BACKLOG_MAX = 256 << 10, TUNNELS_MAX = 256 };
+
+static void publish(struct tt_api_worker *worker)
+{
+    tt_loop_mark(worker->loop, "api watches");
+    struct tt_version *version = tt_store_version(worker->api->config.store);
+    api_features_publish(worker, version);
+    api_waiting_resume(worker, version, false);
+    api_rules_resume(worker);
+    api_revocations_refresh(worker, version);
+    tt_version_unref(version);
+}
+
+/* Most commits concern nobody here; waking a thread for each would cost more than the commit. So
+ * the worker says in one flag whether somebody waits, and the writer fires only then.
+ *
+ *   worker: A flag false → true   B looks at the newest version (on_published, which A's poke runs)
+ *   writer: C publishes a version D reads the flag, fires when it is true
+ * No publication may be missed by both: either D finds true, or B finds what C published. A and D
+ * are read-modify-writes of the one flag, and those have one order. D behind A finds true, for only
+ * this thread ever lowers it. D before A: A reads what D wrote (false over false), so D's release
+ * and A's acquire put C before B. Nothing but these two is needed: a flag seen late as true costs
+ * one needless poke, and requests that come while it is true look at a version behind A as well. */
+static void note_interest(struct tt_api_worker *worker)
+{
+    bool interested = worker->listeners > 0 || !tt_list_empty(&worker->waiting);
+    /* Only this thread changes it. */
+    if (interested == atomic_load_explicit(&worker->interested, memory_order_relaxed)) {
+        return;
+    }
+    (void)atomic_exchange_explicit(&worker->interested, interested, memory_order_acq_rel);
+    if (interested) {
+        tt_poke_fire(&worker->published);
+    }
+}
+
+static void on_tick(uv_timer_t *handle);
+
+/* Most of a tick is for requests. Without any a rare one is enough: who was revoked is refused with
+ * the next. */
+static void set_rest(struct tt_api_worker *worker, bool rests)
+{
+    uint64_t every_ms = rests ? API_TICK_AT_REST_MS : API_TICK_MS;
+    if (rests != worker->rests) {
+        worker->rests = rests;
+        (void)uv_timer_start(&worker->tick, on_tick, every_ms, every_ms); /* fails when closed */
+    }
+}
+
+/* What a large object needed goes to whichever thread has the next one, and nothing of a Secret
+ * waits here for the next request. */
+static void clear_scratch(struct tt_api_worker *worker)
+{
+    tt_arena_reset(worker->scratch);
+    if (worker->text.cap > API_SCRATCH_CHUNK_SIZE) {
+        tt_buf_fini(&worker->text);
+    }
+}
+
+static void on_turn(uv_prepare_t *handle)
+{
+    struct tt_api_worker *worker = handle->data;
+    if (!tt_list_empty(&worker->corked)) {
+        api_writes_submit(worker);
+    }
+    if (!tt_list_empty(&worker->barrier)) {
+        api_reads_submit(worker);
+    }
+    note_interest(worker);
+    clear_scratch(worker);
+    if (worker->requests_open > 0) {
+        set_rest(worker, false);
+    }
+}
+
+static void on_published(struct tt_poke *poke)
+{
+    struct tt_api_worker *worker = TT_CONTAINER_OF(poke, struct tt_api_worker, published);
+    if (!worker->http_closed) {
+        publish(worker);
+    }
+}
+
+static void on_tick(uv_timer_t *handle)
+{
+    struct tt_api_worker *worker = handle->data;
+    tt_loop_mark(worker->loop, "api tick");
+    struct tt_version *version = tt_store_version(worker->api->config.store);
+    api_features_tick(worker, version);
+    api_waiting_resume(worker, version, true);
+    api_rules_follow(worker->api); /* when the pool was full */
+    api_rules_resume(worker);
+    api_revocations_refresh(worker, version);
+    api_guards_tick(worker, version);
+    api_bearers_tick(worker, version);
+    tt_version_unref(version);
+    tt_http_server_expire(worker->server, tt_clock_wall_ms(worker->api->config.clock));
+    set_rest(worker, worker->requests_open == 0);
+}
+
+/* Writer's thread, behind the publication: only wakes those who care (D of note_interest). A plain
+ * load would not do: it could overtake the publication. */
+static void wake_workers(struct tt_store_listener *listener, uint64_t revision)
+{
+    (void)revision;
+    struct tt_api *api = TT_CONTAINER_OF(listener, struct tt_api, listener);
+    api_rules_follow(api);
+    for (uint32_t i = 0; i < api->worker_count; i++) {
+        bool found = false; /* false is replaced by false, true is left */
+        if (!atomic_compare_exchange_strong_explicit(&api->workers[i]->interested, &found, false,
+                                                     memory_order_acq_rel, memory_order_relaxed)) {
+            tt_poke_fire(&api->workers[i]->published);
+        }
+    }
+}
+
+struct tt_api *tt_api_new(const struct tt_api_config *config)
+{
+    TT_ASSERT(config->store && config->registry && config->proposer && config->cluster);
+    TT_ASSERT(config->features != NULL);
+    TT_ASSERT(config->clock && config->version && config->cluster_name && config->pool);
+    struct tt_api *api = TT_NEW(struct tt_api);
+    api->config = *config;
+    api->started_ms = tt_clock_wall_ms(config->clock);
+    api->listener.published = wake_workers;
+    api_routing_init(&api->routing, config->features);
+    api_rules_init(api);
+    tt_store_listen(config->store, &api->listener);
+    return api;
+}
+
+void tt_api_free(struct tt_api *api)
+{
+    if (!api) {
+        return;
+    }
+    tt_store_unlisten(api->config.store, &api->listener);
+    api_rules_fini(api);
+    tt_free(api);
+}
+
+static void open_handles(struct tt_api_worker *worker)
+{
+    uv_loop_t *uv = tt_loop_uv(worker->loop);
+    tt_poke_init(&worker->published, tt_loop_mailbox(worker->loop), on_published);
+    (void)uv_prepare_init(uv, &worker->turn); /* cannot fail */
+    (void)uv_timer_init(uv, &worker->tick);   /* cannot fail */
+    (void)uv_idle_init(uv, &worker->uncork);  /* cannot fail */
+    worker->uncork.data = worker;
+    worker->turn.data = worker;
+    worker->tick.data = worker;
+    worker->handles_open = 3;
+    (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
+    (void)uv_timer_start(&worker->tick, on_tick, API_TICK_MS, API_TICK_MS); /* likewise */
+}
+
+/* One for our API, and one for the dialect when it has an address. */
+static int open_servers(struct tt_api_worker *worker, const struct tt_api_worker_config *config,
+                        struct tt_err *err)
+{
+    struct tt_http_server_config http = {
+        .loop = config->loop,
+        .tls = worker->api->config.server_tls,
+        .host = config->host,
+        .port = config->port,
+        .limits = config->limits,
+        .handler = {.request = api_on_request, .cancelled = api_on_cancelled, .ctx = worker},
+        .announced = api_on_announced,
+    };
+    if (http.limits.response_backlog_max == 0) {
+        http.limits.response_backlog_max = BACKLOG_MAX;
+    }
+    int r = tt_http_server_new(&http, &worker->server, err);
+    worker->servers_open = 1;
+    if (r == TT_OK && config->signed_host) {
+        TT_ASSERT(worker->api->config.dialect != NULL);
+        http.host = config->signed_host;
+        http.port = config->signed_port;
+        http.keeps_headers = true;
+        r = tt_http_server_new(&http, &worker->signed_server, err);
+        worker->servers_open = 2;
+    }
+    return r;
+}
+
+int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *config,
+                      struct tt_api_worker **ret_worker, struct tt_err *err)
+{
+    TT_ASSERT(api->worker_count < TT_API_WORKERS_MAX);
+    struct tt_api_worker *worker = TT_NEW(struct tt_api_worker);
+    worker->api = api;
+    worker->loop = config->loop;
+    worker->index = api->worker_count;
+    worker->names = TT_NEW(struct api_names);
+    tt_list_init(&worker->barrier);
+    tt_list_init(&worker->waiting);
+    tt_list_init(&worker->unruled);
+    tt_list_init(&worker->free_batches);
+    tt_list_init(&worker->free_proposals);
+    tt_list_init(&worker->corked);
+    tt_list_init(&worker->guards.requests);
+    tt_list_init(&worker->reviews);
+    tt_list_init(&worker->tunnels.requests);
+    worker->tunnels.max = config->tunnels_max > 0 ? config->tunnels_max : TUNNELS_MAX;
+    api_bearers_init(&worker->bearers);
+    tt_list_init(&worker->guards.ruled);
+    worker->scratch = tt_arena_new(API_SCRATCH_CHUNK_SIZE, API_SCRATCH_SIZE_MAX);
+    tt_buf_init(&worker->key, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&worker->text, API_SCRATCH_SIZE_MAX);
+    open_handles(worker);
+    int r = api_features_open(worker, err);
+    r = r ? r : open_servers(worker, config, err);
+    if (r) {
+        return TT_WRAP(err, r, "start an API worker"); /* start-up fails; the process ends */
+    }
+    api->workers[api->worker_count++] = worker;
+    *ret_worker = worker;
+    return TT_OK;
+}
+
+uint16_t tt_api_worker_port(const struct tt_api_worker *worker)
+{
+    return tt_http_server_port(worker->server);
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    struct tt_api_worker *worker = handle->data;
+    api_worker_release(worker);
+}
+
+static void on_http_closed(void *ctx)
+{
+    struct tt_api_worker *worker = ctx;
+    if (--worker->servers_open > 0) {
+        return;
+    }
+    worker->http_closed = true;
+    api_writes_submit(worker); /* of clients that went away meanwhile */
+    uv_close((uv_handle_t *)&worker->turn, on_handle_closed);
+    uv_close((uv_handle_t *)&worker->tick, on_handle_closed);
+    uv_close((uv_handle_t *)&worker->uncork, on_handle_closed);
+    api_features_close(worker);
+}
+
+void tt_api_worker_stop(struct tt_api_worker *worker, uint64_t drain_ms, void (*closed)(void *ctx),
+                        void *ctx)
+{
+    TT_ASSERT(!worker->stopping);
+    worker->stopping = true;
+    worker->closed = closed;
+    worker->closed_ctx = ctx;
+    api_features_drain(worker);
+    tt_http_server_stop(worker->server, drain_ms, on_http_closed, worker);
+    if (worker->signed_server) {
+        tt_http_server_stop(worker->signed_server, drain_ms, on_http_closed, worker);
+    }
+}
+
+void tt_api_worker_free(struct tt_api_worker *worker)
+{
+    if (!worker) {
+        return;
+    }
+    TT_ASSERT(worker->handles_open == 0);
+    api_rules_close(worker->api);
+    if (worker->ops_out > 0) {
+        TT_LOG(TT_LOG_WARN, "api", "operations were still out at the end",
+               TT_F_U64("count", worker->ops_out));
+    }
+    tt_http_server_free(worker->server);
+    tt_http_server_free(worker->signed_server);
+    if (worker->dialect_state != NULL) {
+        worker->api->config.dialect->free(worker->dialect_state);
+    }
+    api_features_free(worker);
+    api_kinds_put(worker->kinds);
+    api_bearers_fini(&worker->bearers);
+    api_reviews_fini(worker);
+    tt_rbac_unref(worker->rbac);
+    api_pools_free(worker);
+    tt_free(worker->names);
+    tt_arena_free(worker->scratch);
+    tt_buf_fini(&worker->key);
+    tt_buf_fini(&worker->text);
+    tt_free(worker);
+}

@@ -1,0 +1,350 @@
+/* Takes a request from the HTTP server to its handler.
+ *
+ * Happy path: path → verb → query → kind → subject → one authoriser call → handler. A handler
+ * answers, or parks the request (barrier, waiting, writing, streaming) and is resumed; api_settle
+ * answers whatever error a step returns. Failure: each step names its error; the answer is a
+ * Status. When the client goes away the request is unlinked from whatever it waits for. */
+#include "api/serve/dialect.h"
+#include "api/serve/names.h"
+#include "api/serve/selection.h"
+#include "api/serve/worker.h"
+
+/* One alternative of an Accept header. False: nothing we can answer with. */
+static bool accept_format(struct tt_str alternative, enum api_format *ret_format)
+{
+    struct tt_str type;
+    struct tt_str as = TT_STR("");
+    bool meta_group = false;
+    bool known_version = true;
+    (void)tt_str_cut(&alternative, ';', &type); /* never NULL here */
+    struct tt_str param;
+    while (alternative.len > 0 && tt_str_cut(&alternative, ';', &param)) {
+        struct tt_str value = tt_str_trim(param);
+        struct tt_str name;
+        (void)tt_str_cut(&value, '=', &name); /* likewise */
+        if (tt_str_eq_c(name, "as")) {
+            as = value;
+        } else if (tt_str_eq_c(name, "g")) {
+            meta_group = tt_str_eq_c(value, "meta.k8s.io");
+        } else if (tt_str_eq_c(name, "v")) {
+            known_version = tt_str_eq_c(value, "v1");
+        }
+    }
+    type = tt_str_trim(type);
+    if (!tt_str_eq_c(type, "application/json") && !tt_str_eq_c(type, "*/*") &&
+        !tt_str_eq_c(type, "application/*")) {
+        return false;
+    }
+    if (as.len == 0) {
+        *ret_format = API_FORMAT_JSON;
+        return true;
+    }
+    if (!meta_group || !known_version) {
+        return false;
+    }
+    if (tt_str_eq_c(as, "Table")) {
+        *ret_format = API_FORMAT_TABLE;
+        return true;
+    }
+    *ret_format = API_FORMAT_METADATA;
+    return tt_str_eq_c(as, "PartialObjectMetadata") || tt_str_eq_c(as, "PartialObjectMetadataList");
+}
+
+static int negotiate(struct tt_str accept, enum api_format *ret_format, struct tt_err *err)
+{
+    *ret_format = API_FORMAT_JSON;
+    if (accept.len == 0 || tt_str_eq_c(accept, "application/json")) {
+        return TT_OK;
+    }
+    struct tt_str rest = accept;
+    struct tt_str alternative;
+    while (rest.len > 0 && tt_str_cut(&rest, ',', &alternative)) {
+        if (alternative.len > 0 && accept_format(alternative, ret_format)) {
+            return TT_OK;
+        }
+    }
+    return TT_FAIL(err, TT_ENOTACCEPTABLE,
+                   "only the following media types are accepted: application/json");
+}
+
+/* Kinds that cannot be read are questions (reviews): they are asked without a namespace, too. */
+static bool is_stored(const struct tt_kind *kind)
+{
+    return tt_kind_has_verb(kind, TT_STR("get"));
+}
+
+static int find_kind(struct api_request *rq, struct tt_err *err)
+{
+    const struct api_path *path = &rq->path;
+    rq->kind = tt_kinds_resource(rq->kinds, path->group, path->version, path->resource);
+    if (!rq->kind) {
+        return TT_FAIL(err, TT_ENOTFOUND, "the server could not find the requested resource");
+    }
+    bool needs_namespace =
+        rq->kind->namespaced &&
+        (path->name.len > 0 || rq->verb == TT_VERB_CREATE || rq->verb == TT_VERB_DELETECOLLECTION);
+    if ((path->ns.len > 0 && !rq->kind->namespaced) ||
+        (needs_namespace && path->ns.len == 0 && is_stored(rq->kind))) {
+        return TT_FAIL(err, TT_ENOTFOUND, "the server could not find the requested resource");
+    }
+    if (path->subresource.len > 0) {
+        const struct tt_subresource *sub = tt_kind_subresource(rq->kind, path->subresource);
+        if (!sub) {
+            return TT_FAIL(err, TT_ENOTFOUND, "this server does not serve %.*s/%.*s",
+                           TT_STR_ARG(path->resource), TT_STR_ARG(path->subresource));
+        }
+    }
+    return TT_OK;
+}
+
+static int first_authorisation(struct api_request *rq, struct tt_err *err)
+{
+    if (rq->subject.kind != TT_SUBJECT_AGENT) {
+        return api_authorise(rq, NULL, err);
+    }
+    struct tt_version *version = tt_store_version(rq->worker->api->config.store);
+    int r = api_authorise(rq, version, err);
+    tt_version_unref(version);
+    return r;
+}
+
+static int resource_verb(struct api_request *rq, struct tt_err *err)
+{
+    int r = find_kind(rq, err);
+    if (r == TT_OK && rq->fields) {
+        r = tt_field_selector_check(rq->fields, rq->kind, err);
+        r = r || rq->kind->home == NULL
+                ? r
+                : tt_field_selector_stored(rq->arena, rq->fields, rq->kind->home, &rq->fields, err);
+    }
+    if (r == TT_OK && !rq->path.is_passed_on) {
+        r = negotiate(rq->http->accept, &rq->format, err);
+    }
+    if (r) {
+        return r;
+    }
+    bool supported = rq->path.subresource.len > 0 ||
+                     tt_kind_has_verb(rq->kind, tt_str_c(tt_verb_name(rq->verb)));
+    if (!supported) {
+        return TT_FAIL(err, TT_EMETHOD,
+                       "the server does not allow this method on the requested resource");
+    }
+    if (rq->query.dry_run.len > 0 && !tt_str_eq_c(rq->query.dry_run, "All")) {
+        return TT_FAIL(err, TT_EBADREQUEST, "Invalid value: \"%.*s\": dryRun must be All",
+                       TT_STR_ARG(rq->query.dry_run));
+    }
+    return rq->path.name.len > 0 ? api_object_key(rq, rq->path.name, &rq->key, err) : TT_OK;
+}
+
+/* Authorise before the kind is looked up: who has no right learns nothing about what exists. */
+static int prepare(struct api_request *rq, struct tt_err *err)
+{
+    const struct tt_http_request *http = rq->http;
+    int r = api_path_parse(&rq->worker->api->routing, rq->arena, http->method, http->path,
+                           &rq->path, err);
+    if (r == TT_OK && !rq->path.is_passed_on) {
+        r = api_query_parse(rq->arena, http->query, &rq->query, err);
+    }
+    bool resource = r == TT_OK && api_path_is_resource(&rq->path);
+    if (resource) {
+        /* A session is an act: where it leads to, who may only look must not get in (path.c). */
+        bool is_act = rq->path.is_passed_on && http->upgrade.len > 0;
+        r = api_path_verb(&rq->path, is_act ? TT_HTTP_POST : http->method, rq->query.watch,
+                          &rq->verb, err);
+        r = r ? r : api_selectors_parse(rq, err);
+    } else {
+        rq->verb = http->method == TT_HTTP_GET ? TT_VERB_GET : TT_VERB_CREATE;
+    }
+    if (r) {
+        if (rq->subject.kind == TT_SUBJECT_ANONYMOUS) {
+            return TT_FAIL(err, TT_EUNAUTHORIZED, "Unauthorized");
+        }
+        return r;
+    }
+    r = first_authorisation(rq, err);
+    if (r == TT_OK && resource) {
+        r = resource_verb(rq, err);
+    }
+    return r;
+}
+
+/* Hands the request to the feature that serves it. */
+static int dispatch(struct api_request *rq, struct tt_err *err)
+{
+    if (rq->path.route) {
+        return rq->path.route->handle(rq, err);
+    }
+    api_handler handle = api_routing_operation(&rq->worker->api->routing, rq->verb, rq->path.group,
+                                               rq->path.subresource);
+    return handle ? handle(rq, err)
+                  : TT_FAIL(err, TT_EMETHOD,
+                            "the server does not allow this method on the requested resource");
+}
+
+/* What a request sees from now on: a kind may have been defined since it came. */
+static void renew_kinds(struct api_request *rq)
+{
+    api_kinds_put(rq->kinds_held);
+    rq->kinds_held = api_kinds_get(rq->worker);
+    rq->kinds = rq->kinds_held->kinds;
+    rq->kind = NULL;
+    rq->has_new_kinds = true;
+}
+
+/* What a node may do depends on stored pods, what a user may on stored roles. A refusal from a
+ * version that lags would be a lie; a grant would hand out what a Secret is by now on a right that
+ * ended before. Both are decided on a version that is up to date. */
+static int dispatch_confirmed(struct api_request *rq, struct tt_version *version,
+                              struct tt_err *err)
+{
+    int r = api_authorise(rq, version, err);
+    if (r == TT_OK && api_path_is_resource(&rq->path)) {
+        r = resource_verb(rq, err);
+    }
+    return r ? r : dispatch(rq, err);
+}
+
+/* A kind that this server does not know may have been defined on another one a moment ago. */
+static int dispatch_with_kinds(struct api_request *rq, struct tt_version *version,
+                               struct tt_err *err)
+{
+    if (api_kinds_wait(rq, version, dispatch_with_kinds)) {
+        return TT_OK;
+    }
+    renew_kinds(rq);
+    return dispatch_confirmed(rq, version, err);
+}
+
+bool api_kinds_defer(struct api_request *rq)
+{
+    if (rq->has_new_kinds || api_rules_are_known(rq->worker->api)) {
+        return false;
+    }
+    api_barrier(rq, dispatch_with_kinds);
+    return true;
+}
+
+/* Reads and writes of objects by users are judged again on the version that they use (rules.c). */
+static bool must_confirm(const struct api_request *rq, int code)
+{
+    if (code == TT_EFORBIDDEN) {
+        return rq->subject.kind == TT_SUBJECT_AGENT || rq->by_rules;
+    }
+    return code == TT_OK &&
+           (api_guard_needed(rq) || (rq->path.access == TT_ACCESS_ADMIN && rq->by_rules));
+}
+
+int api_serve(struct api_request *rq, struct tt_err *err)
+{
+    int r = prepare(rq, err);
+    if (r == TT_ENOTFOUND && api_path_is_resource(&rq->path) && !rq->kind) {
+        api_barrier(rq, dispatch_with_kinds);
+        return TT_OK;
+    }
+    if (must_confirm(rq, r)) {
+        api_barrier(rq, dispatch_confirmed);
+        return TT_OK;
+    }
+    return r ? r : dispatch(rq, err);
+}
+
+static int begin(struct api_request *rq, struct tt_err *err)
+{
+    if (rq->dialect) {
+        return rq->dialect->begin(rq, err);
+    }
+    api_name_note(rq->worker, tt_http_peer(rq->ex));
+    int r = api_impersonate(rq, err);
+    return r ? r : api_serve(rq, err);
+}
+
+/* Who came in before the revocations were known is looked at once more: cutting the connection
+ * takes a moment, and a write must not get through meanwhile. */
+static int begin_caught_up(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct tt_tls_context *tls = rq->worker->api->config.server_tls;
+    const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
+    if (tls && peer && tt_tls_context_is_revoked(tls, peer)) {
+        return TT_FAIL(
+            err, TT_EUNAUTHORIZED,
+            "the certificate is revoked: an administrator has to let its holder in again "
+            "(docs/ops/joining.md)");
+    }
+    int r = api_identify(rq, version, err);
+    return r ? r : begin(rq, err);
+}
+
+/* A server that has just started does not know yet what was committed, so not who is revoked:
+ * whoever shows a certificate waits for a read index first. Routes for everybody do not, nor does a
+ * server that asks for the members: without the answer there may never be a leader (ADR 0050). */
+static bool must_catch_up(struct api_request *rq)
+{
+    struct api_path path;
+    if (rq->worker->caught_up || rq->subject.kind == TT_SUBJECT_ANONYMOUS) {
+        return false;
+    }
+    if (api_path_parse(&rq->worker->api->routing, rq->arena, rq->http->method, rq->http->path,
+                       &path, NULL) != TT_OK) {
+        return true;
+    }
+    bool is_for_members = path.access == TT_ACCESS_MEMBERS && rq->subject.kind == TT_SUBJECT_SERVER;
+    return path.access != TT_ACCESS_PUBLIC && !is_for_members;
+}
+
+void api_on_request(void *ctx, struct tt_http_exchange *ex)
+{
+    struct api_request *rq = api_request_begin(ctx, ex);
+    if (!rq) {
+        tt_http_respond_text(ex, 503, "text/plain", TT_STR("out of memory for this request\n"));
+        return;
+    }
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = api_identify(rq, NULL, &err);
+    if (r == TT_ENOTFOUND || (r == TT_OK && must_catch_up(rq))) {
+        api_barrier(rq, begin_caught_up);
+        return;
+    }
+    api_settle(rq, r ? r : begin(rq, &err), &err);
+}
+
+/* A large body is coming. A token says at once who sends it, or at least that we made it: its
+ * account may be too new for what is here, which is looked at again when the request is whole. A
+ * signature is of the body, too: until that is here, its access key has to be one of ours. Who
+ * shows neither stays a stranger. */
+void api_on_announced(void *ctx, struct tt_http_exchange *ex)
+{
+    struct tt_arena *arena = tt_http_arena(ex);
+    struct api_request *rq = tt_arena_alloc(arena, sizeof *rq);
+    struct tt_err err;
+    if (!rq) {
+        return;
+    }
+    memset(rq, 0, sizeof *rq);
+    tt_err_init(&err);
+    tt_list_init(&rq->bearer_link);
+    rq->worker = ctx;
+    rq->ex = ex;
+    rq->http = tt_http_request(ex);
+    rq->arena = arena;
+    if (tt_http_exchange_server(ex) != rq->worker->signed_server) {
+        if (api_bearer_identify(rq, NULL, &err) == TT_ENOTFOUND && api_bearer_is_ours(rq)) {
+            tt_http_allow(ex);
+        }
+        api_bearer_release(rq);
+        return;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    if (api_signature_confirm(rq, version, &err) == TT_OK) {
+        tt_http_allow(ex);
+    }
+}
+
+void api_on_cancelled(void *ctx, struct tt_http_exchange *ex)
+{
+    (void)ctx;
+    struct api_request *rq = tt_http_user(ex);
+    if (rq && tt_sm_state(&rq->sm) != API_DONE) {
+        api_request_end(rq, 0);
+    }
+}

@@ -1,0 +1,95 @@
+/* Begins and ends a request, and defines the legal transitions between its states. */
+#include "api/serve/worker.h"
+
+static bool request_invariant(const struct tt_sm *sm, uint32_t state)
+{
+    const struct api_request *rq = TT_CONTAINER_OF(sm, const struct api_request, sm);
+    bool linked = rq->link.next != &rq->link;
+    switch ((enum api_state)state) {
+    case API_BARRIER:
+    case API_WAITING:
+        return linked && rq->resume != NULL;
+    case API_WRITING:
+        return !linked && rq->proposal != NULL;
+    case API_RUNNING:
+    case API_STREAMING:
+    case API_DONE:
+        return !linked && rq->proposal == NULL;
+    case API_STATE_COUNT:
+    default:
+        return false;
+    }
+}
+
+#define AFTER(state) TT_SM_BIT(state)
+static const struct tt_sm_state request_states[API_STATE_COUNT] = {
+    [API_RUNNING] = {"running",
+                     AFTER(API_BARRIER) | AFTER(API_WAITING) | AFTER(API_WRITING) |
+                         AFTER(API_STREAMING) | AFTER(API_DONE),
+                     false},
+    [API_BARRIER] = {"barrier", AFTER(API_RUNNING) | AFTER(API_DONE), false},
+    [API_WAITING] = {"waiting", AFTER(API_RUNNING) | AFTER(API_DONE), false},
+    [API_WRITING] = {"writing", AFTER(API_RUNNING) | AFTER(API_DONE), false},
+    [API_STREAMING] = {"streaming", AFTER(API_DONE), false},
+    [API_DONE] = {"done", 0, true},
+};
+static const struct tt_sm_def request_sm = {"api_request", request_states, API_STATE_COUNT,
+                                            request_invariant};
+
+struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_http_exchange *ex)
+{
+    struct tt_arena *arena = tt_http_arena(ex);
+    struct api_request *rq = tt_arena_alloc(arena, sizeof *rq);
+    if (!rq) {
+        return NULL;
+    }
+    memset(rq, 0, sizeof *rq);
+    tt_list_init(&rq->link);
+    tt_list_init(&rq->guard);
+    tt_list_init(&rq->tunnel);
+    tt_list_init(&rq->bearer_link);
+    rq->worker = worker;
+    rq->ex = ex;
+    rq->http = tt_http_request(ex);
+    rq->dialect =
+        tt_http_exchange_server(ex) == worker->signed_server ? worker->api->config.dialect : NULL;
+    rq->arena = arena;
+    rq->kinds_held = api_kinds_get(worker);
+    rq->kinds = rq->kinds_held->kinds;
+    rq->start_ns = tt_clock_ns(worker->api->config.clock);
+    tt_issues_init(&rq->warnings, arena);
+    tt_sm_init(&rq->sm, &request_sm, API_RUNNING);
+    tt_http_set_user(ex, rq);
+    worker->requests_open++;
+    return rq;
+}
+
+void api_request_end(struct api_request *rq, int http_status)
+{
+    TT_ASSERT(tt_sm_state(&rq->sm) != API_DONE);
+    struct tt_api_worker *worker = rq->worker;
+    TT_ASSERT(worker->requests_open > 0);
+    worker->requests_open--;
+    uint64_t now_ns = tt_clock_ns(worker->api->config.clock);
+    unsigned verb = api_path_is_resource(&rq->path) ? (unsigned)rq->verb : (unsigned)TT_VERB_COUNT;
+    api_metrics_count(&worker->metrics, verb, http_status, (now_ns - rq->start_ns) / 1000);
+    if (rq->cleanup) {
+        rq->cleanup(rq);
+    }
+    tt_list_remove(&rq->link);
+    tt_list_remove(&rq->guard);
+    api_tunnel_give_back(rq);
+    api_bearer_release(rq);
+    api_reviews_leave(rq);
+    tt_version_unref(TT_TAKE(rq->unruled));
+    if (rq->proposal) {
+        ((struct api_proposal *)rq->proposal)->rq = NULL;
+        rq->proposal = NULL;
+    }
+    api_kinds_put(rq->kinds_held);
+    rq->kinds_held = NULL;
+    rq->kinds = NULL;
+    rq->ex = NULL;
+    tt_sm_move(&rq->sm, API_DONE);
+    tt_sm_fini(&rq->sm);
+}

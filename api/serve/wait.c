@@ -1,0 +1,466 @@
+/* The worker's queues: what requests wait for, and what wakes them.
+ *
+ * Reads: requests that want a linearizable version gather in `barrier`; once per loop turn, before
+ * the loop blocks, they share one read index, and when it is done one version serves them all.
+ * Revisions: requests that want a revision above the local one sit in `waiting` until the store
+ * publishes it, or 3 s. Writes: a proposal lives in a pool, since it must outlive a client that
+ * goes away; those of a loop turn are submitted together, before the loop blocks.
+ * RBAC: a request that waits for the index keeps its version, so that it is authorized by the rules
+ * of the data that it reads and not by later ones.
+ * Failure: submit refused → every request concerned is answered with that code. */
+#include <inttypes.h>
+
+#include "api/admission/definitions.h"
+#include "api/serve/dialect.h"
+#include "api/serve/worker.h"
+
+static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
+                 int (*resume)(struct api_request *rq, struct tt_version *version,
+                               struct tt_err *err))
+{
+    rq->resume = resume;
+    tt_list_push_back(list, &rq->link);
+    tt_sm_move(&rq->sm, state);
+}
+
+/* Why no read could be confirmed. */
+static int refuse_read(const struct tt_api_worker *worker, int code, struct tt_err *err)
+{
+    struct tt_cluster_status status;
+    worker->api->config.cluster->status(worker->api->config.cluster, &status);
+    if (status.removed_index != 0) {
+        return TT_FAIL(err, code, API_REMOVED, status.removed_index);
+    }
+    return TT_FAIL(err, code, "%s",
+                   worker->caught_up
+                       ? "the server cannot confirm that it is up to date: no leader"
+                       : "the server has just started and reaches no majority: it does not know "
+                         "yet what was committed, nor who is revoked (/readyz says more)");
+}
+
+/* rq->resume, once the rules of the version are known and still allow it. */
+static int go_on(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    if (api_rules_wait(rq, version, rq->resume)) {
+        return TT_OK;
+    }
+    int r = api_rules_confirm(rq, version, err);
+    return r ? r : rq->resume(rq, version, err);
+}
+
+/* Runs rq->resume with the version, or responds with the error `code`. */
+static void resume_request(struct api_request *rq, struct tt_version *version, int code)
+{
+    tt_list_remove(&rq->link);
+    tt_sm_move(&rq->sm, API_RUNNING);
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = code;
+    if (code == TT_ETIMEOUT) {
+        r = TT_FAIL(&err, code, "Timeout: request did not complete within the allotted timeout");
+    } else if (code) {
+        r = refuse_read(rq->worker, code, &err);
+    } else {
+        r = go_on(rq, version, &err);
+    }
+    api_settle(rq, r, &err);
+}
+
+static void move_all(struct tt_list *to, struct tt_list *from)
+{
+    struct tt_list *node;
+    while ((node = tt_list_pop_front(from))) {
+        tt_list_push_back(to, node);
+    }
+}
+
+/* version: NULL when code is not 0. */
+static void resume_all(struct tt_list *requests, struct tt_version *version, int code)
+{
+    while (!tt_list_empty(requests)) {
+        resume_request(TT_CONTAINER_OF(requests->next, struct api_request, link), version, code);
+    }
+}
+
+/* ---- linearizable reads ---- */
+
+void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
+              int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err))
+{
+    rq->is_patient = true;
+    rq->wanted_revision = revision + 1;
+    rq->deadline_ms = api_now_ms(rq->worker) + wait_ms;
+    park(rq, &rq->worker->waiting, API_WAITING, resume);
+}
+
+void api_barrier(struct api_request *rq,
+                 int (*resume)(struct api_request *rq, struct tt_version *version,
+                               struct tt_err *err))
+{
+    park(rq, &rq->worker->barrier, API_BARRIER, resume);
+}
+
+/* What the answer promised, or NULL while a snapshot is being installed. */
+static struct tt_version *promised_version(struct tt_api_worker *worker,
+                                           const struct tt_read_op *op)
+{
+    struct tt_version *version = tt_store_version(worker->api->config.store);
+    if (tt_version_revision(version) < op->revision) {
+        tt_version_unref(version);
+        return NULL;
+    }
+    if (!worker->caught_up) { /* all that was committed when this server started is here now */
+        worker->revocations.count = UINT64_MAX; /* look, whatever was seen before */
+        api_revocations_refresh(worker, version);
+        worker->caught_up = true;
+    }
+    return version;
+}
+
+/* The store is being replaced by a snapshot: again in the next turn, as long as clients wait. */
+static void ask_again(struct tt_api_worker *worker, struct tt_list *requests)
+{
+    const uint64_t wait_ns = (uint64_t)API_WRITE_WAIT_MS * 1000000;
+    uint64_t now_ns = tt_clock_ns(worker->api->config.clock);
+    struct tt_list *node;
+    while ((node = tt_list_pop_front(requests))) {
+        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, link);
+        if (now_ns - rq->start_ns < wait_ns) {
+            tt_list_push_back(&worker->barrier, node);
+        } else {
+            resume_request(rq, NULL, TT_EUNAVAILABLE);
+        }
+    }
+}
+
+static void batch_done(struct tt_read_op *op)
+{
+    struct api_batch *batch = op->ctx;
+    struct tt_api_worker *worker = batch->worker;
+    worker->ops_out--;
+    tt_loop_mark(worker->loop, "api reads");
+    struct tt_version *version = op->code == TT_OK ? promised_version(worker, op) : NULL;
+    if (op->code == TT_OK && version == NULL) {
+        ask_again(worker, &batch->requests);
+    }
+    resume_all(&batch->requests, version, op->code);
+    tt_version_unref(version);
+    tt_list_push_back(&worker->free_batches, &batch->link);
+}
+
+static struct api_batch *batch_get(struct tt_api_worker *worker)
+{
+    struct tt_list *node = tt_list_pop_front(&worker->free_batches);
+    if (node) {
+        return TT_CONTAINER_OF(node, struct api_batch, link);
+    }
+    struct api_batch *batch = TT_NEW(struct api_batch);
+    batch->worker = worker;
+    tt_list_init(&batch->requests);
+    return batch;
+}
+
+void api_reads_submit(struct tt_api_worker *worker)
+{
+    struct tt_cluster *cluster = worker->api->config.cluster;
+    struct api_batch *batch = batch_get(worker);
+    move_all(&batch->requests, &worker->barrier);
+    memset(&batch->op, 0, sizeof batch->op);
+    batch->op.deadline_ms =
+        api_now_ms(worker) + (worker->caught_up ? API_WRITE_WAIT_MS : API_READ_WAIT_MS);
+    batch->op.reply = tt_loop_mailbox(worker->loop);
+    batch->op.done = batch_done;
+    batch->op.ctx = batch;
+    worker->metrics.read_index++;
+    int r = cluster->read_index(cluster, &batch->op);
+    if (r) {
+        resume_all(&batch->requests, NULL, r);
+        tt_list_push_back(&worker->free_batches, &batch->link);
+        return;
+    }
+    worker->ops_out++;
+}
+
+/* ---- waiting for a revision ---- */
+
+void api_read_version(struct api_request *rq,
+                      int (*resume)(struct api_request *rq, struct tt_version *version,
+                                    struct tt_err *err))
+{
+    if (rq->query.resource_version.len == 0) {
+        api_barrier(rq, resume);
+        return;
+    }
+    struct tt_version *version = tt_store_version(rq->worker->api->config.store);
+    if (rq->query.revision == 0 && tt_version_revision(version) == 0) {
+        /* Nothing is here: not an old state, but none (just joined, or a snapshot is being
+         * installed). Who believed it would think that everything is gone. */
+        tt_version_unref(version);
+        api_barrier(rq, resume);
+        return;
+    }
+    if (tt_version_revision(version) >= rq->query.revision) {
+        struct tt_err err;
+        tt_err_init(&err);
+        rq->resume = resume;
+        int r = go_on(rq, version, &err);
+        tt_version_unref(version);
+        api_settle(rq, r, &err);
+        return;
+    }
+    tt_version_unref(version);
+    rq->wanted_revision = rq->query.revision;
+    rq->deadline_ms = api_now_ms(rq->worker) + API_READ_WAIT_MS;
+    rq->is_patient = false;
+    park(rq, &rq->worker->waiting, API_WAITING, resume);
+}
+
+static void fail_too_new(struct api_request *rq, uint64_t present)
+{
+    tt_list_remove(&rq->link);
+    tt_sm_move(&rq->sm, API_RUNNING);
+    struct tt_err err;
+    tt_err_init(&err);
+    struct tt_issues *causes = api_request_causes(rq);
+    if (causes) { /* by it informers know that they must list anew */
+        tt_issues_add(causes, TT_ISSUE_TOO_NEW, TT_STR(""), "Too large resource version");
+    }
+    (void)TT_FAIL(&err, TT_ETIMEOUT, "Timeout: Too large resource version: %llu, current: %llu",
+                  (unsigned long long)rq->wanted_revision, (unsigned long long)present);
+    api_fail(rq, &err);
+}
+
+void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick)
+{
+    uint64_t present = tt_version_revision(version);
+    uint64_t now_ms = api_now_ms(worker);
+    struct tt_list ready;
+    struct tt_list late;
+    tt_list_init(&ready);
+    tt_list_init(&late);
+    struct tt_list *next;
+    for (struct tt_list *node = worker->waiting.next; node != &worker->waiting; node = next) {
+        next = node->next;
+        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, link);
+        bool is_late = tick && now_ms >= rq->deadline_ms;
+        if (rq->wanted_revision <= present || is_late) {
+            tt_list_remove(node);
+            bool is_ready = rq->wanted_revision <= present || rq->is_patient;
+            tt_list_push_back(is_ready ? &ready : &late, node);
+        }
+    }
+    while (!tt_list_empty(&ready)) {
+        resume_request(TT_CONTAINER_OF(ready.next, struct api_request, link), version, TT_OK);
+    }
+    while (!tt_list_empty(&late)) {
+        fail_too_new(TT_CONTAINER_OF(late.next, struct api_request, link), present);
+    }
+}
+
+/* ---- waiting for the RBAC index and for custom kinds ---- */
+
+/* Is what the request waits for there? */
+static bool is_ready(const struct api_request *rq, const struct tt_version *version)
+{
+    return rq->wants_kinds ? tt_definitions_are_known(rq->worker->api->config.registry, version)
+                           : api_rules_cover(version, tt_rbac_revision(api_rules_of(rq->worker)));
+}
+
+static void wait_for_rules(struct api_request *rq, struct tt_version *version,
+                           int (*resume)(struct api_request *rq, struct tt_version *version,
+                                         struct tt_err *err))
+{
+    TT_ASSERT(rq->unruled == NULL);
+    rq->unruled = tt_version_ref(version);
+    rq->resume = resume;
+    rq->deadline_ms = api_now_ms(rq->worker) + API_WRITE_WAIT_MS;
+    tt_list_push_back(&rq->worker->unruled, &rq->link);
+    tt_sm_move(&rq->sm, API_WAITING);
+    api_rules_follow(rq->worker->api);
+}
+
+bool api_rules_wait(struct api_request *rq, struct tt_version *version,
+                    int (*resume)(struct api_request *rq, struct tt_version *version,
+                                  struct tt_err *err))
+{
+    rq->wants_kinds = false;
+    if (!rq->by_rules || is_ready(rq, version)) {
+        return false;
+    }
+    wait_for_rules(rq, version, resume);
+    return true;
+}
+
+bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
+                    int (*resume)(struct api_request *rq, struct tt_version *version,
+                                  struct tt_err *err))
+{
+    rq->wants_kinds = true;
+    if (is_ready(rq, version)) {
+        return false;
+    }
+    wait_for_rules(rq, version, resume);
+    return true;
+}
+
+void api_rules_resume(struct tt_api_worker *worker)
+{
+    uint64_t now_ms = api_now_ms(worker);
+    struct tt_list ready;
+    struct tt_list *next;
+    tt_list_init(&ready);
+    for (struct tt_list *node = worker->unruled.next; node != &worker->unruled; node = next) {
+        next = node->next;
+        const struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, link);
+        if (is_ready(rq, rq->unruled) || now_ms >= rq->deadline_ms) {
+            tt_list_remove(node);
+            tt_list_push_back(&ready, node);
+        }
+    }
+    while (!tt_list_empty(&ready)) {
+        struct api_request *rq = TT_CONTAINER_OF(ready.next, struct api_request, link);
+        struct tt_version *version = TT_TAKE(rq->unruled);
+        resume_request(rq, version, is_ready(rq, version) ? TT_OK : TT_ETIMEOUT);
+        tt_version_unref(version);
+    }
+}
+
+/* ---- waiting for webhooks ---- */
+
+static void answered(struct tt_asking *asking)
+{
+    struct api_reviews *reviews = TT_CONTAINER_OF(asking, struct api_reviews, asking);
+    struct api_request *rq = reviews->rq;
+    struct tt_err err;
+    if (rq == NULL) {
+        api_reviews_free(reviews);
+        return;
+    }
+    tt_err_init(&err);
+    tt_loop_mark(reviews->worker->loop, "api reviews");
+    struct tt_version *version = tt_store_version(reviews->worker->api->config.store);
+    api_settle(rq, asking->is_busy ? tt_ask_busy(&err) : reviews->resume(rq, version, &err), &err);
+    tt_version_unref(version);
+}
+
+int api_reviews_ask(struct api_request *rq,
+                    int (*resume)(struct api_request *rq, struct tt_version *version,
+                                  struct tt_err *err),
+                    struct tt_err *err)
+{
+    rq->reviews->resume = resume;
+    rq->reviews->asking.done = answered;
+    return tt_ask(&rq->reviews->asking, err);
+}
+
+/* ---- writes ---- */
+
+static void proposal_done(struct tt_propose_op *op)
+{
+    struct api_proposal *proposal = op->ctx;
+    struct tt_api_worker *worker = proposal->worker;
+    struct api_request *rq = proposal->rq;
+    struct api_outcome outcome = {op->code, op->revision_first};
+    worker->ops_out--;
+    tt_loop_mark(worker->loop, "api writes");
+    proposal->rq = NULL;
+    tt_list_push_back(&worker->free_proposals, &proposal->link);
+    if (!rq) {
+        return; /* the client went away; the write stands as it is */
+    }
+    rq->proposal = NULL;
+    tt_sm_move(&rq->sm, API_RUNNING);
+    struct tt_err err;
+    tt_err_init(&err);
+    api_settle(rq, proposal->result(rq, &outcome, &err), &err);
+}
+
+static struct api_proposal *proposal_get(struct tt_api_worker *worker)
+{
+    struct tt_list *node = tt_list_pop_front(&worker->free_proposals);
+    if (node) {
+        return TT_CONTAINER_OF(node, struct api_proposal, link);
+    }
+    struct api_proposal *proposal = TT_NEW(struct api_proposal);
+    proposal->worker = worker;
+    return proposal;
+}
+
+static void on_uncork(uv_idle_t *idle)
+{
+    (void)idle; /* its being active keeps the loop from blocking before the turn's end */
+}
+
+void api_propose(struct api_request *rq, struct tt_bytes *command,
+                 int (*result)(struct api_request *rq, const struct api_outcome *outcome,
+                               struct tt_err *err))
+{
+    struct tt_api_worker *worker = rq->worker;
+    struct api_proposal *proposal = proposal_get(worker);
+    uint64_t wait_ms = rq->query.timeout_ms > 0 && rq->query.timeout_ms < API_WRITE_WAIT_MS
+                           ? rq->query.timeout_ms
+                           : API_WRITE_WAIT_MS;
+    memset(&proposal->op, 0, sizeof proposal->op);
+    proposal->op.command = command;
+    proposal->op.deadline_ms = rq->start_ns / 1000000 + wait_ms;
+    proposal->op.reply = tt_loop_mailbox(worker->loop);
+    proposal->op.done = proposal_done;
+    proposal->op.ctx = proposal;
+    proposal->rq = rq;
+    proposal->result = result;
+    if (tt_list_empty(&worker->corked)) {
+        (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */
+    }
+    tt_list_push_back(&worker->corked, &proposal->link);
+    worker->ops_out++;
+    rq->proposal = proposal;
+    tt_sm_move(&rq->sm, API_WRITING);
+}
+
+/* The proposer has taken the command, but not the proposal. */
+static void refuse(struct api_proposal *proposal, int code)
+{
+    struct tt_api_worker *worker = proposal->worker;
+    struct api_request *rq = proposal->rq;
+    worker->ops_out--;
+    proposal->rq = NULL;
+    tt_list_push_back(&worker->free_proposals, &proposal->link);
+    if (!rq) {
+        return;
+    }
+    rq->proposal = NULL;
+    tt_sm_move(&rq->sm, API_RUNNING);
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = TT_FAIL(&err, code,
+                    code == TT_EBUSY ? "Too many requests, please try again later."
+                                     : "the server is shutting down");
+    api_settle(rq, r, &err);
+}
+
+/* All that a turn has admitted in one go: who takes it wakes once and finds a batch, instead of
+ * being woken for the first and, with fewer cores than threads, running for each. */
+void api_writes_submit(struct tt_api_worker *worker)
+{
+    struct tt_proposer *proposer = worker->api->config.proposer;
+    struct tt_list *node;
+    while ((node = tt_list_pop_front(&worker->corked))) {
+        struct api_proposal *proposal = TT_CONTAINER_OF(node, struct api_proposal, link);
+        int r = proposer->propose(proposer, &proposal->op);
+        if (r) {
+            refuse(proposal, r);
+        }
+    }
+    (void)uv_idle_stop(&worker->uncork); /* always succeeds */
+}
+
+void api_pools_free(struct tt_api_worker *worker)
+{
+    struct tt_list *node;
+    while ((node = tt_list_pop_front(&worker->free_batches))) {
+        tt_free(TT_CONTAINER_OF(node, struct api_batch, link));
+    }
+    while ((node = tt_list_pop_front(&worker->free_proposals))) {
+        tt_free(TT_CONTAINER_OF(node, struct api_proposal, link));
+    }
+}
