@@ -7,12 +7,27 @@
 
 enum { DAEMON_WORDS_MAX = 64, FILE_OPTIONS_MAX = 64 };
 
+/* Returns the option that an alias refers to, or the option itself. */
+static const struct tt_option *resolve(const struct tt_option *options, size_t count,
+                                       const struct tt_option *option)
+{
+    if (option->kind != TT_OPTION_ALIAS) {
+        return option;
+    }
+    size_t i = 0;
+    while (i < count && strcmp(options[i].name, option->metavar) != 0) {
+        i++;
+    }
+    TT_ASSERT(i < count && options[i].kind != TT_OPTION_ALIAS);
+    return &options[i];
+}
+
 static const struct tt_option *find_long(const struct tt_option *options, size_t count,
                                          struct tt_str name)
 {
     for (size_t i = 0; i < count; i++) {
         if (tt_str_eq_c(name, options[i].name)) {
-            return &options[i];
+            return resolve(options, count, &options[i]);
         }
     }
     return NULL;
@@ -22,7 +37,7 @@ static const struct tt_option *find_short(const struct tt_option *options, size_
 {
     for (size_t i = 0; i < count; i++) {
         if (c != 0 && options[i].letter == c) {
-            return &options[i];
+            return resolve(options, count, &options[i]);
         }
     }
     return NULL;
@@ -230,6 +245,9 @@ void tt_options_help(const struct tt_option_set *set, struct tt_buf *buf)
 {
     for (size_t i = 0; i < set->count; i++) {
         const struct tt_option *option = &set->options[i];
+        if (option->kind == TT_OPTION_ALIAS) {
+            continue;
+        }
         char head[80];
         (void)snprintf(head, sizeof head, "--%s%s%s", option->name,
                        option->metavar != NULL ? " " : "",

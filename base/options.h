@@ -11,7 +11,13 @@
 
 #include "base/buf.h"
 
-enum tt_option_kind { TT_OPTION_STRING, TT_OPTION_U64, TT_OPTION_FLAG, TT_OPTION_LIST };
+enum tt_option_kind {
+    TT_OPTION_STRING,
+    TT_OPTION_U64,
+    TT_OPTION_FLAG,
+    TT_OPTION_LIST,
+    TT_OPTION_ALIAS
+};
 enum { TT_OPTION_VALUES_MAX = 64 };
 struct tt_option_values {
     const char *items[TT_OPTION_VALUES_MAX]; /* in the order given */
@@ -26,6 +32,12 @@ struct tt_option {
     const char *metavar; /* "HOST:PORT"; NULL for flags */
     const char *help;    /* one sentence; says the default */
 };
+/* A table row for a former name of the option `current`, which it stores in `metavar`. An alias is
+ * accepted on the command line and in configuration files, and is omitted from help. */
+#define TT_OPTION_ALIAS_OF(former, current)                                                        \
+    {                                                                                              \
+        former, 0, TT_OPTION_ALIAS, NULL, current, NULL                                            \
+    }
 struct tt_option_set {
     const struct tt_option *options; /* borrowed while it is parsed and printed */
     size_t count;                    /* of options */

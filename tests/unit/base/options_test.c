@@ -96,6 +96,7 @@ static int parse_daemon(struct daemon_line *line, const char *text, int argc, co
         {"name", 'n', TT_OPTION_STRING, &line->name, "NAME", "a name"},
         {"count", 'c', TT_OPTION_U64, &line->count, "N", "a number"},
         {"flag", 'x', TT_OPTION_FLAG, &line->flag, NULL, "a flag"},
+        TT_OPTION_ALIAS_OF("title", "name"),
         {"config", 0, TT_OPTION_STRING, &line->config.path, "FILE", "more"},
     };
     char path[] = "/tmp/tutti-config-XXXXXX";
@@ -107,7 +108,7 @@ static int parse_daemon(struct daemon_line *line, const char *text, int argc, co
     if (argc > 0) {
         memcpy(copy + 2, argv, (size_t)argc * sizeof copy[0]);
     }
-    const struct tt_option_set set = {options, 4};
+    const struct tt_option_set set = {options, 5};
     int r = tt_options_parse_daemon(&set, 1, argc + 2, copy, &line->config, NULL);
     assert_int_equal(unlink(path), 0);
     return r;
@@ -151,6 +152,27 @@ static void a_file_with_what_is_not_understood_is_refused(void **state)
     tt_buf_fini(&line.config.text);
 }
 
+static void an_alias_sets_its_option_and_is_absent_from_help(void **state)
+{
+    (void)state;
+    struct daemon_line line = {.name = NULL};
+    assert_int_equal(parse_daemon(&line, "title = a", 0, NULL), TT_OK);
+    assert_string_equal(line.name, "a");
+    tt_buf_fini(&line.config.text);
+    const char *argv[] = {"--title=b"};
+    assert_int_equal(parse_daemon(&line, "name = a", 1, argv), TT_OK);
+    assert_string_equal(line.name, "b");
+    tt_buf_fini(&line.config.text);
+    assert_int_equal(parse_daemon(&line, "name = a\ntitle = b", 0, NULL), TT_EBADREQUEST);
+    tt_buf_fini(&line.config.text);
+
+    const struct tt_option alias = TT_OPTION_ALIAS_OF("title", "name");
+    TT_AUTO_BUF struct tt_buf help;
+    tt_buf_init(&help, 256);
+    tt_options_help(&(const struct tt_option_set){&alias, 1}, &help);
+    assert_int_equal(help.len, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -158,6 +180,7 @@ int main(void)
         cmocka_unit_test(a_flag_can_be_switched_off),
         cmocka_unit_test(what_is_not_understood_is_refused),
         cmocka_unit_test(a_list_is_bounded),
+        cmocka_unit_test(an_alias_sets_its_option_and_is_absent_from_help),
         cmocka_unit_test(a_file_gives_options_and_the_command_line_wins),
         cmocka_unit_test(a_file_with_what_is_not_understood_is_refused),
     };
