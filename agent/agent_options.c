@@ -13,34 +13,39 @@ enum { OPTION_COUNT = 17, COMMAND_ONLY = 2, DIR_MODE = 0700 };
 static void fill_table(struct agent_options *o, struct tt_option table[OPTION_COUNT])
 {
     const struct tt_option options[OPTION_COUNT] = {
-        {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "this node's name (required)"},
+        {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "Name of this node (required)"},
         {"server", 's', TT_OPTION_STRING, &o->server, "URL,…",
-         "the cluster's servers, tried in this order"},
+         "Comma-separated server URLs, tried in order"},
         {"kubeconfig", 0, TT_OPTION_STRING, &o->kubeconfig, "FILE",
-         "take the servers from there instead"},
-        {"cert", 0, TT_OPTION_STRING, &o->cert, "FILE", "this node's certificate [DIR/agent.crt]"},
-        {"key", 0, TT_OPTION_STRING, &o->key, "FILE", "its private key [DIR/agent.key]"},
-        {"ca", 0, TT_OPTION_STRING, &o->ca, "FILE", "trusted certificate authorities [DIR/ca.crt]"},
+         "Read the server URLs from this kubeconfig instead of --server"},
+        {"cert", 0, TT_OPTION_STRING, &o->cert, "FILE",
+         "Certificate of this node (default: agent.crt in --data-dir)"},
+        {"key", 0, TT_OPTION_STRING, &o->key, "FILE",
+         "Private key of this node (default: agent.key in --data-dir)"},
+        {"ca", 0, TT_OPTION_STRING, &o->ca, "FILE",
+         "Trusted CA certificates (default: ca.crt in --data-dir)"},
         {"token-file", 0, TT_OPTION_STRING, &o->token_file, "FILE",
-         "get certificate and key with the token in it first, unless there are some that count"},
+         "File with a join token, used to obtain a certificate and key if no valid pair exists"},
         {"data-dir", 'd', TT_OPTION_STRING, &o->data_dir, "DIR",
-         "volumes, logs and certificates (required)"},
+         "Directory for volumes, logs and certificates (required)"},
         {"runtime-endpoint", 0, TT_OPTION_STRING, &o->runtime_endpoint, "URL",
-         "CRI socket [unix:///run/containerd/containerd.sock]"},
+         "CRI socket of the container runtime (default: unix:///run/containerd/containerd.sock)"},
         {"listen", 0, TT_OPTION_STRING, &o->listen, "HOST:PORT",
-         "address of the log server [127.0.0.1:10250]"},
+         "Listen address of the log server (default: 127.0.0.1:10250)"},
         {"advertise", 0, TT_OPTION_STRING, &o->advertise, "HOST",
-         "address that servers use [that of --listen]"},
-        {"node-labels", 0, TT_OPTION_STRING, &o->node_labels, "A=B,…", "labels of the new Node"},
+         "Address advertised to the servers (default: the host of --listen)"},
+        {"node-labels", 0, TT_OPTION_STRING, &o->node_labels, "KEY=VALUE,…",
+         "Labels to set when registering the Node"},
         {"allowed-unsafe-sysctls", 0, TT_OPTION_STRING, &o->unsafe_sysctls, "NAME,…",
-         "kernel parameters that pods may set besides the safe ones (kernel.msg*, …)"},
-        {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "WHOSE",
-         "tutti: the cluster's own; runtime: what the container runtime is configured for [tutti]"},
+         "Unsafe sysctls that pods may set, such as kernel.msg*"},
+        {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
+         "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
+         "(default: tutti)"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
-         "debug, info, warn or error [info]"},
+         "Log level: debug, info, warn or error (default: info)"},
         {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
-         "options from there, each a line \"name = value\"; those given here win"},
-        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "show this help"},
+         "Configuration file with \"name = value\" lines; command-line options take precedence"},
+        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
     memcpy(table, options, sizeof options);
 }
@@ -50,14 +55,14 @@ void agent_options_help(struct tt_buf *buf)
     struct agent_options none = {.name = NULL};
     struct tt_option table[OPTION_COUNT];
     fill_table(&none, table);
-    tt_buf_c(buf, "Usage: tuttid agent [OPTIONS]\n\nRuns the pods that are bound to this node, "
-                  "through a container runtime that speaks CRI.\n\n");
+    tt_buf_c(buf, "Usage: tuttid agent [OPTIONS]\n\n"
+                  "Run the pods bound to this node through a CRI container runtime.\n\n");
     const struct tt_option_set set = {table, OPTION_COUNT};
     tt_options_help(&set, buf);
     tt_buf_c(buf,
-             "\nCertificates come from `tuttictl pki issue agent NAME` or from --token-file with "
-             "a token of the cluster;\nthey are renewed before they end. SIGTERM stops the "
-             "agent and leaves the containers running.\n");
+             "\nObtain a certificate with \"tuttictl pki issue agent NAME\", or pass a join token\n"
+             "with --token-file. The certificate is renewed before it expires.\n"
+             "SIGTERM stops the agent and leaves the containers running.\n");
 }
 
 static int add_endpoint(struct tt_endpoint *endpoints, uint32_t *count,

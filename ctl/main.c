@@ -7,96 +7,16 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "ctl/common/command.h"
+#include "ctl/commands.h"
 #include "ctl/common/output.h"
 
-/* In the order of the help. */
-static const struct {
-    const char *title;                  /* NULL: goes on with the group above */
-    const struct ctl_command *commands; /* a file's table, ended by a NULL name */
-} groups[] = {
-    {"Looking at objects", ctl_get_commands},
-    {NULL, ctl_describe_commands},
-    {NULL, ctl_logs_commands},
-    {NULL, ctl_session_commands},
-    {NULL, ctl_why_commands},
-    {NULL, ctl_wait_commands},
-    {"Stacks, and what would happen", ctl_plan_commands},
-    {NULL, ctl_graph_commands},
-    {NULL, ctl_undo_commands},
-    {"Terraform", ctl_terraform_commands},
-    {NULL, ctl_import_commands},
-    {"Changing objects", ctl_apply_commands},
-    {NULL, ctl_delete_commands},
-    {NULL, ctl_rollout_commands},
-    {NULL, ctl_revision_commands},
-    {"Workflows", ctl_execution_commands},
-    {NULL, ctl_worker_commands},
-    {NULL, ctl_history_commands},
-    {NULL, ctl_flow_commands},
-    {NULL, ctl_workflow_commands},
-    {"The cluster", ctl_cluster_commands},
-    {NULL, ctl_check_commands},
-    {NULL, ctl_doctor_commands},
-    {NULL, ctl_member_commands},
-    {NULL, ctl_backup_commands},
-    {"Other clusters", ctl_site_commands},
-    {NULL, ctl_site_join_commands},
-    {"Identities", ctl_pki_commands},
-    {NULL, ctl_identity_commands},
-    {NULL, ctl_join_commands},
-    {NULL, ctl_access_key_commands},
-    {"This tool", ctl_kubeconfig_commands},
-};
-enum { GROUP_COUNT = sizeof groups / sizeof groups[0] };
+#define HELP_HINT "Use \"tuttictl COMMAND --help\" for the options and examples of a command.\n"
 
-static void usage(FILE *out)
+static void usage(void)
 {
-    (void)fprintf(out, "tuttictl looks at and changes a tutti cluster.\n");
-    for (size_t g = 0; g < GROUP_COUNT; g++) {
-        if (groups[g].title != NULL) {
-            (void)fprintf(out, "\n%s:\n", groups[g].title);
-        }
-        for (const struct ctl_command *c = groups[g].commands; c->name != NULL; c++) {
-            (void)fprintf(out, "  %-18s %s\n", c->name, c->summary);
-        }
-    }
-    (void)fprintf(out, "\nEach takes --help, with its options and examples. "
-                       "Exit codes: docs/guides/tuttictl.md.\n");
-}
-
-/* A command of one or two words; *ret_used tells how many. */
-static const struct ctl_command *find(int argc, char **argv, int *ret_used)
-{
-    char two[80];
-    (void)snprintf(two, sizeof two, "%s %s", argc > 0 ? argv[0] : "", argc > 1 ? argv[1] : "");
-    for (size_t g = 0; g < GROUP_COUNT; g++) {
-        for (const struct ctl_command *c = groups[g].commands; c->name != NULL; c++) {
-            bool one = argc > 0 && strcmp(c->name, argv[0]) == 0;
-            if (one || strcmp(c->name, two) == 0) {
-                *ret_used = one ? 1 : 2;
-                return c;
-            }
-        }
-    }
-    return NULL;
-}
-
-/* Commands of two words whose first is this one; prints them when asked to. */
-static size_t family(const char *word, FILE *out)
-{
-    size_t size = strlen(word);
-    size_t count = 0;
-    for (size_t g = 0; g < GROUP_COUNT; g++) {
-        for (const struct ctl_command *c = groups[g].commands; c->name != NULL; c++) {
-            bool belongs = strncmp(c->name, word, size) == 0 && c->name[size] == ' ';
-            count += belongs;
-            if (belongs && out != NULL) {
-                (void)fprintf(out, "  %-18s %s\n", c->name, c->summary);
-            }
-        }
-    }
-    return count;
+    ctl_print("tuttictl controls a tutti cluster.\n");
+    ctl_commands_print(stdout);
+    ctl_print("\n" HELP_HINT "Exit codes are listed in docs/guides/tuttictl.md.\n");
 }
 
 /* "pki", "pki --help", "pki nonsense". */
@@ -109,8 +29,8 @@ static int run_family(int argc, char **argv, struct tt_err *err)
                        argv[0]);
     }
     ctl_print("Usage: tuttictl %s COMMAND …\n\n", argv[0]);
-    (void)family(argv[0], stdout);
-    ctl_print("\nEach takes --help, with its options and examples.\n");
+    (void)ctl_commands_family(argv[0], stdout);
+    ctl_print("\n" HELP_HINT);
     return ctl_output_end(err);
 }
 
@@ -143,7 +63,7 @@ static int leading(int argc, char **argv, struct tt_err *err)
 
 static int run_command(const struct ctl_command *command, int argc, char **argv, struct tt_err *err)
 {
-    int r = command->run(command, argc, argv, err);
+    int r = ctl_command_run(command, argc, argv, err);
     int end = r >= 0 ? ctl_output_end(err) : TT_OK;
     return end != TT_OK ? end : r;
 }
@@ -152,8 +72,10 @@ static int run_command(const struct ctl_command *command, int argc, char **argv,
 static int run(int argc, char **argv, int leading_count, struct tt_err *err)
 {
     int used = 0;
-    const struct ctl_command *command = find(argc - leading_count, argv + leading_count, &used);
-    if (command == NULL && leading_count < argc && family(argv[leading_count], NULL) > 0) {
+    const struct ctl_command *command =
+        ctl_commands_find(argc - leading_count, argv + leading_count, &used);
+    if (command == NULL && leading_count < argc &&
+        ctl_commands_family(argv[leading_count], NULL) > 0) {
         return run_family(argc - leading_count, argv + leading_count, err);
     }
     if (command == NULL) {
@@ -183,7 +105,7 @@ int main(int argc, char **argv)
     tt_log_setup(STDERR_FILENO, TT_LOG_ERROR, "tuttictl");
     if (argc < 2 || strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
         strcmp(argv[1], "help") == 0) {
-        usage(stdout);
+        usage();
         return 0;
     }
     struct tt_err err;

@@ -14,7 +14,7 @@ struct server_keys {
     struct tt_sealer sealer;       /* for api/admission */
     struct tt_pass_seal pass_seal; /* the same for reconcilers */
     struct tt_seal_ring *ring;     /* owned; NULL: no sealing */
-    struct tt_secret *root;        /* owned; text of --seal-key, for new servers; may be NULL */
+    struct tt_secret *root; /* owned; text of --encryption-key, for new servers; may be NULL */
 };
 
 static int read_secret(const char *path, size_t size_max, struct tt_secret **ret_secret,
@@ -71,7 +71,7 @@ static int open_ring(struct server_keys *keys, const struct server_options *opti
         if (r == TT_OK) {
             r = read_secret(options->seal_key, ROOT_FILE_SIZE_MAX, &keys->root, err);
         }
-        return r != TT_OK ? TT_WRAP(err, r, "--seal-key") : TT_OK;
+        return r != TT_OK ? TT_WRAP(err, r, "--encryption-key") : TT_OK;
     }
     char salt[SALT_PATH_SIZE];
     TT_AUTO(tt_secret) passphrase = NULL;
@@ -82,7 +82,7 @@ static int open_ring(struct server_keys *keys, const struct server_options *opti
     if (r == TT_OK) {
         r = tt_seal_ring_add_passphrase(keys->ring, passphrase, salt, err);
     }
-    return r != TT_OK ? TT_WRAP(err, r, "--seal-passphrase") : TT_OK;
+    return r != TT_OK ? TT_WRAP(err, r, "--encryption-passphrase") : TT_OK;
 }
 
 static int open_item(const struct tt_pass_seal *seal, const struct tt_item *item,

@@ -18,7 +18,7 @@ void server_keys_free(struct server_keys *keys);                            /* N
 const struct tt_sealer *server_keys_sealer(const struct server_keys *keys); /* NULL: no key */
 /* The same for reconcilers. */
 const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys);
-/* The text of the --seal-key file; NULL without one. */
+/* The text of the --encryption-key file; NULL without one. */
 const struct tt_secret *server_keys_root(const struct server_keys *keys);
 
 /* False when a stored Secret needs a root key that is not here: then *ret_missing names it. Only

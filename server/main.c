@@ -52,14 +52,15 @@ static int print(FILE *out, void (*write)(struct tt_buf *buf))
 
 static void usage(struct tt_buf *buf)
 {
-    tt_buf_c(buf, "tuttid runs the parts of a tutti cluster.\n\n"
-                  "  tuttid server …   a server: raft member, API, reconcilers\n"
-                  "  tuttid agent …    a node: runs the pods bound to it\n"
-                  "  tuttid site …     a site: links this cluster with another one\n"
-                  "  tuttid restore …  a new cluster's first server from a backup\n"
-                  "  tuttid recover …  after a lost majority: one server goes on alone\n"
-                  "  tuttid version    prints the version\n\n"
-                  "Each takes --help. Clusters are made and looked at with tuttictl.\n");
+    tt_buf_c(buf, "tuttid runs the components of a tutti cluster.\n\n"
+                  "  tuttid server …   Run a server: a Raft member, the API and the controllers.\n"
+                  "  tuttid agent …    Run a node agent, which runs the pods bound to its node.\n"
+                  "  tuttid site …     Run a site agent, which connects this cluster to a hub.\n"
+                  "  tuttid restore …  Restore a backup as the first server of a new cluster.\n"
+                  "  tuttid recover …  Recover from quorum loss with one server.\n"
+                  "  tuttid version    Print the version.\n\n"
+                  "Use \"tuttid COMMAND --help\" for the options of a command.\n"
+                  "Use tuttictl to manage a cluster.\n");
 }
 
 static int report(const char *what, const struct tt_err *err)

@@ -4,9 +4,9 @@
  * member a new cluster id → append, in a term far ahead, a configuration that names it as the only
  * voter, and a leap of the revisions. Everything in its log stays, committed or not: what was
  * acknowledged is among it if this server had it. The id comes first: a crash in between leaves a
- * server that reaches no one, and the command is run again. --show changes nothing and prints how
- * far the log goes: the server to recover is the one with the highest last term, then the highest
- * last index. */
+ * server that reaches no one, and the command is run again. --dry-run changes nothing; it prints
+ * how far the log goes: the server to recover is the one with the highest last term, then the
+ * highest last index. */
 #include <inttypes.h>
 #include <raft.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@
 #include "raft/storage/snapshot_file.h"
 #include "server/offline.h"
 
-enum { OPTION_COUNT = 4, WORDS_MAX = 64 };
+enum { OPTION_COUNT = 5, WORDS_MAX = 64 };
 
 struct recovery {
     const char *data_dir;                /* of the one server that is left; from argv */
@@ -38,11 +38,13 @@ static int parse(struct recovery *recovery, int argc, char **argv, struct tt_err
 {
     const struct tt_option options[OPTION_COUNT] = {
         {"data-dir", 'd', TT_OPTION_STRING, &recovery->data_dir, "DIR",
-         "of a server that is not running (required)"},
+         "Data directory of a stopped server (required)"},
         {"peer-address", 0, TT_OPTION_STRING, &recovery->peer_address, "HOST:PORT",
-         "where other servers will reach it [as before]"},
-        {"show", 0, TT_OPTION_FLAG, &recovery->show, NULL, "only print how far its log goes"},
-        {"help", 'h', TT_OPTION_FLAG, &recovery->help, NULL, "show this help"},
+         "Address at which other servers reach this server (default: unchanged)"},
+        {"dry-run", 0, TT_OPTION_FLAG, &recovery->show, NULL,
+         "Print the position of the server's log without changing anything"},
+        TT_OPTION_ALIAS_OF("show", "dry-run"),
+        {"help", 'h', TT_OPTION_FLAG, &recovery->help, NULL, "Show this help"},
     };
     const struct tt_option_set set = {options, OPTION_COUNT};
     const char *words[WORDS_MAX];
@@ -52,8 +54,10 @@ static int parse(struct recovery *recovery, int argc, char **argv, struct tt_err
     if (r == TT_OK && recovery->help) {
         TT_AUTO_BUF struct tt_buf text;
         tt_buf_init(&text, 64 << 10);
-        tt_buf_c(&text, "Usage: tuttid recover --data-dir DIR [--show]\n\nAfter a lost majority: "
-                        "makes this server the only one of a new cluster that holds its data.\n\n");
+        tt_buf_c(&text,
+                 "Usage: tuttid recover --data-dir DIR [--dry-run]\n\n"
+                 "Recover from quorum loss: make this server the only member of a new cluster\n"
+                 "that keeps its data.\n\n");
         tt_options_help(&set, &text);
         (void)fwrite(text.ptr, 1, text.len, stdout);
         return TT_OK;

@@ -42,15 +42,16 @@ struct restore {
 static int parse(struct restore *restore, int argc, char **argv, struct tt_err *err)
 {
     const struct tt_option options[OPTION_COUNT] = {
-        {"from", 0, TT_OPTION_STRING, &restore->from, "FILE", "the backup (required)"},
+        {"from", 0, TT_OPTION_STRING, &restore->from, "FILE", "Backup file (required)"},
         {"data-dir", 'd', TT_OPTION_STRING, &restore->data_dir, "DIR",
-         "where to make it; must not exist or be empty (required)"},
+         "Data directory to create; must be empty or not exist (required)"},
         {"name", 'n', TT_OPTION_STRING, &restore->name, "NAME",
-         "of the server, as in its certificate (required)"},
+         "Name of the server, as in its certificate (required)"},
         {"peer-address", 0, TT_OPTION_STRING, &restore->peer_address, "HOST:PORT",
-         "where other servers will reach it (required)"},
-        {"member-id", 0, TT_OPTION_U64, &restore->member_id, "ID", "its member id [1]"},
-        {"help", 'h', TT_OPTION_FLAG, &restore->help, NULL, "show this help"},
+         "Address at which other servers reach this server (required)"},
+        {"member-id", 0, TT_OPTION_U64, &restore->member_id, "ID",
+         "Member ID of the server (default: 1)"},
+        {"help", 'h', TT_OPTION_FLAG, &restore->help, NULL, "Show this help"},
     };
     const struct tt_option_set set = {options, OPTION_COUNT};
     const char *words[WORDS_MAX];
@@ -60,9 +61,10 @@ static int parse(struct restore *restore, int argc, char **argv, struct tt_err *
     if (r == TT_OK && restore->help) {
         TT_AUTO_BUF struct tt_buf text;
         tt_buf_init(&text, 64 << 10);
-        tt_buf_c(&text, "Usage: tuttid restore --from FILE --data-dir DIR --name NAME "
-                        "--peer-address HOST:PORT\n\nMakes the data directory of a new cluster's "
-                        "first server from a backup.\n\n");
+        tt_buf_c(&text,
+                 "Usage: tuttid restore --from FILE --data-dir DIR --name NAME --peer-address "
+                 "HOST:PORT\n\n"
+                 "Restore a backup into the data directory of a new cluster's first server.\n\n");
         tt_options_help(&set, &text);
         (void)fwrite(text.ptr, 1, text.len, stdout);
         return TT_OK;

@@ -579,8 +579,8 @@ static void check_keys(struct server *server)
         tt_err_init(&err);
         int r = TT_FAIL(&err, TT_EUNAVAILABLE,
                         "Secrets are sealed with root key %016" PRIx64
-                        ", which this server was not given (--seal-key, or --seal-passphrase with "
-                        "the cluster's salt)",
+                        ", which this server lacks: pass --encryption-key, or "
+                        "--encryption-passphrase with the cluster's salt",
                         missing);
         TT_IGNORE(r);
         TT_LOG(TT_LOG_ERROR, "server", "the root key is not that of the cluster", TT_F_ERR(&err));

@@ -5,48 +5,58 @@
 
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 22, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 26, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 
 static void fill_table(struct server_options *o, struct tt_option table[OPTION_COUNT])
 {
     const struct tt_option options[OPTION_COUNT] = {
-        {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "this server's name (required)"},
-        {"data-dir", 'd', TT_OPTION_STRING, &o->data_dir, "DIR", "where its state lies (required)"},
+        {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "Name of this server (required)"},
+        {"data-dir", 'd', TT_OPTION_STRING, &o->data_dir, "DIR", "Data directory (required)"},
         {"api-listen", 0, TT_OPTION_STRING, &o->api_listen, "HOST:PORT",
-         "address of the API [127.0.0.1:6443]"},
+         "Listen address of the API (default: 127.0.0.1:6443)"},
         {"api-advertise", 0, TT_OPTION_STRING, &o->api_advertise, "HOST:PORT",
-         "address that clients use [that of --api-listen]"},
+         "API address advertised to clients (default: --api-listen)"},
         {"workflow-listen", 0, TT_OPTION_STRING, &o->workflow_listen, "HOST:PORT",
-         "address of the Step Functions API: docs/guides/workflows/workflows.md [none]"},
+         "Listen address of the Step Functions API; see docs/guides/workflows/workflows.md "
+         "(default: disabled)"},
         {"peer-listen", 0, TT_OPTION_STRING, &o->peer_listen, "HOST:PORT",
-         "address for the other servers [127.0.0.1:7443]"},
-        {"cert", 0, TT_OPTION_STRING, &o->cert, "FILE", "this server's certificate (required)"},
-        {"key", 0, TT_OPTION_STRING, &o->key, "FILE", "its private key (required)"},
-        {"ca", 0, TT_OPTION_STRING, &o->ca, "FILE", "trusted certificate authorities (required)"},
+         "Listen address for traffic from other servers (default: 127.0.0.1:7443)"},
+        {"cert", 0, TT_OPTION_STRING, &o->cert, "FILE", "Certificate of this server (required)"},
+        {"key", 0, TT_OPTION_STRING, &o->key, "FILE", "Private key of this server (required)"},
+        {"ca", 0, TT_OPTION_STRING, &o->ca, "FILE", "Trusted CA certificates (required)"},
         {"ca-key", 0, TT_OPTION_STRING, &o->ca_key, "FILE",
-         "the authority's key: lets this server sign joins and renewals"},
-        {"seal-key", 0, TT_OPTION_STRING, &o->seal_key, "FILE", "root key that seals Secrets"},
-        {"seal-passphrase", 0, TT_OPTION_STRING, &o->seal_passphrase, "FILE",
-         "file with a passphrase instead of --seal-key"},
-        {"seal-salt", 0, TT_OPTION_STRING, &o->seal_salt, "FILE",
-         "salt of the passphrase, the same on all servers, from pki init [DIR/seal.salt]"},
+         "CA private key, which lets this server sign join and renewal requests"},
+        {"encryption-key", 0, TT_OPTION_STRING, &o->seal_key, "FILE",
+         "Root key that encrypts Secrets at rest"},
+        TT_OPTION_ALIAS_OF("seal-key", "encryption-key"),
+        {"encryption-passphrase", 0, TT_OPTION_STRING, &o->seal_passphrase, "FILE",
+         "File with a passphrase to use instead of --encryption-key"},
+        TT_OPTION_ALIAS_OF("seal-passphrase", "encryption-passphrase"),
+        {"encryption-salt", 0, TT_OPTION_STRING, &o->seal_salt, "FILE",
+         "Salt for the passphrase, created by \"tuttictl pki init\" and identical on all servers "
+         "(default: seal.salt in --data-dir)"},
+        TT_OPTION_ALIAS_OF("seal-salt", "encryption-salt"),
         {"bootstrap", 0, TT_OPTION_STRING, &o->bootstrap, "LIST",
-         "first members NAME=HOST:PORT,… (peer addresses), the same on each"},
+         "Initial members as NAME=HOST:PORT,… (peer addresses), identical on all servers"},
         {"join", 0, TT_OPTION_STRING, &o->join, "URLS",
-         "https addresses of a running cluster: to enter it, and to find it again later"},
-        {"api-threads", 0, TT_OPTION_U64, &o->api_threads, "N", "API threads [one per core]"},
-        {"pod-range", 0, TT_OPTION_STRING, &o->pod_range, "A.B.C.D/N",
-         "addresses of pods, the same on all servers; each node gets a /24 of it [10.244.0.0/16]"},
+         "HTTPS URLs of a running cluster, used to join it and to rediscover it later"},
+        {"api-threads", 0, TT_OPTION_U64, &o->api_threads, "COUNT",
+         "Number of API threads (default: one per core)"},
+        {"pod-network-cidr", 0, TT_OPTION_STRING, &o->pod_range, "CIDR",
+         "IP range for pods, identical on all servers; each node is allocated a /24 (default: "
+         "10.244.0.0/16)"},
+        TT_OPTION_ALIAS_OF("pod-range", "pod-network-cidr"),
         {"providers", 0, TT_OPTION_STRING, &o->providers, "DIR",
-         "programs that make what Servers ask for: docs/guides/infrastructure/servers.md [none]"},
+         "Directory of provider executables that provision Servers; see "
+         "docs/guides/infrastructure/servers.md (default: none)"},
         {"egress", 0, TT_OPTION_STRING, &o->egress, "HOSTS",
-         "that workflows, webhooks, and endpoints in accounts of AWS, may call over HTTPS, with "
-         "\",\" between them; *.example.com is fine, http://HOST:PORT goes without TLS [none]"},
+         "Comma-separated hosts that workflows, webhooks and AWS account endpoints may call over "
+         "HTTPS; accepts *.example.com, and http://HOST:PORT without TLS (default: none)"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
-         "debug, info, warn or error [info]"},
+         "Log level: debug, info, warn or error (default: info)"},
         {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
-         "options from there, each a line \"name = value\"; those given here win"},
-        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "show this help"},
+         "Configuration file with \"name = value\" lines; command-line options take precedence"},
+        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
     memcpy(table, options, sizeof options);
 }
@@ -56,18 +66,17 @@ void server_options_help(struct tt_buf *buf)
     struct server_options none = {.name = NULL};
     struct tt_option table[OPTION_COUNT];
     fill_table(&none, table);
-    tt_buf_c(buf,
-             "Usage: tuttid server [OPTIONS]\n\nRuns one server of a cluster: raft member, API "
-             "and reconcilers.\n\n");
+    tt_buf_c(buf, "Usage: tuttid server [OPTIONS]\n\n"
+                  "Run a server: a Raft member, the API and the controllers.\n\n");
     const struct tt_option_set set = {table, OPTION_COUNT};
     tt_options_help(&set, buf);
-    tt_buf_c(buf, "\nA first cluster: give each server the same --bootstrap list. A further "
-                  "server: `tuttictl "
-                  "cluster add`,\nthen start it with --join, then `tuttictl cluster promote`. With "
-                  "both, an empty data\ndirectory begins a cluster, and --join counts later. "
-                  "Certificates and "
-                  "keys come from\n`tuttictl pki`. SIGTERM stops cleanly; SIGHUP reloads "
-                  "certificates.\n");
+    tt_buf_c(buf,
+             "\nTo create a cluster, pass the same --bootstrap list to every server.\n"
+             "To add a server, run \"tuttictl cluster add\", start the server with --join, and\n"
+             "then run \"tuttictl cluster promote\". With both options, a server with an empty\n"
+             "data directory bootstraps the cluster, and --join applies to later starts.\n"
+             "Create certificates and keys with \"tuttictl pki\".\n"
+             "SIGTERM shuts the server down gracefully. SIGHUP reloads the certificates.\n");
 }
 
 static int parse_values(struct server_options *o, struct tt_err *err)
@@ -77,7 +86,7 @@ static int parse_values(struct server_options *o, struct tt_err *err)
     }
     if (!tt_cidr_parse(tt_str_c(o->pod_range), &o->pods) || o->pods.bits < RANGE_BITS_MIN ||
         o->pods.bits > RANGE_BITS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--pod-range: a range of addresses, /%d to /%d",
+        return TT_FAIL(err, TT_EBADREQUEST, "--pod-network-cidr: a range of addresses, /%d to /%d",
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
     return TT_OK;
@@ -100,10 +109,11 @@ static int check_required(const struct server_options *o, struct tt_err *err)
         }
     }
     if (o->seal_key != NULL && o->seal_passphrase != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--seal-key or --seal-passphrase: give one root key");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--encryption-key or --encryption-passphrase: give one root key");
     }
     if (o->seal_salt != NULL && o->seal_passphrase == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--seal-salt belongs to --seal-passphrase");
+        return TT_FAIL(err, TT_EBADREQUEST, "--encryption-salt belongs to --encryption-passphrase");
     }
     return TT_OK;
 }

@@ -122,7 +122,7 @@ cluster_write_servers() {
             --workflow-listen "127.0.0.1:$((BASE_PORT + 50 + i))" \
             --peer-listen "127.0.0.1:$((BASE_PORT + 100 + i))" --cert "$pki/s$i.crt" \
             --key "$pki/s$i.key" --ca "$pki/ca.crt" --ca-key "$pki/ca.key" \
-            --seal-key "$pki/seal.key" ${PROVIDERS:+--providers "$PROVIDERS"} \
+            --encryption-key "$pki/seal.key" ${PROVIDERS:+--providers "$PROVIDERS"} \
             ${EGRESS:+--egress "$EGRESS"} --bootstrap "$list"
     done
 }

@@ -176,7 +176,7 @@ def main(programs, out, *context):
     daemon = [c for c in commands_of(f"{programs}/tuttid") if c.name != "version"]
     files = {
         "man/man1/tuttictl.1": page(
-            "TUTTICTL", 1, "looks at and changes a tutti cluster", ctl, context
+            "TUTTICTL", 1, "control a tutti cluster", ctl, context
         ),
         "man/man8/tuttid.8": page("TUTTID", 8, "server and agent of tutti", daemon, context),
         "bash-completion/completions/tuttictl": bash(ctl),

@@ -3,28 +3,32 @@
 
 #include <stdio.h>
 
-enum { OPTION_COUNT = 9, COMMAND_ONLY = 2 };
+enum { OPTION_COUNT = 11, COMMAND_ONLY = 2 };
 
 static void fill_table(struct link_options *o, struct tt_option table[OPTION_COUNT])
 {
     const struct tt_option options[OPTION_COUNT] = {
         {"name", 'n', TT_OPTION_STRING, &o->home.name, "NAME",
-         "this site's name, as it joined (required)"},
-        {"home", 0, TT_OPTION_STRING, &o->home.servers, "URL,…",
-         "servers of the cluster that the site reports to (required)"},
-        {"home-pki", 0, TT_OPTION_STRING, &o->home.pki, "DIR",
-         "what `tuttictl site join` wrote: NAME.crt, NAME.key, ca.crt (required)"},
+         "Name under which this site joined the hub (required)"},
+        {"hub", 0, TT_OPTION_STRING, &o->home.servers, "URL,…",
+         "Comma-separated URLs of the hub's servers (required)"},
+        TT_OPTION_ALIAS_OF("home", "hub"),
+        {"hub-pki", 0, TT_OPTION_STRING, &o->home.pki, "DIR",
+         "Output directory of \"tuttictl site join\", with NAME.crt, NAME.key and ca.crt "
+         "(required)"},
+        TT_OPTION_ALIAS_OF("home-pki", "hub-pki"),
         {"server", 's', TT_OPTION_STRING, &o->here.servers, "URL,…",
-         "servers of the cluster that this is (required)"},
+         "Comma-separated URLs of this cluster's servers (required)"},
         {"user", 'u', TT_OPTION_STRING, &o->here.name, "NAME",
-         "who acts in this cluster; what he may is what the site lets its home do [site]"},
+         "Local user of the site agent, whose permissions limit what the hub can do here (default: "
+         "site)"},
         {"pki", 0, TT_OPTION_STRING, &o->here.pki, "DIR",
-         "his USER.crt and USER.key, and this cluster's ca.crt (required)"},
+         "Directory with USER.crt, USER.key and this cluster's ca.crt (required)"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
-         "debug, info, warn or error [info]"},
+         "Log level: debug, info, warn or error (default: info)"},
         {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
-         "options from there, each a line \"name = value\"; those given here win"},
-        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "show this help"},
+         "Configuration file with \"name = value\" lines; command-line options take precedence"},
+        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
     memcpy(table, options, sizeof options);
 }
@@ -34,13 +38,13 @@ void link_options_help(struct tt_buf *buf)
     struct link_options none = {.log_level = NULL};
     struct tt_option table[OPTION_COUNT];
     fill_table(&none, table);
-    tt_buf_c(buf, "Usage: tuttid site [OPTIONS]\n\nReports how this cluster is to another one, its "
-                  "home, and runs what that\nwants it to. Connections go out only.\n\n");
+    tt_buf_c(buf, "Usage: tuttid site [OPTIONS]\n\n"
+                  "Run the site agent, which reports this cluster's status to a hub and applies\n"
+                  "the objects that the hub places here. All connections are outbound.\n\n");
     const struct tt_option_set set = {table, OPTION_COUNT};
     tt_options_help(&set, buf);
-    tt_buf_c(buf,
-             "\nBoth certificates are renewed before they end. When the home cannot be reached, "
-             "this cluster goes on as it is.\n");
+    tt_buf_c(buf, "\nBoth certificates are renewed before they expire.\n"
+                  "While the hub is unreachable, this cluster keeps running unchanged.\n");
 }
 
 static int check_side(struct link_side *side, enum tt_role role, const char *option,
@@ -91,7 +95,7 @@ int link_options_parse(int argc, char **argv, struct link_options *ret, struct t
     if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--log-level: debug, info, warn or error");
     }
-    r = check_side(&o->home, TT_IDENTITY_SITE, "--home", err);
+    r = check_side(&o->home, TT_IDENTITY_SITE, "--hub", err);
     return r == TT_OK ? check_side(&o->here, TT_IDENTITY_USER, "--server", err) : r;
 }
 

@@ -21,8 +21,9 @@ int api_token_keys_open(const struct tt_sealer *sealer, const struct tt_item *it
 {
     struct tt_buf text;
     if (!sealer) {
-        return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "this server cannot open the keys of tokens: start it with --seal-key");
+        return TT_FAIL(
+            err, TT_EUNAVAILABLE,
+            "this server cannot open the keys of tokens: start it with --encryption-key");
     }
     tt_buf_init(&text, TEXT_SIZE_MAX);
     int r = sealer->unseal(sealer, item->key, &item->value, &text, err);

@@ -185,27 +185,13 @@ static void print_facts(const char *path, const char *said, const struct ctl_str
     yyjson_doc_free(doc);
 }
 
-static int run_backup(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_backup(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
     struct backup backup = {.fd = -1};
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&common)};
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give one FILE to write");
-    }
-    TT_AUTO(ctl_session) session = NULL;
     tt_buf_init(&backup.header, 4096);
-    backup.path = args.words[0];
+    backup.path = args->words[0];
     backup.part = tt_xasprintf("%s.part", backup.path);
-    r = ctl_session_open(&common, &session, err);
-    if (r == TT_OK) {
-        r = take(&backup, session, err);
-    }
+    int r = take(&backup, args->session, err);
     if (r == TT_OK) {
         struct ctl_stream_facts facts;
         ctl_stream_check_facts(backup.check, &facts);
@@ -223,22 +209,14 @@ static int run_backup(const struct ctl_command *self, int argc, char **argv, str
     return r;
 }
 
-static int run_verify(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_verify(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_args args = {self, NULL, 0, argc, argv, {NULL}, 0, false};
     struct ctl_stream_facts facts = {0};
     TT_AUTO_BUF struct tt_buf header;
     tt_buf_init(&header, 4096);
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give one FILE");
-    }
-    r = ctl_backup_verify(args.words[0], &facts, &header, err);
+    int r = ctl_backup_verify(args->words[0], &facts, &header, err);
     if (r == TT_OK) {
-        print_facts(args.words[0], "complete and undamaged", &facts, tt_buf_view(&header));
+        print_facts(args->words[0], "complete and undamaged", &facts, tt_buf_view(&header));
     }
     return r;
 }
@@ -272,41 +250,61 @@ static int exec_tuttid(const char *verb, int argc, char **argv, struct tt_err *e
     return TT_FAIL_ERRNO(err, errno, "run tuttid %s", verb);
 }
 
-static int run_restore(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_restore(const struct ctl_args *args, struct tt_err *err)
 {
-    (void)self;
-    return exec_tuttid("restore", argc, argv, err);
+    return exec_tuttid("restore", args->argc, args->argv, err);
 }
 
-static int run_recover(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_recover(const struct ctl_args *args, struct tt_err *err)
 {
-    (void)self;
-    return exec_tuttid("recover", argc, argv, err);
+    return exec_tuttid("recover", args->argc, args->argv, err);
 }
 
 const struct ctl_command ctl_backup_commands[] = {
-    {"cluster backup", "FILE", "Writes all objects into a file that is checked on the way.",
-     "Secrets in it are sealed: keep seal.key (and the authority's ca.key) elsewhere.\n\n"
-     "Examples:\n"
-     "  tuttictl cluster backup /backup/tutti-monday",
-     run_backup},
-    {"cluster verify", "FILE", "Checks a backup, without a cluster.",
-     "Examples:\n"
-     "  tuttictl cluster verify /backup/tutti-monday",
-     run_verify},
-    {"cluster restore", "--from FILE --data-dir DIR --name NAME --peer-address HOST:PORT",
-     "Makes the data directory of a new cluster's first server (runs tuttid restore).",
-     "docs/ops/backup.md has the whole way.\n\n"
-     "Examples:\n"
-     "  tuttictl cluster restore --from cluster.backup --data-dir /var/lib/tutti/server --name s1 "
-     "\\\n"
-     "    --peer-address 10.0.0.1:7443",
-     run_restore},
-    {"cluster recover", "--data-dir DIR",
-     "After a lost majority: one server goes on alone (runs tuttid recover).",
-     "docs/ops/recovery.md has the whole way.\n\n"
-     "Examples:\n"
-     "  tuttictl cluster recover --data-dir /var/lib/tutti/server",
-     run_recover},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "cluster backup",
+        .usage = "FILE",
+        .summary = "Save all objects to a verified backup file.",
+        .help = "Secrets in the backup stay encrypted. Store the encryption key (seal.key) and\n"
+                "the CA key (ca.key) separately.\n\n"
+                "Examples:\n"
+                "  tuttictl cluster backup /backup/tutti-monday",
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_backup,
+    },
+    {
+        .name = "cluster verify",
+        .usage = "FILE",
+        .summary = "Verify a backup file offline.",
+        .help = "Examples:\n"
+                "  tuttictl cluster verify /backup/tutti-monday",
+        .args_min = 1,
+        .args_max = 1,
+        .run = run_verify,
+    },
+    {
+        .name = "cluster restore",
+        .usage = "--from FILE --data-dir DIR --name NAME --peer-address HOST:PORT",
+        .summary = "Restore a backup into a new data directory (runs tuttid restore).",
+        .help =
+            "See docs/ops/backup.md for the procedure.\n\n"
+            "Examples:\n"
+            "  tuttictl cluster restore --from cluster.backup --data-dir /var/lib/tutti/server \\\n"
+            "    --name s1 --peer-address 10.0.0.1:7443",
+        .has_raw_arguments = true,
+        .run = run_restore,
+    },
+    {
+        .name = "cluster recover",
+        .usage = "--data-dir DIR",
+        .summary = "Recover from quorum loss with one server (runs tuttid recover).",
+        .help = "See docs/ops/recovery.md for the procedure.\n\n"
+                "Examples:\n"
+                "  tuttictl cluster recover --data-dir /var/lib/tutti/server",
+        .has_raw_arguments = true,
+        .run = run_recover,
+    },
+    {.name = NULL},
 };

@@ -146,29 +146,16 @@ static bool may_pass(int code)
            code == TT_ENOTLEADER || code == TT_EBUSY;
 }
 
-static int run_check(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_check(const struct ctl_args *args, struct tt_err *err)
 {
-    struct check check = {.without = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&check.common),
-        {"without", 0, TT_OPTION_STRING, &check.without, "NAME",
-         "may this server stop now, for a restart or maintenance?"},
-        {"wait", 0, TT_OPTION_U64, &check.wait_s, "SECONDS", "look again for so long [0]"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": options only", args.words[0]);
-    }
-    uint64_t end_ms = tt_clock_ms(tt_clock_real()) + check.wait_s * 1000;
+    struct check *check = args->state;
+    check->common = args->common;
+    uint64_t end_ms = tt_clock_ms(tt_clock_real()) + check->wait_s * 1000;
+
     for (;;) {
         const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
         tt_err_init(err);
-        r = look_once(&check, err);
+        int r = look_once(check, err);
         if (!may_pass(r) || tt_clock_ms(tt_clock_real()) >= end_ms) {
             return r;
         }
@@ -176,13 +163,28 @@ static int run_check(const struct ctl_command *self, int argc, char **argv, stru
     }
 }
 
+static const struct ctl_option check_options[] = {
+    CTL_OPTION(struct check, without, "without", 0, "NAME",
+               "Check that this server can be stopped for a restart or maintenance"),
+    CTL_OPTION(struct check, wait_s, "wait", 0, "SECONDS",
+               "Retry the check for up to this long (default: 0)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_check_commands[] = {
-    {"cluster check", "[--without NAME] [--wait SECONDS]",
-     "Tells by its exit code whether every server is in order, or one may stop now.",
-     "0: yes; 7: not now, and what is missing; 5: no such member.\n\n"
-     "Examples:\n"
-     "  tuttictl cluster check --without s2 && ssh s2 systemctl restart tuttid-server\n"
-     "  tuttictl cluster check --wait 60",
-     run_check},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "cluster check",
+        .usage = "[--without NAME] [--wait SECONDS]",
+        .summary = "Check that all servers are healthy, or that one can be stopped.",
+        .help = "Exit codes: 0 the check passed; 7 the check failed, and the reason is printed; 5\n"
+                "the member does not exist.\n\n"
+                "Examples:\n"
+                "  tuttictl cluster check --without s2 && ssh s2 systemctl restart tuttid-server\n"
+                "  tuttictl cluster check --wait 60",
+        .options = check_options,
+        .state = CTL_ZERO_STATE(struct check),
+        .has_connection_options = true,
+        .run = run_check,
+    },
+    {.name = NULL},
 };

@@ -80,35 +80,25 @@ static void print_short(yyjson_val *root)
     }
 }
 
-static int run_status(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct status_options {
+    const char *output;
+};
+
+static int run_status(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    const char *output = NULL;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&common),
-        {"output", 'o', TT_OPTION_STRING, &output, "FORMAT", "json or yaml"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL},
-                            0,    false};
+    const struct status_options *options = args->state;
     enum ctl_format format = CTL_FORMAT_TABLE;
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": options only", args.words[0]);
-    }
-    r = ctl_format_parse(output, &format, err);
+    int r = ctl_format_parse(options->output, &format, err);
     TT_AUTO(ctl_session) session = NULL;
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     if (r == TT_OK) {
-        r = ctl_leader_open(&common, &session, &answer, err);
+        r = ctl_leader_open(&args->common, &session, &answer, err);
     }
     if (r != TT_OK) {
         return r;
     }
     yyjson_val *root = yyjson_doc_get_root(answer.doc);
-    bool members_only = strcmp(self->name, "cluster members") == 0;
+    bool members_only = strcmp(args->command->name, "cluster members") == 0;
     if (format == CTL_FORMAT_JSON || format == CTL_FORMAT_YAML) {
         ctl_print_value(format, members_only ? yyjson_obj_get(root, "members") : root);
         return TT_OK;
@@ -121,17 +111,38 @@ static int run_status(const struct ctl_command *self, int argc, char **argv, str
     return TT_OK;
 }
 
+static const struct ctl_option status_options[] = {
+    CTL_OPTION(struct status_options, output, "output", 'o', "FORMAT",
+               "Output format: json or yaml"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_cluster_commands[] = {
-    {"cluster status", "[-o json|yaml]", "Shows the leader, the revision and every member.",
-     "Fields of -o json: leader (a server's name, empty when there is none), members (name, id,\n"
-     "role, state, reachable, lastIndex, addresses), revision, term, clusterId and more.\n\n"
-     "Examples:\n"
-     "  tuttictl cluster status\n"
-     "  tuttictl cluster status -o json",
-     run_status},
-    {"cluster members", "[-o json|yaml]", "Lists the members.",
-     "Examples:\n"
-     "  tuttictl cluster members",
-     run_status},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "cluster status",
+        .usage = "[-o json|yaml]",
+        .summary = "Show the leader, the revision and the state of each member.",
+        .help = "The JSON output includes leader (a server name, or empty without a leader),\n"
+                "members (name, id, role, state, reachable, lastIndex, addresses), revision, term\n"
+                "and clusterId.\n\n"
+                "Examples:\n"
+                "  tuttictl cluster status\n"
+                "  tuttictl cluster status -o json",
+        .options = status_options,
+        .state = CTL_ZERO_STATE(struct status_options),
+        .has_connection_options = true,
+        .run = run_status,
+    },
+    {
+        .name = "cluster members",
+        .usage = "[-o json|yaml]",
+        .summary = "List the cluster members.",
+        .help = "Examples:\n"
+                "  tuttictl cluster members",
+        .options = status_options,
+        .state = CTL_ZERO_STATE(struct status_options),
+        .has_connection_options = true,
+        .run = run_status,
+    },
+    {.name = NULL},
 };

@@ -1,5 +1,5 @@
 /* tuttictl doctor: looks at every server and node, and names the next command for what is wrong.
- * tuttictl cluster raise: lets the cluster write what only its present release reads.
+ * tuttictl cluster finalize-upgrade: lets the cluster write what only its present release reads.
  *
  * Happy path of the first: the leader's status, each member's metrics, the nodes; ctl/doctor judges
  * them. Failure: only when no server answers at all, and then its reason is the finding. */
@@ -96,41 +96,20 @@ static int examine(const struct ctl_common *common, struct tt_err *err)
     return r;
 }
 
-static int parse(const struct ctl_command *self, int argc, char **argv, struct ctl_common *common,
-                 bool *ret_help, struct tt_err *err)
+static int run_doctor(const struct ctl_args *args, struct tt_err *err)
 {
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(common)};
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    *ret_help = args.help;
-    if (r == TT_OK && args.word_count > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": options only", args.words[0]);
-    }
-    return r;
+    return examine(&args->common, err);
 }
 
-static int run_doctor(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_finalize_upgrade(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    bool help = false;
-    int r = parse(self, argc, argv, &common, &help, err);
-    return r != TT_OK || help ? r : examine(&common, err);
-}
-
-static int run_raise(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
-{
-    struct ctl_common common = {.kubeconfig = NULL};
-    bool help = false;
     TT_AUTO(ctl_session) session = NULL;
     CTL_AUTO_ANSWER struct ctl_answer status = {0};
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     const struct ctl_request request = {.method = "POST",
                                         .path = TT_STR("/tutti/v1/cluster/raise")};
-    int r = parse(self, argc, argv, &common, &help, err);
-    if (r != TT_OK || help) {
-        return r;
-    }
-    r = ctl_leader_open(&common, &session, &status, err);
+
+    int r = ctl_leader_open(&args->common, &session, &status, err);
     if (r == TT_OK) {
         r = ctl_ask(session, &request, &answer, err);
     }
@@ -148,16 +127,29 @@ static int run_raise(const struct ctl_command *self, int argc, char **argv, stru
 }
 
 const struct ctl_command ctl_doctor_commands[] = {
-    {"doctor", "", "Looks for what is wrong with servers and nodes, and names the next command.",
-     "0: nothing is wrong; 2: there are findings. What it knows is in docs/ops/monitoring.md.\n\n"
-     "Examples:\n"
-     "  tuttictl doctor",
-     run_doctor},
-    {"cluster raise", "", "Lets the cluster use what came with its present version.",
-     "After an upgrade the servers go on writing what the version before can read, so that one\n"
-     "can go back. This ends that: going back then takes a backup.\n\n"
-     "Examples:\n"
-     "  tuttictl cluster raise",
-     run_raise},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "doctor",
+        .usage = "",
+        .summary = "Diagnose servers and nodes, and suggest the next command.",
+        .help = "Exit codes: 0 no problems; 2 problems were found. See docs/ops/monitoring.md for\n"
+                "the checks.\n\n"
+                "Examples:\n"
+                "  tuttictl doctor",
+        .has_connection_options = true,
+        .run = run_doctor,
+    },
+    {
+        .name = "cluster finalize-upgrade",
+        .alias = "cluster raise",
+        .usage = "",
+        .summary = "Enable the features of the installed version.",
+        .help = "After an upgrade, the servers keep writing data that the previous version can\n"
+                "read, so that you can roll back. This command ends that period: afterwards, a\n"
+                "rollback requires restoring a backup.\n\n"
+                "Examples:\n"
+                "  tuttictl cluster finalize-upgrade",
+        .has_connection_options = true,
+        .run = run_finalize_upgrade,
+    },
+    {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* tuttictl cluster add, promote, remove, transfer, snapshot: changes of the membership.
+/* tuttictl cluster add, promote, remove, transfer-leader, snapshot: changes of the membership.
  *
  * Happy path: the change is sent to the leader and answered when it is committed; then the members
  * are looked at again, to say what the cluster can lose now. A leader that is to be removed hands
@@ -15,6 +15,7 @@
 
 enum {
     WAIT_S_DEFAULT = 60,
+    SNAPSHOT_WAIT_S = 300, /* snapshots are throttled to about one minute per gigabyte */
     BODY_SIZE_MAX = 4096,
     PATH_SIZE_MAX = 256,
     LOOKS_MAX = 50, /* at the status, until it shows the change */
@@ -200,69 +201,30 @@ static int carry_out(struct change *change, struct census *ret, struct tt_err *e
 
 /* ---- commands ---- */
 
-/* What the commands differ in. */
-struct recipe {
-    const char *verb;                             /* of the path */
-    enum { NAME_NONE, NAME_MAY, NAME_MUST } name; /* is a word NAME or ID allowed, needed */
-    bool needs_address;                           /* --peer-address: needed, else unknown */
-    uint64_t wait_s;                              /* 0: WAIT_S_DEFAULT */
-    /* Tells what was done; the census was taken after the change. */
-    void (*report)(const struct change *change, const struct census *census);
-};
-
-static int parse(struct change *change, const struct recipe *recipe, struct ctl_args *args,
-                 struct tt_err *err)
-{
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&change->common),
-        {"timeout", 0, TT_OPTION_U64, &change->wait_s, "SECONDS",
-         "of the change [60; of a snapshot 300]"},
-        {"peer-address", 0, TT_OPTION_STRING, &change->peer_address, "HOST:PORT",
-         "where the other servers reach it (its --peer-listen)"},
-    };
-    args->options = options;
-    args->option_count = CTL_COMMON_OPTION_COUNT + (recipe->needs_address ? 2 : 1);
-    int r = ctl_parse(args, err);
-    args->options = NULL;
-    if (r != TT_OK || args->help) {
-        return r;
-    }
-    change->name = args->words[0];
-    if (args->word_count > 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": one member at a time", args->words[1]);
-    }
-    if (change->name != NULL && recipe->name == NAME_NONE) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": the leader does it, without a name",
-                       change->name);
-    }
-    if (change->name == NULL && recipe->name == NAME_MUST) {
-        return TT_FAIL(err, TT_EBADREQUEST, "name the member (tuttictl cluster members)");
-    }
-    if (!recipe->needs_address) {
-        return TT_OK;
-    }
-    return change->peer_address == NULL
-               ? TT_FAIL(err, TT_EBADREQUEST, "--peer-address HOST:PORT is needed")
-               : tt_host_port_check(change->peer_address, err);
-}
-
-static int run(const struct recipe *recipe, const struct ctl_command *self, int argc, char **argv,
+/* Applies the change and calls `report` with the resulting cluster state. */
+static int run(const struct ctl_args *args,
+               void (*report)(const struct change *change, const struct census *census),
                struct tt_err *err)
 {
-    struct ctl_args args = {.command = self, .argc = argc, .argv = argv};
-    struct change change = {.verb = recipe->verb,
-                            .wait_s = recipe->wait_s > 0 ? recipe->wait_s : WAIT_S_DEFAULT};
+    struct change *change = args->state;
     struct census census = {.voters = 0};
-    int r = parse(&change, recipe, &args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    r = carry_out(&change, &census, err);
+    change->common = args->common;
+    change->name = args->words[0];
+    int r = carry_out(change, &census, err);
     if (r == TT_OK) {
-        recipe->report(&change, &census);
+        report(change, &census);
     }
     ctl_answer_fini(&census.answer);
     return r;
+}
+
+static int prepare_add(const struct ctl_args *args, struct tt_err *err)
+{
+    const struct change *change = args->state;
+    if (change->peer_address == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--peer-address HOST:PORT is required");
+    }
+    return tt_host_port_check(change->peer_address, err);
 }
 
 static void report_add(const struct change *change, const struct census *census)
@@ -276,10 +238,9 @@ static void report_add(const struct change *change, const struct census *census)
               change->peer_address, change->name);
 }
 
-static int run_add(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_add(const struct ctl_args *args, struct tt_err *err)
 {
-    static const struct recipe recipe = {"members", NAME_MUST, true, 0, report_add};
-    return run(&recipe, self, argc, argv, err);
+    return run(args, report_add, err);
 }
 
 static void report_promote(const struct change *change, const struct census *census)
@@ -288,10 +249,9 @@ static void report_promote(const struct change *change, const struct census *cen
     print_census(census);
 }
 
-static int run_promote(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_promote(const struct ctl_args *args, struct tt_err *err)
 {
-    static const struct recipe recipe = {"promote", NAME_MUST, false, 0, report_promote};
-    return run(&recipe, self, argc, argv, err);
+    return run(args, report_promote, err);
 }
 
 static void report_remove(const struct change *change, const struct census *census)
@@ -303,10 +263,9 @@ static void report_remove(const struct change *change, const struct census *cens
     print_census(census);
 }
 
-static int run_remove(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_remove(const struct ctl_args *args, struct tt_err *err)
 {
-    static const struct recipe recipe = {"remove", NAME_MUST, false, 0, report_remove};
-    return run(&recipe, self, argc, argv, err);
+    return run(args, report_remove, err);
 }
 
 static void report_transfer(const struct change *change, const struct census *census)
@@ -319,10 +278,9 @@ static void report_transfer(const struct change *change, const struct census *ce
     }
 }
 
-static int run_transfer(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_transfer(const struct ctl_args *args, struct tt_err *err)
 {
-    static const struct recipe recipe = {"transfer", NAME_MAY, false, 0, report_transfer};
-    return run(&recipe, self, argc, argv, err);
+    return run(args, report_transfer, err);
 }
 
 static void report_snapshot(const struct change *change, const struct census *census)
@@ -332,35 +290,97 @@ static void report_snapshot(const struct change *change, const struct census *ce
               TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(census->answer.doc), "self")));
 }
 
-static int run_snapshot(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_snapshot(const struct ctl_args *args, struct tt_err *err)
 {
-    /* It takes a small share of a core: a minute for each gigabyte. */
-    static const struct recipe recipe = {"snapshot", NAME_NONE, false, 300, report_snapshot};
-    return run(&recipe, self, argc, argv, err);
+    return run(args, report_snapshot, err);
 }
 
+static const struct ctl_option add_options[] = {
+    CTL_OPTION(struct change, peer_address, "peer-address", 0, "HOST:PORT",
+               "Peer address of the new server (its --peer-listen)"),
+    CTL_OPTION(struct change, wait_s, "timeout", 0, "SECONDS",
+               "Time to wait for the change (default: 60)"),
+    {.name = NULL},
+};
+
+static const struct ctl_option change_options[] = {
+    CTL_OPTION(struct change, wait_s, "timeout", 0, "SECONDS",
+               "Time to wait for the change (default: 60)"),
+    {.name = NULL},
+};
+
+static const struct ctl_option snapshot_options[] = {
+    CTL_OPTION(struct change, wait_s, "timeout", 0, "SECONDS",
+               "Time to wait for the snapshot (default: 300)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_member_commands[] = {
-    {"cluster add", "NAME --peer-address HOST:PORT",
-     "Adds a server: a spare that counts for nothing until it is promoted.",
-     "Examples:\n"
-     "  tuttictl cluster add s4 --peer-address 10.0.0.4:7443",
-     run_add},
-    {"cluster promote", "NAME|ID", "Makes a member a voter, once it has caught up.",
-     "Examples:\n"
-     "  tuttictl cluster promote s4",
-     run_promote},
-    {"cluster remove", "NAME|ID", "Removes a member; refused when the rest could not decide.",
-     "Examples:\n"
-     "  tuttictl cluster remove s2",
-     run_remove},
-    {"cluster transfer", "[NAME|ID]", "Hands the leadership over, before maintenance.",
-     "Examples:\n"
-     "  tuttictl cluster transfer\n"
-     "  tuttictl cluster transfer s3",
-     run_transfer},
-    {"cluster snapshot", "", "Has the leader take a snapshot, so that its log shrinks.",
-     "Examples:\n"
-     "  tuttictl cluster snapshot",
-     run_snapshot},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "cluster add",
+        .usage = "NAME --peer-address HOST:PORT",
+        .summary = "Add a server as a non-voting member.",
+        .help = "The member does not count towards the quorum until it is promoted.\n\n"
+                "Examples:\n"
+                "  tuttictl cluster add s4 --peer-address 10.0.0.4:7443",
+        .options = add_options,
+        .state = CTL_STATE(struct change, .verb = "members", .wait_s = WAIT_S_DEFAULT),
+        .args_min = 1,
+        .args_max = 1,
+        .has_connection_options = true,
+        .prepare = prepare_add,
+        .run = run_add,
+    },
+    {
+        .name = "cluster promote",
+        .usage = "NAME|ID",
+        .summary = "Promote a member to a voter after it has caught up.",
+        .help = "Examples:\n"
+                "  tuttictl cluster promote s4",
+        .options = change_options,
+        .state = CTL_STATE(struct change, .verb = "promote", .wait_s = WAIT_S_DEFAULT),
+        .args_min = 1,
+        .args_max = 1,
+        .has_connection_options = true,
+        .run = run_promote,
+    },
+    {
+        .name = "cluster remove",
+        .usage = "NAME|ID",
+        .summary = "Remove a member, unless the cluster would lose its quorum.",
+        .help = "Examples:\n"
+                "  tuttictl cluster remove s2",
+        .options = change_options,
+        .state = CTL_STATE(struct change, .verb = "remove", .wait_s = WAIT_S_DEFAULT),
+        .args_min = 1,
+        .args_max = 1,
+        .has_connection_options = true,
+        .run = run_remove,
+    },
+    {
+        .name = "cluster transfer-leader",
+        .alias = "cluster transfer",
+        .usage = "[NAME|ID]",
+        .summary = "Transfer leadership to another voter.",
+        .help = "Examples:\n"
+                "  tuttictl cluster transfer-leader\n"
+                "  tuttictl cluster transfer-leader s3",
+        .options = change_options,
+        .state = CTL_STATE(struct change, .verb = "transfer", .wait_s = WAIT_S_DEFAULT),
+        .args_max = 1,
+        .has_connection_options = true,
+        .run = run_transfer,
+    },
+    {
+        .name = "cluster snapshot",
+        .usage = "",
+        .summary = "Take a snapshot on the leader to compact its log.",
+        .help = "Examples:\n"
+                "  tuttictl cluster snapshot",
+        .options = snapshot_options,
+        .state = CTL_STATE(struct change, .verb = "snapshot", .wait_s = SNAPSHOT_WAIT_S),
+        .has_connection_options = true,
+        .run = run_snapshot,
+    },
+    {.name = NULL},
 };

@@ -96,50 +96,29 @@ static int make_token(struct ctl_session *session, const char *name, uint64_t tt
     return r;
 }
 
-static int run_invite(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct invite_options {
+    const char *labels;
+    uint64_t ttl_s;
+};
+
+static int run_invite(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    const char *labels = NULL;
-    uint64_t ttl_s = TTL_S_DEFAULT;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&common),
-        {"labels", 'l', TT_OPTION_STRING, &labels, "A=B,…", "labels of a new Site"},
-        {"ttl", 0, TT_OPTION_U64, &ttl_s, "SECONDS", "how long the token counts [3600]"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give the name of one site");
-    }
-    TT_AUTO(ctl_session) session = NULL;
-    r = ctl_session_open(&common, &session, err);
-    if (r == TT_OK) {
-        r = make_site(session, args.words[0], labels, err);
-    }
-    return r == TT_OK ? make_token(session, args.words[0], ttl_s, err) : r;
+    const struct invite_options *options = args->state;
+    struct ctl_session *session = args->session;
+    int r = make_site(session, args->words[0], options->labels, err);
+    return r == TT_OK ? make_token(session, args->words[0], options->ttl_s, err) : r;
 }
 
-static int run_confirm(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_confirm(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&common)};
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    struct tt_str sign = tt_str_c(args.word_count == 2 ? args.words[1] : "");
+    struct tt_str sign = tt_str_c(args->words[1]);
     struct tt_str ns;
     if (!tt_str_cut(&sign, '=', &ns) || ns.len == 0 || sign.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "give a site, and NAMESPACE=SIGN as the Placement says it");
+                       "expected NAMESPACE=HASH, as shown in the Placement's Ready condition");
     }
     CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
-    TT_AUTO(ctl_session) session = NULL;
+
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
     TT_AUTO_FREE char *mark = tt_xasprintf("confirm.site.tutti.dev/%.*s", TT_STR_ARG(ns));
@@ -147,7 +126,7 @@ static int run_confirm(const struct ctl_command *self, int argc, char **argv, st
     tt_buf_init(&path, BODY_SIZE_MAX);
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_buf_c(&path, "/apis/site.tutti.dev/v1/sites/");
-    tt_uri_encode(&path, tt_str_c(args.words[0]));
+    tt_uri_encode(&path, tt_str_c(args->words[0]));
     tt_json_begin(&w, &body);
     tt_json_object(&w, NULL);
     tt_json_object(&w, "metadata");
@@ -160,23 +139,46 @@ static int run_confirm(const struct ctl_command *self, int argc, char **argv, st
                                         .path = tt_buf_view(&path),
                                         .body = tt_buf_view(&body),
                                         .content_type = "application/merge-patch+json"};
-    r = ctl_session_open(&common, &session, err);
-    return r == TT_OK ? ctl_ask(session, &request, &answer, err) : r;
+    return ctl_ask(args->session, &request, &answer, err);
 }
 
+static const struct ctl_option invite_options[] = {
+    CTL_OPTION(struct invite_options, labels, "labels", 'l', "KEY=VALUE,…",
+               "Labels to set on a new Site"),
+    CTL_OPTION(struct invite_options, ttl_s, "ttl", 0, "SECONDS",
+               "Lifetime of the token (default: 3600)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_site_commands[] = {
-    {"site invite", "NAME [--labels A=B,…]",
-     "Lets another cluster report to this one: prints a token for it.",
-     "The token is good for one certificate of that name. To end what it gave:\n"
-     "tuttictl pki revoke site/NAME.\n\n"
-     "Examples:\n"
-     "  tuttictl site invite shop-7 --labels region=north,kind=shop >token",
-     run_invite},
-    {"site confirm", "NAME NAMESPACE=SIGN", "Lets a change through that is held.",
-     "Over 10 Deployments and a quarter of what a namespace has at a site do not go or have their\n"
-     "pods replaced unasked: the Placement's condition Ready says what waits, and this command.\n\n"
-     "Examples:\n"
-     "  tuttictl site confirm shop-7 shop=5be1c0d9",
-     run_confirm},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "site invite",
+        .usage = "NAME [--labels KEY=VALUE,…]",
+        .summary = "Create a Site and print its join token.",
+        .help = "The token is valid for one certificate with that name. To revoke the\n"
+                "certificate, run \"tuttictl pki revoke site/NAME\".\n\n"
+                "Examples:\n"
+                "  tuttictl site invite shop-7 --labels region=north,kind=shop >token",
+        .options = invite_options,
+        .state = CTL_STATE(struct invite_options, .ttl_s = TTL_S_DEFAULT),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_invite,
+    },
+    {
+        .name = "site confirm",
+        .usage = "NAME NAMESPACE=HASH",
+        .summary = "Confirm a large change that is on hold at a site.",
+        .help = "A change needs confirmation if it deletes, or replaces the pods of, more than 10\n"
+                "Deployments and more than a quarter of those that a namespace has at a site. The\n"
+                "Placement's Ready condition shows the pending change and the command to run.\n\n"
+                "Examples:\n"
+                "  tuttictl site confirm shop-7 shop=5be1c0d9",
+        .args_min = 2,
+        .args_max = 2,
+        .needs_session = true,
+        .run = run_confirm,
+    },
+    {.name = NULL},
 };

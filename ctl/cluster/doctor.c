@@ -200,7 +200,8 @@ static void judge_versions(struct findings *findings, const struct census *censu
     } else if (census->level > level && census->level != UINT64_MAX && level > 0) {
         found(findings, "all servers understand level %" PRIu64 ", the cluster uses %" PRIu64,
               census->level, level);
-        next(findings, "tuttictl cluster raise, once you will not go back to the version before");
+        next(findings,
+             "tuttictl cluster finalize-upgrade, once you will not go back to the version before");
     }
 }
 

@@ -1,73 +1,98 @@
-/* How the parts of tuttictl fit together: a table of commands, each with its own options.
+/* Declares tuttictl commands. A command states its options, its argument count and whether it needs
+ * a session; ctl_command_run parses the command line, opens the session, calls the command and
+ * releases both. ctl/commands.c lists all commands.
  *
- * Exit codes (docs/guides/tuttictl.md): 0 done; 1 internal error; 2 usage or bad input; 4 not allowed; 5 not
- * found; 6 conflict; 7 not available now, try again; 8 storage; 9 damaged data (base/err_codes.h).
- * Ownership: arguments are borrowed from argv. Thread: one. Errors: reported once, by main. */
+ * Exit codes (base/err_codes.h): 0 success; 1 internal error; 2 usage or invalid input;
+ * 4 forbidden; 5 not found; 6 conflict; 7 unavailable, retry later; 8 storage; 9 corrupt data.
+ *
+ * Ownership: arguments and option values are borrowed from argv.
+ * Thread: the main thread only.
+ * Errors: returned to main, which reports them once. */
 #ifndef CTL_COMMON_COMMAND_H
 #define CTL_COMMON_COMMAND_H
+
+#include <stddef.h>
 
 #include "base/options.h"
 
 enum { CTL_WORDS_MAX = 256 };
-/* Exit codes of what only looks: something cannot be done; there are changes. */
+/* Exit codes of read-only commands: a change is impossible; changes are pending. */
 enum { CTL_IMPOSSIBLE = 1, CTL_CHANGES = 2 };
 
-struct ctl_command {
-    const char *name;    /* "apply", or two words: "pki init" */
-    const char *usage;   /* what follows the name: "-f FILE [OPTIONS]" */
-    const char *summary; /* one line */
-    const char *help;    /* a paragraph and examples; NULL: none */
-    /* Parses what follows the name and does it; its error is told by main. Above 0: it is done, and
-     * this is the exit code. */
-    int (*run)(const struct ctl_command *self, int argc, char **argv, struct tt_err *err);
+/* The connection options. A zero value means that the option was not given. */
+struct ctl_common {
+    const char *kubeconfig; /* NULL: $KUBECONFIG, else ~/.kube/config */
+    const char *context;    /* NULL: current-context */
+    const char *namespace;  /* NULL: the namespace of the context */
+    uint64_t timeout_s;     /* per request; 0: 30 */
+    const char *site;       /* NULL: the cluster itself */
 };
-/* A command line on its way through a command. */
-struct ctl_args {
-    const struct ctl_command *command; /* borrowed; for its help */
-    const struct tt_option *options;   /* of the command, without --help */
-    size_t option_count;               /* at most 31 */
-    int argc;                          /* of what follows the name */
-    char **argv;                       /* what follows the name; borrowed */
-    /* Result: */
-    const char *words[CTL_WORDS_MAX]; /* what is no option */
-    size_t word_count;                /* of words in use */
-    bool help;                        /* --help was given and printed: there is nothing to do */
-};
-int ctl_parse(struct ctl_args *args, struct tt_err *err) TT_MUST_USE;
-void ctl_print(const char *fmt, ...) TT_PRINTF(1, 2); /* to standard output */
 
-/* One per file; NULL-terminated by name. */
-extern const struct ctl_command ctl_pki_commands[];
-extern const struct ctl_command ctl_apply_commands[];
-extern const struct ctl_command ctl_delete_commands[];
-extern const struct ctl_command ctl_describe_commands[];
-extern const struct ctl_command ctl_logs_commands[];
-extern const struct ctl_command ctl_session_commands[];
-extern const struct ctl_command ctl_rollout_commands[];
-extern const struct ctl_command ctl_revision_commands[];
-extern const struct ctl_command ctl_wait_commands[];
-extern const struct ctl_command ctl_get_commands[];
-extern const struct ctl_command ctl_identity_commands[];
-extern const struct ctl_command ctl_join_commands[];
-extern const struct ctl_command ctl_site_join_commands[];
-extern const struct ctl_command ctl_site_commands[];
-extern const struct ctl_command ctl_access_key_commands[];
-extern const struct ctl_command ctl_history_commands[];
-extern const struct ctl_command ctl_flow_commands[];
-extern const struct ctl_command ctl_kubeconfig_commands[];
-extern const struct ctl_command ctl_backup_commands[];
-extern const struct ctl_command ctl_member_commands[];
-extern const struct ctl_command ctl_cluster_commands[];
-extern const struct ctl_command ctl_check_commands[];
-extern const struct ctl_command ctl_doctor_commands[];
-extern const struct ctl_command ctl_why_commands[];
-extern const struct ctl_command ctl_plan_commands[];
-extern const struct ctl_command ctl_graph_commands[];
-extern const struct ctl_command ctl_undo_commands[];
-extern const struct ctl_command ctl_terraform_commands[];
-extern const struct ctl_command ctl_import_commands[];
-extern const struct ctl_command ctl_workflow_commands[];
-extern const struct ctl_command ctl_execution_commands[];
-extern const struct ctl_command ctl_worker_commands[];
+/* A tt_option whose target is a member of the command's state. */
+struct ctl_option {
+    const char *name;
+    char letter;
+    enum tt_option_kind kind;
+    size_t offset;
+    const char *metavar;
+    const char *help;
+};
+/* clang-format off */
+/* Declares an option that sets `member` of `type`. The member's type selects the option kind. */
+#define CTL_OPTION(type, member, name, letter, metavar, help)                                      \
+    {name, letter,                                                                                 \
+     _Generic(((type *)NULL)->member,                                                              \
+              const char *: TT_OPTION_STRING,                                                      \
+              uint64_t: TT_OPTION_U64,                                                             \
+              bool: TT_OPTION_FLAG,                                                                \
+              struct tt_option_values: TT_OPTION_LIST),                                            \
+     offsetof(type, member), metavar, help}
+/* Declares a hidden former name of the option `name`. */
+#define CTL_OPTION_ALIAS(former, letter, name) {former, letter, TT_OPTION_ALIAS, 0, name, NULL}
+/* Declares the type of a command's state and its initial value, which holds the option defaults. */
+#define CTL_STATE(type, ...) {&(const type){__VA_ARGS__}, sizeof(type)}
+/* Declares a state whose initial value is zero. */
+#define CTL_ZERO_STATE(type) {NULL, sizeof(type)}
+/* clang-format on */
+
+/* One invocation of a command. Valid until the command returns. */
+struct ctl_args {
+    const struct ctl_command *command;
+    void *state;                      /* a copy of the command's state with the options applied */
+    struct ctl_common common;         /* the connection options */
+    struct ctl_session *session;      /* NULL in `prepare` and without needs_session */
+    const char *words[CTL_WORDS_MAX]; /* positional arguments; unused entries are NULL */
+    size_t word_count;
+    int argc;    /* the unparsed command line after the command's name */
+    char **argv; /* argv[argc] is NULL */
+};
+
+struct ctl_command {
+    const char *name;                 /* one or two words: "apply", "pki init" */
+    const char *alias;                /* a former name, accepted but never listed; may be NULL */
+    const char *usage;                /* the synopsis after the name: "-f FILE [OPTIONS]" */
+    const char *summary;              /* one imperative line */
+    const char *help;                 /* description and examples */
+    const struct ctl_option *options; /* terminated by a NULL name; may be NULL */
+    struct {
+        const void *initial;
+        size_t size;
+    } state;                     /* CTL_STATE or CTL_ZERO_STATE; required with `options` */
+    size_t args_min, args_max;   /* number of positional arguments */
+    bool needs_session;          /* accepts the connection options and runs with an open session */
+    bool has_connection_options; /* accepts them, but opens its own sessions */
+    bool has_raw_arguments;      /* nothing is parsed, not even --help: the command reads argv */
+    bool has_detailed_exit_code; /* every error exits with 1, because 2 means CTL_CHANGES */
+    /* Validates the options before the session opens. Must not allocate state. May be NULL. */
+    int (*prepare)(const struct ctl_args *args, struct tt_err *err);
+    /* Executes the command. A positive result is the exit code of a completed command. */
+    int (*run)(const struct ctl_args *args, struct tt_err *err);
+};
+
+/* Runs the command, or prints its help, for the arguments that follow its name. */
+int ctl_command_run(const struct ctl_command *command, int argc, char **argv,
+                    struct tt_err *err) TT_MUST_USE;
+/* Writes to standard output. */
+void ctl_print(const char *fmt, ...) TT_PRINTF(1, 2);
 
 #endif

@@ -177,7 +177,7 @@ static int unknown(const struct ctl_resources *resources, struct tt_str name, st
                        TT_STR_ARG(nearest->plural));
     }
     return TT_FAIL(err, TT_ENOTFOUND,
-                   "no resource is called \"%.*s\": tuttictl resources lists all",
+                   "no resource is called \"%.*s\": tuttictl api-resources lists all",
                    TT_STR_ARG(name));
 }
 
@@ -213,7 +213,7 @@ int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_
         }
     }
     return TT_FAIL(err, TT_ENOTFOUND,
-                   "the cluster serves no %.*s of %.*s: tuttictl resources lists what it does",
+                   "the cluster serves no %.*s of %.*s: tuttictl api-resources lists what it does",
                    TT_STR_ARG(kind), TT_STR_ARG(api_version));
 }
 

@@ -1,5 +1,5 @@
-/* A command's way to the cluster: the options every such command takes, and one request after the
- * other with errors that say what to do next.
+/* A command's connection to the cluster. Sends one request at a time and adds the next step to
+ * each error.
  *
  * Ownership: a session owns its connection; answers are the caller's (ctl_answer_fini). Thread:
  * one, but `data` of a stream runs on the client's thread while the caller waits. Errors: those of
@@ -11,28 +11,6 @@
 
 #include "api/client/api_client.h"
 #include "ctl/common/command.h"
-
-/* Filled by the options below; zeroed means: not given. */
-struct ctl_common {
-    const char *kubeconfig; /* NULL: $KUBECONFIG, else ~/.kube/config */
-    const char *context;    /* NULL: current-context */
-    const char *namespace;  /* NULL: that of the context */
-    uint64_t timeout_s;     /* of one request; 0: 30 */
-    const char *site;       /* NULL: the cluster itself */
-};
-enum { CTL_COMMON_OPTION_COUNT = 5 };
-#define CTL_COMMON_OPTIONS(c)                                                                      \
-    {"kubeconfig",     0,      TT_OPTION_STRING,                                                   \
-     &(c)->kubeconfig, "FILE", "which cluster, who you are [$KUBECONFIG, ~/.kube/config]"},        \
-        {"context",     0,      TT_OPTION_STRING,                                                  \
-         &(c)->context, "NAME", "context of the kubeconfig [its current-context]"},                \
-        {"namespace",     'n',    TT_OPTION_STRING,                                                \
-         &(c)->namespace, "NAME", "namespace [that of the context]"},                              \
-        {"site", 0, TT_OPTION_STRING, &(c)->site, "NAME", "this site of the cluster instead"},     \
-    {                                                                                              \
-        "request-timeout", 0, TT_OPTION_U64, &(c)->timeout_s, "SECONDS",                           \
-            "give up on a request after [30]"                                                      \
-    }
 
 struct ctl_session;
 int ctl_session_open(const struct ctl_common *common, struct ctl_session **ret,

@@ -66,8 +66,9 @@ int ctl_targets_parse(const struct ctl_resources *resources, const char *const *
 {
     ret->count = 0;
     if (word_count == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "say what: TYPE, TYPE NAME or TYPE/NAME (tuttictl resources lists types)");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "say what: TYPE, TYPE NAME or TYPE/NAME (tuttictl api-resources lists types)");
     }
     int r = TT_OK;
     if (strchr(words[0], '/') != NULL) {

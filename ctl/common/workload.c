@@ -12,17 +12,14 @@ void ctl_workload_free(struct ctl_workload *workload)
 {
     tt_buf_fini(&workload->label);
     ctl_resources_free(workload->resources);
-    ctl_session_free(workload->session);
     tt_free(workload);
 }
 
 int ctl_workload_open(struct ctl_workload *workload, const struct ctl_args *args,
                       struct tt_err *err)
 {
-    int r = ctl_session_open(&workload->common, &workload->session, err);
-    if (r == TT_OK) {
-        r = ctl_resources_load(workload->session, &workload->resources, err);
-    }
+    workload->session = args->session;
+    int r = ctl_resources_load(workload->session, &workload->resources, err);
     if (r == TT_OK) {
         r = ctl_targets_parse(workload->resources, args->words, args->word_count,
                               &workload->targets, err);

@@ -14,9 +14,10 @@ enum { TEXT_SIZE_MAX = 64 << 20 };
 
 /* What the two have in common. */
 struct look {
-    struct ctl_common common;        /* options of the connection */
+    const char *output;              /* events only */
+    bool watch;                      /* events only */
     struct ctl_selection selection;  /* -l (describe only) and -A */
-    struct ctl_session *session;     /* owned; NULL before look_open */
+    struct ctl_session *session;     /* borrowed */
     struct ctl_resources *resources; /* owned; NULL without words */
     struct ctl_targets targets;      /* what the words name; may be empty */
 };
@@ -24,19 +25,19 @@ struct look {
 static void look_fini(struct look *look)
 {
     ctl_resources_free(look->resources);
-    ctl_session_free(look->session);
 }
 
 static int look_open(struct look *look, const struct ctl_args *args, struct tt_err *err)
 {
-    int r = ctl_session_open(&look->common, &look->session, err);
-    if (r == TT_OK && args->word_count > 0) {
-        r = ctl_resources_load(look->session, &look->resources, err);
+    look->session = args->session;
+    if (args->word_count == 0) {
+        return TT_OK;
     }
-    if (r == TT_OK && args->word_count > 0) {
-        r = ctl_targets_parse(look->resources, args->words, args->word_count, &look->targets, err);
+    int r = ctl_resources_load(look->session, &look->resources, err);
+    if (r != TT_OK) {
+        return r;
     }
-    return r;
+    return ctl_targets_parse(look->resources, args->words, args->word_count, &look->targets, err);
 }
 
 /* ---- describe ---- */
@@ -136,34 +137,18 @@ static int describe_listed(struct look *look, const struct ctl_target *target, s
     return r;
 }
 
-static int run_describe(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_describe(const struct ctl_args *args, struct tt_err *err)
 {
-    struct look look = {.session = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&look.common),
-        {"selector", 'l', TT_OPTION_STRING, &look.selection.labels, "LABELS",
-         "all with these labels"},
-        {"all-namespaces", 'A', TT_OPTION_FLAG, &look.selection.all_namespaces, NULL,
-         "of every namespace"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "say what: TYPE, TYPE NAME or TYPE/NAME");
-    }
-    r = look_open(&look, &args, err);
-    for (size_t i = 0; r == TT_OK && i < look.targets.count; i++) {
-        const struct ctl_target *target = &look.targets.items[i];
-        struct tt_str ns = ctl_target_namespace(look.session, &look.selection, target->resource);
+    struct look *look = args->state;
+    int r = look_open(look, args, err);
+    for (size_t i = 0; r == TT_OK && i < look->targets.count; i++) {
+        const struct ctl_target *target = &look->targets.items[i];
+        struct tt_str ns = ctl_target_namespace(look->session, &look->selection, target->resource);
         ctl_print("%s", i > 0 ? "\n" : "");
-        r = target->name.len > 0 ? describe_named(&look, target->resource, ns, target->name, err)
-                                 : describe_listed(&look, target, err);
+        r = target->name.len > 0 ? describe_named(look, target->resource, ns, target->name, err)
+                                 : describe_listed(look, target, err);
     }
-    look_fini(&look);
+    look_fini(look);
     return r;
 }
 
@@ -221,65 +206,84 @@ static int print_events(struct look *look, const struct ctl_event_query *query, 
     return ctl_watch(look->session, &following, err);
 }
 
-static int run_events(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_events(const struct ctl_args *args, struct tt_err *err)
 {
-    struct look look = {.session = NULL};
-    const char *output = NULL;
-    bool watch = false;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&look.common),
-        {"all-namespaces", 'A', TT_OPTION_FLAG, &look.selection.all_namespaces, NULL,
-         "of every namespace"},
-        {"watch", 'w', TT_OPTION_FLAG, &watch, NULL, "go on showing new ones"},
-        {"output", 'o', TT_OPTION_STRING, &output, "FORMAT", "json or yaml"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 3, argc, argv, {NULL},
-                            0,    false};
+    struct look *look = args->state;
+
     enum ctl_format format = CTL_FORMAT_TABLE;
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    r = ctl_format_parse(output, &format, err);
+    int r = ctl_format_parse(look->output, &format, err);
     if (r == TT_OK) {
-        r = look_open(&look, &args, err);
+        r = look_open(look, args, err);
     }
-    if (r == TT_OK && (look.targets.count > 1 ||
-                       (look.targets.count == 1 && look.targets.items[0].name.len == 0))) {
+    if (r == TT_OK && (look->targets.count > 1 ||
+                       (look->targets.count == 1 && look->targets.items[0].name.len == 0))) {
         r = TT_FAIL(err, TT_EBADREQUEST, "give one object, TYPE/NAME, or none");
     }
     TT_AUTO_BUF struct tt_buf fields;
     tt_buf_init(&fields, 4096);
     if (r == TT_OK) {
-        const struct ctl_target *target = &look.targets.items[0];
+        const struct ctl_target *target = &look->targets.items[0];
         bool is_value = format == CTL_FORMAT_JSON || format == CTL_FORMAT_YAML;
-        if (look.targets.count == 1) {
+        if (look->targets.count == 1) {
             tt_buf_printf(&fields, "involvedObject.kind=%.*s,involvedObject.name=%.*s",
                           TT_STR_ARG(target->resource->kind), TT_STR_ARG(target->name));
         }
-        const struct ctl_event_query query = {
-            .ns = look.selection.all_namespaces ? TT_STR("") : ctl_session_namespace(look.session),
-            .fields = tt_buf_view(&fields),
-            .with_namespace = look.selection.all_namespaces,
-            .with_object = true};
-        r = is_value ? print_events_value(&look, &query, format, err)
-                     : print_events(&look, &query, watch, err);
+        const struct ctl_event_query query = {.ns = look->selection.all_namespaces
+                                                        ? TT_STR("")
+                                                        : ctl_session_namespace(look->session),
+                                              .fields = tt_buf_view(&fields),
+                                              .with_namespace = look->selection.all_namespaces,
+                                              .with_object = true};
+        r = is_value ? print_events_value(look, &query, format, err)
+                     : print_events(look, &query, look->watch, err);
     }
-    look_fini(&look);
+    look_fini(look);
     return r;
 }
 
+static const struct ctl_option describe_options[] = {
+    CTL_OPTION(struct look, selection.labels, "selector", 'l', "SELECTOR",
+               "Filter by label selector, such as a=b,c!=d"),
+    CTL_OPTION(struct look, selection.all_namespaces, "all-namespaces", 'A', NULL,
+               "List objects in all namespaces"),
+    {.name = NULL},
+};
+
+static const struct ctl_option events_options[] = {
+    CTL_OPTION(struct look, selection.all_namespaces, "all-namespaces", 'A', NULL,
+               "List objects in all namespaces"),
+    CTL_OPTION(struct look, watch, "watch", 'w', NULL, "Watch for new events after listing"),
+    CTL_OPTION(struct look, output, "output", 'o', "FORMAT", "Output format: json or yaml"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_describe_commands[] = {
-    {"describe", "TYPE [NAME…] | TYPE/NAME… [OPTIONS]",
-     "Shows objects in full, with what happened to them.",
-     "Examples:\n"
-     "  tuttictl describe deploy/web\n"
-     "  tuttictl describe pods -l app=web",
-     run_describe},
-    {"events", "[TYPE/NAME] [OPTIONS]", "Shows what happened, oldest first.",
-     "Examples:\n"
-     "  tuttictl events -A --watch\n"
-     "  tuttictl events pod/web-1",
-     run_events},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "describe",
+        .usage = "TYPE [NAME…] | TYPE/NAME… [OPTIONS]",
+        .summary = "Show the details and events of resources.",
+        .help = "Examples:\n"
+                "  tuttictl describe deploy/web\n"
+                "  tuttictl describe pods -l app=web",
+        .options = describe_options,
+        .state = CTL_ZERO_STATE(struct look),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .run = run_describe,
+    },
+    {
+        .name = "events",
+        .usage = "[TYPE/NAME] [OPTIONS]",
+        .summary = "List events, oldest first.",
+        .help = "Examples:\n"
+                "  tuttictl events -A --watch\n"
+                "  tuttictl events pod/web-1",
+        .options = events_options,
+        .state = CTL_ZERO_STATE(struct look),
+        .args_max = 2,
+        .needs_session = true,
+        .run = run_events,
+    },
+    {.name = NULL},
 };

@@ -223,7 +223,7 @@ void describe_conditions(const struct ctl_description *d, const char *label, yyj
     ctl_table_c(table, "Status");
     ctl_table_c(table, "For");
     if (has_heartbeat) {
-        ctl_table_c(table, "Heard");
+        ctl_table_c(table, "Heartbeat");
     }
     ctl_table_c(table, "Reason");
     ctl_table_c(table, "Message");

@@ -34,7 +34,7 @@ enum {
 enum dry_run { DRY_NONE, DRY_CLIENT, DRY_SERVER };
 
 struct apply {
-    struct ctl_common common;            /* options of the connection */
+    const char *namespace;               /* --namespace; NULL: not given */
     struct tt_option_values files;       /* -f: paths and "-"; at least one */
     struct ctl_saved_plan plan;          /* owned; its doc NULL: there is none */
     uint64_t planned_at;                 /* revision at which it was last found to hold */
@@ -50,8 +50,8 @@ struct apply {
     enum dry_run dry;                    /* of dry_text */
     const char *validation;              /* Strict, Warn or Ignore */
     enum ctl_format format;              /* of output_text */
-    struct ctl_session *session;         /* owned; NULL until the manifests are read */
-    struct ctl_resources *resources;     /* owned; NULL likewise */
+    struct ctl_session *session;         /* borrowed */
+    struct ctl_resources *resources;     /* owned; NULL until loaded */
     const struct ctl_manifest *manifest; /* borrowed; set when the first object is applied */
     struct ctl_prune *prune;             /* NULL: nothing is pruned */
     struct tt_kinds *kinds;              /* referenced; tells how lists are merged */
@@ -213,7 +213,7 @@ static int apply_once(struct apply *apply, struct subject *subject, struct tt_er
 static int find_namespace(const struct apply *apply, struct subject *subject, struct tt_err *err)
 {
     struct tt_str own = ctl_object_str(subject->object, "metadata.namespace");
-    struct tt_str given = tt_str_c(apply->common.namespace);
+    struct tt_str given = tt_str_c(apply->namespace);
     if (!subject->resource->namespaced) {
         subject->ns = TT_STR("");
         return TT_OK;
@@ -463,47 +463,16 @@ static int parse_choices(struct apply *apply, struct tt_err *err)
     return r == TT_OK ? ctl_format_parse(apply->output_text, &apply->format, err) : r;
 }
 
-static int parse_args(struct apply *apply, const struct ctl_command *self, int argc, char **argv,
-                      bool *ret_help, struct tt_err *err)
+static int prepare_apply(const struct ctl_args *args, struct tt_err *err)
 {
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&apply->common),
-        {"filename", 'f', TT_OPTION_LIST, &apply->files, "PATH",
-         "file, directory or - (standard input); may be repeated"},
-        {"recursive", 'R', TT_OPTION_FLAG, &apply->recursive, NULL, "directories below too"},
-        {"dry-run", 0, TT_OPTION_STRING, &apply->dry_text, "MODE",
-         "client: only look; server: let it decide but keep nothing [none]"},
-        {"validate", 0, TT_OPTION_STRING, &apply->validate_text, "MODE",
-         "strict: unknown fields are errors; warn, ignore [strict]"},
-        {"output", 'o', TT_OPTION_STRING, &apply->output_text, "FORMAT", "json, yaml or name"},
-        {"prune", 0, TT_OPTION_FLAG, &apply->wants_prune, NULL,
-         "remove what was applied with these labels and is in no manifest now"},
-        {"selector", 'l', TT_OPTION_STRING, &apply->labels, "LABELS", "of what may be pruned"},
-        {"wait", 0, TT_OPTION_FLAG, &apply->wants_wait, NULL,
-         "until all of it is ready, and tell each step"},
-        {"timeout", 0, TT_OPTION_STRING, &apply->timeout_text, "TIME", "of --wait: 30s, 1h [10m]"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 9, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    *ret_help = args.help;
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if ((apply->files.count > 0) + args.word_count != 1) {
+    struct apply *apply = args->state;
+    if ((apply->files.count > 0) + args->word_count != 1) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "say what: -f FILE, -f DIRECTORY, -f -, or a plan that was saved");
     }
-    if (args.word_count > 0) {
-        r = ctl_plan_load(args.words[0], &apply->plan, err);
-        apply->files = apply->plan.sources.files;
-        apply->recursive = apply->plan.sources.recursive;
-    }
-    if (r != TT_OK) {
-        return r;
-    }
+
     if (apply->wants_prune != (apply->labels != NULL)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--prune and -l LABELS go together");
+        return TT_FAIL(err, TT_EBADREQUEST, "--prune and -l SELECTOR go together");
     }
     return parse_choices(apply, err);
 }
@@ -523,7 +492,6 @@ static int run(struct apply *apply, struct tt_err *err)
     }
     if (r == TT_OK) {
         apply->kinds = tt_registry_get(registry);
-        r = ctl_session_open(&apply->common, &apply->session, err);
     }
     if (r == TT_OK && apply->plan.doc != NULL) {
         r = ctl_plan_check(&apply->plan, &manifest, apply->session, &apply->planned_at, err);
@@ -545,53 +513,90 @@ static int run(struct apply *apply, struct tt_err *err)
     return r;
 }
 
-static int run_apply(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_apply(const struct ctl_args *args, struct tt_err *err)
 {
-    struct apply apply = {.session = NULL};
-    bool help = false;
-    int r = parse_args(&apply, self, argc, argv, &help, err);
-    if (r != TT_OK || help) {
-        return r;
+    struct apply *apply = args->state;
+    apply->session = args->session;
+    apply->namespace = args->common.namespace;
+    int r = TT_OK;
+    if (args->word_count > 0) {
+        r = ctl_plan_load(args->words[0], &apply->plan, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        apply->files = apply->plan.sources.files;
+        apply->recursive = apply->plan.sources.recursive;
     }
-    apply.arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    apply.results = yyjson_mut_doc_new(NULL);
-    yyjson_mut_val *list = yyjson_mut_obj(apply.results);
-    apply.items = yyjson_mut_arr(apply.results);
-    yyjson_mut_doc_set_root(apply.results, list);
-    if (list == NULL || !yyjson_mut_obj_add_str(apply.results, list, "apiVersion", "v1") ||
-        !yyjson_mut_obj_add_str(apply.results, list, "kind", "List") ||
-        !yyjson_mut_obj_add_val(apply.results, list, "items", apply.items)) {
+    apply->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    apply->results = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *list = yyjson_mut_obj(apply->results);
+    apply->items = yyjson_mut_arr(apply->results);
+    yyjson_mut_doc_set_root(apply->results, list);
+    if (list == NULL || !yyjson_mut_obj_add_str(apply->results, list, "apiVersion", "v1") ||
+        !yyjson_mut_obj_add_str(apply->results, list, "kind", "List") ||
+        !yyjson_mut_obj_add_val(apply->results, list, "items", apply->items)) {
         r = TT_FAIL(err, TT_ENOMEM, "no memory");
     }
     if (r == TT_OK) {
-        r = run(&apply, err);
+        r = run(apply, err);
     }
-    ctl_saved_plan_fini(&apply.plan);
-    yyjson_mut_doc_free(apply.results);
-    ctl_answer_fini(&apply.answer);
-    ctl_prune_free(apply.prune);
-    ctl_resources_free(apply.resources);
-    ctl_session_free(apply.session);
-    tt_kinds_unref(apply.kinds);
-    tt_arena_free(apply.arena);
+    ctl_saved_plan_fini(&apply->plan);
+    yyjson_mut_doc_free(apply->results);
+    ctl_answer_fini(&apply->answer);
+    ctl_prune_free(apply->prune);
+    ctl_resources_free(apply->resources);
+    tt_kinds_unref(apply->kinds);
+    tt_arena_free(apply->arena);
     return r;
 }
 
+static const struct ctl_option apply_options[] = {
+    CTL_OPTION(struct apply, files, "filename", 'f', "PATH",
+               "Manifest file, directory, or - for standard input (repeatable)"),
+    CTL_OPTION(struct apply, recursive, "recursive", 'R', NULL,
+               "Process the directories given by -f recursively"),
+    CTL_OPTION(
+        struct apply, dry_text, "dry-run", 0, "MODE",
+        "none, client (send no changes) or server (validate without persisting) (default: none)"),
+    CTL_OPTION(struct apply, validate_text, "validate", 0, "MODE",
+               "Handling of unknown fields: strict, warn or ignore (default: strict)"),
+    CTL_OPTION(struct apply, output_text, "output", 'o', "FORMAT",
+               "Output format: json, yaml or name"),
+    CTL_OPTION(struct apply, wants_prune, "prune", 0, NULL,
+               "Delete previously applied objects that match -l and are in no manifest"),
+    CTL_OPTION(struct apply, labels, "selector", 'l', "SELECTOR", "Label selector for --prune"),
+    CTL_OPTION(struct apply, wants_wait, "wait", 0, NULL,
+               "Wait until all objects are ready, and report progress"),
+    CTL_OPTION(struct apply, timeout_text, "timeout", 0, "DURATION",
+               "Timeout of --wait, such as 30s or 1h (default: 10m)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_apply_commands[] = {
-    {"apply", "-f PATH… | PLAN [OPTIONS]", "Makes the cluster's objects what the manifests say.",
-     "Fields of the manifest win, fields it had last time and no longer has are removed, all "
-     "other\n"
-     "fields stay as they are. kubectl apply can take turns with it on the same objects.\n"
-     "With --prune, what was applied before with the labels and is in no manifest any more is\n"
-     "removed, in the namespaces of the manifests.\n"
-     "A saved plan (plan --out) is applied as long as it would still do the same.\n\n"
-     "Examples:\n"
-     "  tuttictl apply -f docs/examples/hello/\n"
-     "  tuttictl apply -f shop.yaml --wait\n"
-     "  tuttictl apply -f app.yaml --dry-run=server\n"
-     "  tuttictl apply -f app/ --prune -l app=shop\n"
-     "  tuttictl apply shop.plan\n"
-     "  cat app.yaml | tuttictl apply -n shop -f -",
-     run_apply},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "apply",
+        .usage = "-f PATH… | PLAN [OPTIONS]",
+        .summary = "Apply manifests or a saved plan to the cluster.",
+        .help = "Fields in the manifest overwrite the live values. Fields that were removed from\n"
+                "the manifest since the last apply are deleted. All other fields are kept. The\n"
+                "same objects can also be managed with kubectl apply.\n"
+                "With --prune, previously applied objects that match the selector and are in no\n"
+                "manifest are deleted from the namespaces of the manifests.\n"
+                "A saved plan (plan --out) is applied only if it would still make the same\n"
+                "changes.\n\n"
+                "Examples:\n"
+                "  tuttictl apply -f docs/examples/hello/\n"
+                "  tuttictl apply -f shop.yaml --wait\n"
+                "  tuttictl apply -f app.yaml --dry-run=server\n"
+                "  tuttictl apply -f app/ --prune -l app=shop\n"
+                "  tuttictl apply shop.plan\n"
+                "  cat app.yaml | tuttictl apply -n shop -f -",
+        .options = apply_options,
+        .state = CTL_ZERO_STATE(struct apply),
+        .args_max = 1,
+        .needs_session = true,
+        .prepare = prepare_apply,
+        .run = run_apply,
+    },
+    {.name = NULL},
 };

@@ -27,7 +27,6 @@ struct doomed {
     char *uid;                           /* NULL until the answer told it */
 };
 struct removal {
-    struct ctl_common common;          /* options of the connection */
     struct ctl_selection selection;    /* -l, --field-selector and -A */
     struct tt_option_values files;     /* -f: paths and "-"; none when words are given */
     const char *cascade;               /* --cascade: background, foreground or orphan */
@@ -42,8 +41,8 @@ struct removal {
     bool dry;                          /* the server checks and keeps them */
     bool by_name;                      /* -o name */
     const char *policy;                /* Background, Foreground, Orphan */
-    struct ctl_session *session;       /* owned; NULL before it is open */
-    struct ctl_resources *resources;   /* owned; NULL likewise */
+    struct ctl_session *session;       /* borrowed */
+    struct ctl_resources *resources;   /* owned; NULL until loaded */
     struct ctl_targets targets;        /* what the words name; empty with files */
     const struct ctl_resource *listed; /* whose objects are listed; borrowed */
     struct doomed *doomed;             /* owned; in the order of removal */
@@ -269,7 +268,7 @@ static int from_words(struct removal *removal, const struct ctl_args *args, stru
         } else if (selects) {
             r = list_doomed(removal, target, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST, "name them, or give -l LABELS or --all");
+            r = TT_FAIL(err, TT_EBADREQUEST, "name them, or give -l SELECTOR or --all");
         }
     }
     return r;
@@ -277,8 +276,9 @@ static int from_words(struct removal *removal, const struct ctl_args *args, stru
 
 /* ---- the command ---- */
 
-static int parse_choices(struct removal *removal, const struct ctl_args *args, struct tt_err *err)
+static int prepare_delete(const struct ctl_args *args, struct tt_err *err)
 {
+    struct removal *removal = args->state;
     static const char *const names[] = {"background", "foreground", "orphan"};
     static const char *const policies[] = {"Background", "Foreground", "Orphan"};
     for (size_t i = 0; i < 3; i++) {
@@ -304,82 +304,78 @@ static int parse_choices(struct removal *removal, const struct ctl_args *args, s
     return TT_OK;
 }
 
-static int parse_args(struct removal *removal, struct ctl_args *args, struct tt_err *err)
+static int run_delete(const struct ctl_args *args, struct tt_err *err)
 {
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&removal->common),
-        {"filename", 'f', TT_OPTION_LIST, &removal->files, "PATH",
-         "what these manifests name; may be repeated"},
-        {"recursive", 'R', TT_OPTION_FLAG, &removal->recursive, NULL, "directories below too"},
-        {"selector", 'l', TT_OPTION_STRING, &removal->selection.labels, "LABELS",
-         "all with these labels"},
-        {"field-selector", 0, TT_OPTION_STRING, &removal->selection.fields, "FIELDS",
-         "all with these fields"},
-        {"all", 0, TT_OPTION_FLAG, &removal->all, NULL, "all of the type in the namespace"},
-        {"all-namespaces", 'A', TT_OPTION_FLAG, &removal->selection.all_namespaces, NULL,
-         "with -l or --all: of every namespace"},
-        {"cascade", 0, TT_OPTION_STRING, &removal->cascade, "MODE",
-         "dependents: background, foreground or orphan [background]"},
-        {"grace-period", 0, TT_OPTION_U64, &removal->grace_s, "SECONDS",
-         "time to end; 0: at once [the object's own]"},
-        {"wait", 0, TT_OPTION_FLAG, &removal->wait, NULL, "until they are gone [true]"},
-        {"timeout", 0, TT_OPTION_U64, &removal->timeout_s, "SECONDS", "of the waiting [300]"},
-        {"ignore-not-found", 0, TT_OPTION_FLAG, &removal->ignore_not_found, NULL,
-         "what is not there is no error"},
-        {"dry-run", 0, TT_OPTION_STRING, &removal->dry_text, "server", "let the server only check"},
-        {"output", 'o', TT_OPTION_STRING, &removal->output_text, "FORMAT", "name"},
-    };
-    args->options = options;
-    args->option_count = CTL_COMMON_OPTION_COUNT + 13;
-    int r = ctl_parse(args, err);
-    args->options = NULL;
-    return r != TT_OK || args->help ? r : parse_choices(removal, args, err);
-}
-
-static int run_delete(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
-{
-    struct ctl_args args = {.command = self, .argc = argc, .argv = argv};
-    struct removal *removal = TT_NEW(struct removal);
-    removal->cascade = "background";
-    removal->grace_s = UINT64_MAX;
-    removal->timeout_s = WAIT_S_DEFAULT;
-    removal->wait = true;
-    int r = parse_args(removal, &args, err);
-    if (r == TT_OK && !args.help) {
-        r = ctl_session_open(&removal->common, &removal->session, err);
-        if (r == TT_OK) {
-            r = ctl_resources_load(removal->session, &removal->resources, err);
-        }
-        if (r == TT_OK) {
-            r = removal->files.count > 0 ? from_manifests(removal, err)
-                                         : from_words(removal, &args, err);
-        }
-        if (r == TT_OK) {
-            remove_round(removal);
-        }
-        if (r == TT_OK && removal->result != TT_OK) {
-            r = removal->result;
-            *err = removal->failure;
-        } else if (removal->result != TT_OK) {
-            (void)fprintf(stderr, "%s\n", tt_err_cause(&removal->failure));
-        }
-        if (r == TT_OK && removal->total == 0) {
-            (void)fprintf(stderr, "nothing to delete\n");
-        }
+    struct removal *removal = args->state;
+    removal->session = args->session;
+    int r = ctl_resources_load(removal->session, &removal->resources, err);
+    if (r == TT_OK) {
+        r = removal->files.count > 0 ? from_manifests(removal, err)
+                                     : from_words(removal, args, err);
+    }
+    if (r == TT_OK) {
+        remove_round(removal);
+    }
+    if (r == TT_OK && removal->result != TT_OK) {
+        r = removal->result;
+        *err = removal->failure;
+    } else if (removal->result != TT_OK) {
+        (void)fprintf(stderr, "%s\n", tt_err_cause(&removal->failure));
+    }
+    if (r == TT_OK && removal->total == 0) {
+        (void)fprintf(stderr, "nothing to delete\n");
     }
     forget_doomed(removal);
     ctl_resources_free(removal->resources);
-    ctl_session_free(removal->session);
-    tt_free(removal);
+
     return r;
 }
 
+static const struct ctl_option delete_options[] = {
+    CTL_OPTION(struct removal, files, "filename", 'f', "PATH",
+               "Manifest file, directory, or - for standard input (repeatable)"),
+    CTL_OPTION(struct removal, recursive, "recursive", 'R', NULL,
+               "Process the directories given by -f recursively"),
+    CTL_OPTION(struct removal, selection.labels, "selector", 'l', "SELECTOR",
+               "Filter by label selector, such as a=b,c!=d"),
+    CTL_OPTION(struct removal, selection.fields, "field-selector", 0, "SELECTOR",
+               "Filter by field selector, such as status.phase=Running"),
+    CTL_OPTION(struct removal, all, "all", 0, NULL,
+               "Delete all objects of the type in the namespace"),
+    CTL_OPTION(struct removal, selection.all_namespaces, "all-namespaces", 'A', NULL,
+               "With -l or --all, delete in all namespaces"),
+    CTL_OPTION(struct removal, cascade, "cascade", 0, "MODE",
+               "Deletion of dependents: background, foreground or orphan (default: background)"),
+    CTL_OPTION(struct removal, grace_s, "grace-period", 0, "SECONDS",
+               "Time to terminate gracefully; 0 deletes immediately (default: the object's own)"),
+    CTL_OPTION(struct removal, wait, "wait", 0, NULL,
+               "Wait until the objects are deleted (default: true)"),
+    CTL_OPTION(struct removal, timeout_s, "timeout", 0, "SECONDS",
+               "Timeout of --wait (default: 300)"),
+    CTL_OPTION(struct removal, ignore_not_found, "ignore-not-found", 0, NULL,
+               "Treat a missing object as success"),
+    CTL_OPTION(struct removal, dry_text, "dry-run", 0, "MODE",
+               "server: validate the request without deleting anything"),
+    CTL_OPTION(struct removal, output_text, "output", 'o', "FORMAT", "Output format: name"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_delete_commands[] = {
-    {"delete", "TYPE NAME… | TYPE/NAME… | -f PATH… [OPTIONS]", "Removes objects.",
-     "Examples:\n"
-     "  tuttictl delete -f app.yaml\n"
-     "  tuttictl delete pod web-1 --grace-period 0\n"
-     "  tuttictl delete configmaps -l app=web --wait=false",
-     run_delete},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "delete",
+        .usage = "TYPE NAME… | TYPE/NAME… | -f PATH… [OPTIONS]",
+        .summary = "Delete resources by name, selector or manifest.",
+        .help = "Examples:\n"
+                "  tuttictl delete -f app.yaml\n"
+                "  tuttictl delete pod web-1 --grace-period 0\n"
+                "  tuttictl delete configmaps -l app=web --wait=false",
+        .options = delete_options,
+        .state = CTL_STATE(struct removal, .cascade = "background", .grace_s = UINT64_MAX,
+                           .timeout_s = WAIT_S_DEFAULT, .wait = true),
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .prepare = prepare_delete,
+        .run = run_delete,
+    },
+    {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* tuttictl get and resources: what is there.
+/* tuttictl get, api-resources and workflow list: list objects and resource types.
  *
  * Tables are the server's own, so columns are right for every kind. Lists come in pages of 500 and
  * are shown once complete (columns line up); with --watch rows are shown as they come. */
@@ -18,7 +18,6 @@ enum { TEMPLATE_SIZE_MAX = 256 << 20 };
 #define SITE_MARK "site.tutti.dev/site"
 
 struct get {
-    struct ctl_common common;            /* options of the connection */
     struct ctl_selection selection;      /* -l, --field-selector and -A */
     const char *output_text;             /* -o as given; NULL: a table */
     const char *template;                /* of -o jsonpath=…; NULL: none */
@@ -28,8 +27,8 @@ struct get {
     bool no_headers;                     /* tables: rows only */
     bool ignore_not_found;               /* what is not there is no failure */
     enum ctl_format format;              /* of output_text; JSON with a template */
-    struct ctl_session *session;         /* owned; NULL before it is open */
-    struct ctl_resources *resources;     /* owned; NULL likewise */
+    struct ctl_session *session;         /* borrowed */
+    struct ctl_resources *resources;     /* owned; NULL until loaded */
     struct ctl_targets targets;          /* what the words name */
     yyjson_mut_doc *objects;             /* for -o json, yaml: what was found */
     yyjson_mut_val *items;               /* the List's array, in objects */
@@ -391,33 +390,9 @@ static int show(struct get *get, struct tt_err *err)
     return r;
 }
 
-static int parse_args(struct get *get, struct ctl_args *args, struct tt_err *err)
+static int prepare_get(const struct ctl_args *args, struct tt_err *err)
 {
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&get->common),
-        {"output", 'o', TT_OPTION_STRING, &get->output_text, "FORMAT",
-         "wide, json, yaml, name or jsonpath=TEMPLATE"},
-        {"all-namespaces", 'A', TT_OPTION_FLAG, &get->selection.all_namespaces, NULL,
-         "of every namespace"},
-        {"selector", 'l', TT_OPTION_STRING, &get->selection.labels, "LABELS",
-         "only with these labels: a=b,c!=d,e in (f,g)"},
-        {"field-selector", 0, TT_OPTION_STRING, &get->selection.fields, "FIELDS",
-         "only with these fields: status.phase=Running"},
-        {"watch", 'w', TT_OPTION_FLAG, &get->watch, NULL, "go on showing changes"},
-        {"show-labels", 0, TT_OPTION_FLAG, &get->show_labels, NULL, "a column with the labels"},
-        {"no-headers", 0, TT_OPTION_FLAG, &get->no_headers, NULL, "rows only"},
-        {"ignore-not-found", 0, TT_OPTION_FLAG, &get->ignore_not_found, NULL,
-         "what is not there is no error"},
-        {"sites", 0, TT_OPTION_STRING, &get->sites, "all|NAME,…",
-         "of these sites, by way of this cluster"},
-    };
-    args->options = options;
-    args->option_count = CTL_COMMON_OPTION_COUNT + 9;
-    int r = ctl_parse(args, err);
-    args->options = NULL;
-    if (r != TT_OK || args->help) {
-        return r;
-    }
+    struct get *get = args->state;
     if (!tt_str_starts(tt_str_c(get->output_text), TT_STR(JSONPATH))) {
         return ctl_format_parse(get->output_text, &get->format, err);
     }
@@ -428,12 +403,9 @@ static int parse_args(struct get *get, struct ctl_args *args, struct tt_err *err
     return ctl_template(NULL, tt_str_c(get->template), &nothing, err);
 }
 
-static int open_and_show(struct get *get, const struct ctl_args *args, struct tt_err *err)
+static int resolve_and_show(struct get *get, const struct ctl_args *args, struct tt_err *err)
 {
-    int r = ctl_session_open(&get->common, &get->session, err);
-    if (r == TT_OK) {
-        r = ctl_resources_load(get->session, &get->resources, err);
-    }
+    int r = ctl_resources_load(get->session, &get->resources, err);
     if (r == TT_OK) {
         r = ctl_targets_parse(get->resources, args->words, args->word_count, &get->targets, err);
     }
@@ -446,15 +418,10 @@ static int open_and_show(struct get *get, const struct ctl_args *args, struct tt
     return r == TT_OK ? show(get, err) : r;
 }
 
-static int run_get(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_get(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_args args = {.command = self, .argc = argc, .argv = argv};
-    struct get *get = TT_NEW(struct get);
-    int r = parse_args(get, &args, err);
-    if (r != TT_OK || args.help) {
-        tt_free(get);
-        return r;
-    }
+    struct get *get = args->state;
+    get->session = args->session;
     tt_buf_init(&get->version, 256);
     get->objects = yyjson_mut_doc_new(NULL);
     get->items = yyjson_mut_arr(get->objects);
@@ -463,13 +430,11 @@ static int run_get(const struct ctl_command *self, int argc, char **argv, struct
     bool ok = yyjson_mut_obj_add_str(get->objects, list, "apiVersion", "v1") &&
               yyjson_mut_obj_add_val(get->objects, list, "items", get->items) &&
               yyjson_mut_obj_add_str(get->objects, list, "kind", "List");
-    r = ok ? open_and_show(get, &args, err) : TT_FAIL(err, TT_ENOMEM, "no memory");
+    int r = ok ? resolve_and_show(get, args, err) : TT_FAIL(err, TT_ENOMEM, "no memory");
     yyjson_mut_doc_free(get->objects);
     tt_buf_fini(&get->version);
     ctl_printer_free(get->printer);
     ctl_resources_free(get->resources);
-    ctl_session_free(get->session);
-    tt_free(get);
     return r;
 }
 
@@ -478,7 +443,7 @@ static int run_get(const struct ctl_command *self, int argc, char **argv, struct
 static void print_resources(const struct ctl_resources *resources)
 {
     TT_AUTO(ctl_table) table = ctl_table_new(5);
-    static const char *const head[] = {"NAME", "SHORT", "APIVERSION", "NAMESPACED", "KIND"};
+    static const char *const head[] = {"NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND"};
     for (size_t i = 0; i < 5; i++) {
         ctl_table_c(table, head[i]);
     }
@@ -500,38 +465,95 @@ static void print_resources(const struct ctl_resources *resources)
     ctl_print_buf(&text);
 }
 
-static int run_resources(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_api_resources(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&common)};
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    TT_AUTO(ctl_session) session = NULL;
     TT_AUTO(ctl_resources) resources = NULL;
-    r = ctl_session_open(&common, &session, err);
-    if (r == TT_OK) {
-        r = ctl_resources_load(session, &resources, err);
-    }
+    int r = ctl_resources_load(args->session, &resources, err);
     if (r == TT_OK) {
         print_resources(resources);
     }
     return r;
 }
 
+static const struct ctl_option get_options[] = {
+    CTL_OPTION(struct get, output_text, "output", 'o', "FORMAT",
+               "Output format: wide, json, yaml, name or jsonpath=TEMPLATE"),
+    CTL_OPTION(struct get, selection.all_namespaces, "all-namespaces", 'A', NULL,
+               "List objects in all namespaces"),
+    CTL_OPTION(struct get, selection.labels, "selector", 'l', "SELECTOR",
+               "Filter by label selector, such as a=b,c!=d"),
+    CTL_OPTION(struct get, selection.fields, "field-selector", 0, "SELECTOR",
+               "Filter by field selector, such as status.phase=Running"),
+    CTL_OPTION(struct get, watch, "watch", 'w', NULL, "Watch for changes after listing"),
+    CTL_OPTION(struct get, show_labels, "show-labels", 0, NULL, "Show labels in the last column"),
+    CTL_OPTION(struct get, no_headers, "no-headers", 0, NULL, "Do not print column headers"),
+    CTL_OPTION(struct get, ignore_not_found, "ignore-not-found", 0, NULL,
+               "Treat a missing object as success"),
+    CTL_OPTION(struct get, sites, "sites", 0, "NAME,…",
+               "List objects at these sites through the hub; \"all\" selects every site"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_get_commands[] = {
-    {"get", "TYPE[,TYPE…] [NAME…] | TYPE/NAME… [OPTIONS]", "Shows objects.",
-     "Examples:\n"
-     "  tuttictl get pods -A -o wide\n"
-     "  tuttictl get deploy/web -o yaml\n"
-     "  tuttictl get pods -l app=web --watch\n"
-     "  tuttictl get pods -A --sites all",
-     run_get},
-    {"resources", "", "Lists the types of objects the cluster knows.",
-     "Examples:\n"
-     "  tuttictl resources",
-     run_resources},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "get",
+        .usage = "TYPE[,TYPE…] [NAME…] | TYPE/NAME… [OPTIONS]",
+        .summary = "Display one or many resources.",
+        .help = "Examples:\n"
+                "  tuttictl get pods -A -o wide\n"
+                "  tuttictl get deploy/web -o yaml\n"
+                "  tuttictl get pods -l app=web --watch\n"
+                "  tuttictl get pods -A --sites all",
+        .options = get_options,
+        .state = CTL_ZERO_STATE(struct get),
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .prepare = prepare_get,
+        .run = run_get,
+    },
+    {
+        .name = "api-resources",
+        .alias = "resources",
+        .usage = "",
+        .summary = "List the resource types that the cluster serves.",
+        .help = "Examples:\n"
+                "  tuttictl api-resources",
+        .needs_session = true,
+        .run = run_api_resources,
+    },
+    {.name = NULL},
+};
+
+/* Runs "get executions", filtered by the state machine if one is given. */
+static int run_execution_list(const struct ctl_args *args, struct tt_err *err)
+{
+    struct get *get = args->state;
+    TT_AUTO_FREE char *fields = NULL;
+    if (args->word_count > 0) {
+        const char *given = get->selection.fields;
+        fields = tt_xasprintf("spec.stateMachine=%s%s%s", args->words[0], given != NULL ? "," : "",
+                              given != NULL ? given : "");
+        get->selection.fields = fields;
+    }
+    struct ctl_args executions = *args;
+    executions.words[0] = "executions";
+    executions.word_count = 1;
+    return run_get(&executions, err);
+}
+
+const struct ctl_command ctl_execution_list_commands[] = {
+    {
+        .name = "workflow list",
+        .usage = "[STATE-MACHINE] [OPTIONS]",
+        .summary = "List the executions of one or all state machines.",
+        .help = "Examples:\n"
+                "  tuttictl workflow list order -o wide",
+        .options = get_options,
+        .state = CTL_ZERO_STATE(struct get),
+        .args_max = 1,
+        .needs_session = true,
+        .prepare = prepare_get,
+        .run = run_execution_list,
+    },
+    {.name = NULL},
 };

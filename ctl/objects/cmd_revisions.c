@@ -325,50 +325,63 @@ static int undo_one(void *ctx, const struct ctl_target *target, struct tt_err *e
 
 /* ---- the commands ---- */
 
-static int run(struct revisions *revisions, struct ctl_args *args,
+static int run(const struct ctl_args *args,
                int (*act)(void *ctx, const struct ctl_target *target, struct tt_err *err),
                struct tt_err *err)
 {
-    int r = ctl_parse(args, err);
-    if (r == TT_OK && !args->help) {
-        r = ctl_workload_open(revisions->workload, args, err);
-        r = r == TT_OK ? ctl_workload_each(revisions->workload, revisions, act, err) : r;
+    struct revisions *revisions = args->state;
+    revisions->workload = ctl_workload_new();
+    int r = ctl_workload_open(revisions->workload, args, err);
+    if (r == TT_OK) {
+        r = ctl_workload_each(revisions->workload, revisions, act, err);
     }
     ctl_workload_free(revisions->workload);
     return r;
 }
 
-static int run_history(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_history(const struct ctl_args *args, struct tt_err *err)
 {
-    struct revisions revisions = {.workload = ctl_workload_new()};
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&revisions.workload->common)};
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
-    return run(&revisions, &args, show_one, err);
+    return run(args, show_one, err);
 }
 
-static int run_undo(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_undo(const struct ctl_args *args, struct tt_err *err)
 {
-    struct revisions revisions = {.workload = ctl_workload_new()};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&revisions.workload->common),
-        {"to-revision", 0, TT_OPTION_U64, &revisions.wanted, "NUMBER",
-         "which one [the one before the newest]"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL},
-                            0,    false};
-    return run(&revisions, &args, undo_one, err);
+    return run(args, undo_one, err);
 }
+
+static const struct ctl_option undo_options[] = {
+    CTL_OPTION(struct revisions, wanted, "to-revision", 0, "REVISION",
+               "Revision to roll back to (default: the previous revision)"),
+    {.name = NULL},
+};
 
 const struct ctl_command ctl_revision_commands[] = {
-    {"rollout history", "TYPE/NAME…", "Lists the revisions one can go back to.",
-     "The cause is the annotation kubernetes.io/change-cause at that time.\n\n"
-     "Examples:\n"
-     "  tuttictl rollout history deploy/web",
-     run_history},
-    {"rollout undo", "TYPE/NAME… [OPTIONS]", "Goes back to an earlier revision.",
-     "Examples:\n"
-     "  tuttictl rollout undo deploy/web\n"
-     "  tuttictl rollout undo statefulset/db --to-revision 3",
-     run_undo},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "rollout history",
+        .usage = "TYPE/NAME…",
+        .summary = "List the revisions of a workload.",
+        .help = "CHANGE-CAUSE is the kubernetes.io/change-cause annotation of the revision.\n\n"
+                "Examples:\n"
+                "  tuttictl rollout history deploy/web",
+        .state = CTL_ZERO_STATE(struct revisions),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .run = run_history,
+    },
+    {
+        .name = "rollout undo",
+        .usage = "TYPE/NAME… [OPTIONS]",
+        .summary = "Roll a workload back to a previous revision.",
+        .help = "Examples:\n"
+                "  tuttictl rollout undo deploy/web\n"
+                "  tuttictl rollout undo statefulset/db --to-revision 3",
+        .options = undo_options,
+        .state = CTL_ZERO_STATE(struct revisions),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .run = run_undo,
+    },
+    {.name = NULL},
 };

@@ -90,32 +90,31 @@ static int scale_one(void *ctx, const struct ctl_target *target, struct tt_err *
     return TT_OK;
 }
 
-static int run_scale(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int prepare_scale(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_workload *workload = ctl_workload_new();
-    struct scaling scaling = {workload, UINT64_MAX, UINT64_MAX};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&workload->common),
-        {"replicas", 0, TT_OPTION_U64, &scaling.replicas, "COUNT", "how many there shall be"},
-        {"current-replicas", 0, TT_OPTION_U64, &scaling.current, "COUNT",
-         "only if there are so many now"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r == TT_OK && !args.help) {
-        r = scaling.replicas == UINT64_MAX
-                ? TT_FAIL(err, TT_EBADREQUEST, "--replicas COUNT is needed")
-                : ctl_workload_open(workload, &args, err);
-        r = r == TT_OK ? ctl_workload_each(workload, &scaling, scale_one, err) : r;
+    const struct scaling *scaling = args->state;
+    if (scaling->replicas == UINT64_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--replicas COUNT is needed");
     }
-    ctl_workload_free(workload);
+    return TT_OK;
+}
+
+static int run_scale(const struct ctl_args *args, struct tt_err *err)
+{
+    struct scaling *scaling = args->state;
+    scaling->workload = ctl_workload_new();
+    int r = ctl_workload_open(scaling->workload, args, err);
+    if (r == TT_OK) {
+        r = ctl_workload_each(scaling->workload, scaling, scale_one, err);
+    }
+    ctl_workload_free(scaling->workload);
     return r;
 }
 
 /* ---- rollout status ---- */
 
 struct rollout {
+    const char *timeout_text;        /* --timeout; NULL: TIMEOUT_S_DEFAULT */
     struct ctl_workload *workload;   /* borrowed */
     const struct ctl_target *target; /* the one at hand; borrowed */
     uint64_t deadline_ms;            /* monotonic; one for all that are named */
@@ -193,25 +192,21 @@ static int follow_one(void *ctx, const struct ctl_target *target, struct tt_err 
     return r;
 }
 
-static int run_status(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int prepare_status(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_workload *workload = ctl_workload_new();
-    struct rollout rollout = {.workload = workload, .watch = true};
-    const char *timeout = NULL;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&workload->common),
-        {"watch", 'w', TT_OPTION_FLAG, &rollout.watch, NULL, "until it is done [true]"},
-        {"timeout", 0, TT_OPTION_STRING, &timeout, "TIME", "30s, 5m [10m]"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r == TT_OK && !args.help) {
-        r = ctl_deadline_parse(timeout, TIMEOUT_S_DEFAULT, &rollout.deadline_ms, err);
-        r = r == TT_OK ? ctl_workload_open(workload, &args, err) : r;
-        r = r == TT_OK ? ctl_workload_each(workload, &rollout, follow_one, err) : r;
+    struct rollout *rollout = args->state;
+    return ctl_deadline_parse(rollout->timeout_text, TIMEOUT_S_DEFAULT, &rollout->deadline_ms, err);
+}
+
+static int run_status(const struct ctl_args *args, struct tt_err *err)
+{
+    struct rollout *rollout = args->state;
+    rollout->workload = ctl_workload_new();
+    int r = ctl_workload_open(rollout->workload, args, err);
+    if (r == TT_OK) {
+        r = ctl_workload_each(rollout->workload, rollout, follow_one, err);
     }
-    ctl_workload_free(workload);
+    ctl_workload_free(rollout->workload);
     return r;
 }
 
@@ -242,35 +237,75 @@ static int restart_one(void *ctx, const struct ctl_target *target, struct tt_err
     return r;
 }
 
-static int run_restart(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_restart(const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_workload *workload = ctl_workload_new();
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&workload->common)};
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r == TT_OK && !args.help) {
-        r = ctl_workload_open(workload, &args, err);
-        r = r == TT_OK ? ctl_workload_each(workload, workload, restart_one, err) : r;
+    int r = ctl_workload_open(workload, args, err);
+    if (r == TT_OK) {
+        r = ctl_workload_each(workload, workload, restart_one, err);
     }
     ctl_workload_free(workload);
     return r;
 }
 
+static const struct ctl_option scale_options[] = {
+    CTL_OPTION(struct scaling, replicas, "replicas", 0, "COUNT",
+               "Desired number of replicas (required)"),
+    CTL_OPTION(struct scaling, current, "current-replicas", 0, "COUNT",
+               "Scale only if the current number of replicas matches"),
+    {.name = NULL},
+};
+
+static const struct ctl_option status_options[] = {
+    CTL_OPTION(struct rollout, watch, "watch", 'w', NULL,
+               "Watch the rollout until it completes (default: true)"),
+    CTL_OPTION(struct rollout, timeout_text, "timeout", 0, "DURATION",
+               "Time to wait, such as 30s or 5m (default: 10m)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_rollout_commands[] = {
-    {"scale", "TYPE/NAME… --replicas COUNT", "Sets how many pods a workload has.",
-     "Examples:\n"
-     "  tuttictl scale deploy/web --replicas 5\n"
-     "  tuttictl scale deploy/web --replicas 5 --current-replicas 3",
-     run_scale},
-    {"rollout status", "TYPE/NAME… [OPTIONS]", "Follows a roll-out until it is done.",
-     "Exit code 7: not in time, or stuck.\n\n"
-     "Examples:\n"
-     "  tuttictl rollout status deploy/web --timeout 5m\n"
-     "  tuttictl rollout status statefulset/db --watch=false",
-     run_status},
-    {"rollout restart", "TYPE/NAME…", "Replaces all pods, step by step.",
-     "Examples:\n"
-     "  tuttictl rollout restart deploy/web",
-     run_restart},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "scale",
+        .usage = "TYPE/NAME… --replicas COUNT",
+        .summary = "Set the number of replicas of a workload.",
+        .help = "Examples:\n"
+                "  tuttictl scale deploy/web --replicas 5\n"
+                "  tuttictl scale deploy/web --replicas 5 --current-replicas 3",
+        .options = scale_options,
+        .state = CTL_STATE(struct scaling, .replicas = UINT64_MAX, .current = UINT64_MAX),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .prepare = prepare_scale,
+        .run = run_scale,
+    },
+    {
+        .name = "rollout status",
+        .usage = "TYPE/NAME… [OPTIONS]",
+        .summary = "Show the status of a rollout until it completes.",
+        .help = "Exits with code 7 if the rollout times out or stops progressing.\n\n"
+                "Examples:\n"
+                "  tuttictl rollout status deploy/web --timeout 5m\n"
+                "  tuttictl rollout status statefulset/db --watch=false",
+        .options = status_options,
+        .state = CTL_STATE(struct rollout, .watch = true),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .prepare = prepare_status,
+        .run = run_status,
+    },
+    {
+        .name = "rollout restart",
+        .usage = "TYPE/NAME…",
+        .summary = "Restart the pods of a workload with a rolling update.",
+        .help = "Examples:\n"
+                "  tuttictl rollout restart deploy/web",
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .run = run_restart,
+    },
+    {.name = NULL},
 };

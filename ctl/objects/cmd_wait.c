@@ -17,7 +17,6 @@ enum { SLICE_MS = 2000, TIMEOUT_S_DEFAULT = 30, SEEN_SIZE = 128 };
 enum goal { GOAL_DELETE, GOAL_CREATE, GOAL_CONDITION, GOAL_JSONPATH };
 
 struct waiting {
-    struct ctl_common common;        /* options of the connection */
     struct ctl_selection selection;  /* -l only */
     const char *goal_text;           /* --for as given */
     const char *timeout_text;        /* --timeout as given; NULL: 30 s */
@@ -26,8 +25,8 @@ struct waiting {
     struct tt_str subject;           /* condition's type or path */
     struct tt_str value;             /* wanted; a path without one: any */
     bool has_value;                  /* "=VALUE" or "=STATUS" was given */
-    struct ctl_session *session;     /* owned; NULL before it is open */
-    struct ctl_resources *resources; /* owned; NULL likewise */
+    struct ctl_session *session;     /* borrowed */
+    struct ctl_resources *resources; /* owned; NULL until loaded */
     struct ctl_targets targets;      /* what the words name */
     uint64_t deadline_ms;            /* monotonic; one for all objects */
     bool was_there;                  /* the object at hand, at any time */
@@ -229,37 +228,19 @@ static int parse_timeout(struct waiting *waiting, struct tt_err *err)
     return TT_OK;
 }
 
-static int parse_args(struct waiting *waiting, struct ctl_args *args, struct tt_err *err)
+static int prepare_wait(const struct ctl_args *args, struct tt_err *err)
 {
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&waiting->common),
-        {"for", 0, TT_OPTION_STRING, &waiting->goal_text, "GOAL",
-         "condition=TYPE[=STATUS], jsonpath={.path}[=VALUE], delete or create"},
-        {"timeout", 0, TT_OPTION_STRING, &waiting->timeout_text, "TIME", "30s, 5m [30s]"},
-        {"selector", 'l', TT_OPTION_STRING, &waiting->selection.labels, "LABELS",
-         "all with these labels"},
-        {"all", 0, TT_OPTION_FLAG, &waiting->all, NULL, "all of the type in the namespace"},
-    };
-    args->options = options;
-    args->option_count = CTL_COMMON_OPTION_COUNT + 4;
-    int r = ctl_parse(args, err);
-    args->options = NULL;
-    if (r != TT_OK || args->help) {
-        return r;
-    }
+    struct waiting *waiting = args->state;
     if (waiting->goal_text == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--for is needed: what to wait for");
     }
-    r = parse_goal(waiting, err);
+    int r = parse_goal(waiting, err);
     return r == TT_OK ? parse_timeout(waiting, err) : r;
 }
 
 static int wait_for_all(struct waiting *waiting, const struct ctl_args *args, struct tt_err *err)
 {
-    int r = ctl_session_open(&waiting->common, &waiting->session, err);
-    if (r == TT_OK) {
-        r = ctl_resources_load(waiting->session, &waiting->resources, err);
-    }
+    int r = ctl_resources_load(waiting->session, &waiting->resources, err);
     if (r == TT_OK) {
         r = ctl_targets_parse(waiting->resources, args->words, args->word_count, &waiting->targets,
                               err);
@@ -272,33 +253,51 @@ static int wait_for_all(struct waiting *waiting, const struct ctl_args *args, st
         } else if (selects) {
             r = wait_for_listed(waiting, target, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST, "name them, or give -l LABELS or --all");
+            r = TT_FAIL(err, TT_EBADREQUEST, "name them, or give -l SELECTOR or --all");
         }
     }
     return r;
 }
 
-static int run_wait(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_wait(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_args args = {.command = self, .argc = argc, .argv = argv};
-    struct waiting *waiting = TT_NEW(struct waiting);
-    int r = parse_args(waiting, &args, err);
-    if (r == TT_OK && !args.help) {
-        r = wait_for_all(waiting, &args, err);
-    }
+    struct waiting *waiting = args->state;
+    waiting->session = args->session;
+    int r = wait_for_all(waiting, args, err);
     ctl_resources_free(waiting->resources);
-    ctl_session_free(waiting->session);
-    tt_free(waiting);
     return r;
 }
 
+static const struct ctl_option wait_options[] = {
+    CTL_OPTION(struct waiting, goal_text, "for", 0, "CONDITION",
+               "Condition to wait for: condition=TYPE[=STATUS], jsonpath={.path}[=VALUE], delete "
+               "or create"),
+    CTL_OPTION(struct waiting, timeout_text, "timeout", 0, "DURATION",
+               "Time to wait, such as 30s or 5m (default: 30s)"),
+    CTL_OPTION(struct waiting, selection.labels, "selector", 'l', "SELECTOR",
+               "Filter by label selector, such as a=b,c!=d"),
+    CTL_OPTION(struct waiting, all, "all", 0, NULL,
+               "Select all objects of the type in the namespace"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_wait_commands[] = {
-    {"wait", "TYPE/NAME… --for=GOAL [OPTIONS]", "Returns when objects are as wanted.",
-     "Exit code 7: not in time.\n\n"
-     "Examples:\n"
-     "  tuttictl wait deploy/web --for=condition=Available --timeout=2m\n"
-     "  tuttictl wait pod/web-1 --for=jsonpath='{.status.phase}'=Running\n"
-     "  tuttictl wait pods -l app=web --for=delete",
-     run_wait},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "wait",
+        .usage = "TYPE/NAME… --for=CONDITION [OPTIONS]",
+        .summary = "Wait for a condition on one or many resources.",
+        .help = "Exits with code 7 on timeout.\n\n"
+                "Examples:\n"
+                "  tuttictl wait deploy/web --for=condition=Available --timeout=2m\n"
+                "  tuttictl wait pod/web-1 --for=jsonpath='{.status.phase}'=Running\n"
+                "  tuttictl wait pods -l app=web --for=delete",
+        .options = wait_options,
+        .state = CTL_ZERO_STATE(struct waiting),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .prepare = prepare_wait,
+        .run = run_wait,
+    },
+    {.name = NULL},
 };

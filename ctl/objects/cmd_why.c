@@ -16,7 +16,6 @@ enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, ANSWERS_MAX = 128 };
 #define ACCOUNT "system:serviceaccount:"
 
 struct why {
-    struct ctl_common common;            /* options of the connection */
     bool can;                            /* the one question so far */
     bool everywhere;                     /* not in a namespace */
     struct tt_option_values groups;      /* of the user */
@@ -202,15 +201,14 @@ static int read_list(void *ctx, struct tt_str path, yyjson_val **ret_items, stru
     return r;
 }
 
-static int explain(const struct ctl_common *common, const struct ctl_args *args, struct tt_err *err)
+static int explain(const struct ctl_args *args, struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_session *session = args->session;
     TT_AUTO(ctl_resources) resources = NULL;
     TT_AUTO_BUF struct tt_buf text;
     struct ctl_targets targets = {.count = 0};
     tt_buf_init(&text, TEXT_SIZE_MAX);
-    int r = ctl_session_open(common, &session, err);
-    r = r == TT_OK ? ctl_resources_load(session, &resources, err) : r;
+    int r = ctl_resources_load(session, &resources, err);
     r = r == TT_OK ? ctl_targets_parse(resources, args->words, args->word_count, &targets, err) : r;
     struct reading *reading = TT_NEW(struct reading);
     *reading = (struct reading){.session = session, .resources = resources};
@@ -236,19 +234,18 @@ static int explain(const struct ctl_common *common, const struct ctl_args *args,
 
 /* ---- the command ---- */
 
-static int ask_right(struct why *why, struct tt_err *err)
+static int ask_right(struct why *why, struct ctl_session *session, struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
+
     TT_AUTO(ctl_resources) resources = NULL;
-    int r = ctl_session_open(&why->common, &session, err);
-    if (r != TT_OK || tt_str_starts(why->what, TT_STR("/"))) {
-        return r ? r : ask(why, session, err);
+    if (tt_str_starts(why->what, TT_STR("/"))) {
+        return ask(why, session, err);
     }
     struct tt_str name = why->what;
     struct tt_str kind;
     (void)tt_str_cut(&name, '/', &kind); /* never NULL here */
     why->name = name.ptr ? name : TT_STR("");
-    r = ctl_resources_load(session, &resources, err);
+    int r = ctl_resources_load(session, &resources, err);
     if (r == TT_OK) {
         r = ctl_resources_find(resources, kind, &why->resource, err);
     }
@@ -261,56 +258,61 @@ static int ask_right(struct why *why, struct tt_err *err)
     return ask(why, session, err);
 }
 
-static int run_why(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_why(const struct ctl_args *args, struct tt_err *err)
 {
-    struct why why = {.name = TT_STR(""), .ns = TT_STR("")};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&why.common),
-        {"can", 0, TT_OPTION_FLAG, &why.can, NULL, "may USER do VERB with KIND?"},
-        {"group", 0, TT_OPTION_LIST, &why.groups, "GROUP",
-         "with --can: a group of the user; again for more"},
-        {"subresource", 0, TT_OPTION_STRING, &why.subresource, "NAME",
-         "with --can: log, scale, status …"},
-        {"all-namespaces", 'A', TT_OPTION_FLAG, &why.everywhere, NULL,
-         "with --can: in the whole cluster"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 4, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (!why.can && (why.groups.count > 0 || why.subresource != NULL || why.everywhere)) {
+    struct why *why = args->state;
+    why->name = TT_STR("");
+    why->ns = TT_STR("");
+    if (!why->can && (why->groups.count > 0 || why->subresource != NULL || why->everywhere)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--group, --subresource and -A go with --can only");
     }
-    if (!why.can) {
-        return explain(&why.common, &args, err);
+    if (!why->can) {
+        return explain(args, err);
     }
-    if (args.word_count != 3) {
+    if (args->word_count != 3) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "ask as in: why --can alice delete deployments -n shop");
     }
-    why.user = args.words[0];
-    why.verb = args.words[1];
-    why.what = tt_str_c(args.words[2]);
-    return ask_right(&why, err);
+    why->user = args->words[0];
+    why->verb = args->words[1];
+    why->what = tt_str_c(args->words[2]);
+    return ask_right(why, args->session, err);
 }
 
+static const struct ctl_option why_options[] = {
+    CTL_OPTION(struct why, can, "can", 0, NULL, "Check whether USER may perform VERB on KIND"),
+    CTL_OPTION(struct why, groups, "group", 0, "GROUP",
+               "With --can, a group of the user (repeatable)"),
+    CTL_OPTION(struct why, subresource, "subresource", 0, "NAME",
+               "With --can, a subresource such as log, scale or status"),
+    CTL_OPTION(struct why, everywhere, "all-namespaces", 'A', NULL,
+               "With --can, check the permission in all namespaces"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_why_commands[] = {
-    {"why", "TYPE NAME | --can USER VERB KIND[/NAME] [OPTIONS]",
-     "Says what holds an object up, or who gave a right.",
-     "Follows what the object waits for, down to the last cause, and says for whom it is there; "
-     "an\n"
-     "object that is not there yet is looked for in stacks.\n"
-     "--can names the binding and the role that allow it, or prints the commands that would. A\n"
-     "KIND that begins with / is a path.\n\n"
-     "Examples:\n"
-     "  tuttictl why stack shop\n"
-     "  tuttictl why deployment web -n shop\n"
-     "  tuttictl why --can alice delete deployments -n shop\n"
-     "  tuttictl why --can alice --group=devs get secrets/db -n shop\n"
-     "  tuttictl why --can system:serviceaccount:ci:deploy patch deployments --subresource=scale\n"
-     "  tuttictl why --can prometheus get /metrics",
-     run_why},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "why",
+        .usage = "TYPE NAME | --can USER VERB KIND[/NAME] [OPTIONS]",
+        .summary = "Explain why an object is not ready, or why a user has a permission.",
+        .help = "Follows the object's dependencies to the root cause and shows its owners. An\n"
+                "object that does not exist yet is looked up in Stacks.\n"
+                "With --can, prints the binding and role that grant the permission, or the\n"
+                "commands that would grant it. A KIND that starts with / is a non-resource URL.\n\n"
+                "Examples:\n"
+                "  tuttictl why stack shop\n"
+                "  tuttictl why deployment web -n shop\n"
+                "  tuttictl why --can alice delete deployments -n shop\n"
+                "  tuttictl why --can alice --group=devs get secrets/db -n shop\n"
+                "  tuttictl why --can system:serviceaccount:ci:deploy patch deploy "
+                "--subresource=scale\n"
+                "  tuttictl why --can prometheus get /metrics",
+        .options = why_options,
+        .state = CTL_ZERO_STATE(struct why),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .run = run_why,
+    },
+    {.name = NULL},
 };

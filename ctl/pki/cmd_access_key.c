@@ -28,10 +28,9 @@ static void write_secret(struct tt_buf *body, const char *account, const char *n
     tt_json_object_end(&w);
 }
 
-static int create(const struct ctl_common *common, const char *account, const char *name,
+static int create(struct ctl_session *session, const char *account, const char *name,
                   struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
     CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
@@ -41,16 +40,12 @@ static int create(const struct ctl_common *common, const char *account, const ch
     (void)tt_base64url_encode(random, sizeof random, secret);
     tt_buf_init(&path, 2048);
     tt_buf_init(&body, BODY_SIZE_MAX);
-    int r = ctl_session_open(common, &session, err);
-    if (r != TT_OK) {
-        return r;
-    }
     struct tt_str ns = ctl_session_namespace(session);
     tt_buf_printf(&path, "/api/v1/namespaces/%.*s/secrets", TT_STR_ARG(ns));
     write_secret(&body, account, name, secret);
     const struct ctl_request request = {
         .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    r = ctl_ask(session, &request, &answer, err);
+    int r = ctl_ask(session, &request, &answer, err);
     if (r == TT_OK) {
         struct tt_str made = tt_json_get_str(yyjson_doc_get_root(answer.doc), "metadata.name");
         ctl_print("export AWS_ACCESS_KEY_ID=%.*s.%.*s\nexport AWS_SECRET_ACCESS_KEY=%s\n",
@@ -59,40 +54,42 @@ static int create(const struct ctl_common *common, const char *account, const ch
     return r;
 }
 
-static int run_create(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct create_options {
+    const char *name;
+};
+
+static int run_create(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    const char *name = NULL;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&common),
-        {"name", 0, TT_OPTION_STRING, &name, "NAME", "of the Secret [ACCOUNT- and a made up end]"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give the name of one ServiceAccount");
-    }
-    return create(&common, args.words[0], name, err);
+    const struct create_options *options = args->state;
+    return create(args->session, args->words[0], options->name, err);
 }
 
+static const struct ctl_option create_options[] = {
+    CTL_OPTION(struct create_options, name, "name", 0, "NAME",
+               "Name of the Secret (default: the account name with a random suffix)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_access_key_commands[] = {
-    {"access-key create", "ACCOUNT [--name NAME]",
-     "Makes a key that signs requests as a ServiceAccount.",
-     "For clients of the Step Functions API, such as `aws stepfunctions`. What is printed can be\n"
-     "sourced, and is never shown again. The key is a Secret; it ends when that is deleted, or "
-     "the\n"
-     "ServiceAccount.\n\n"
-     "Examples:\n"
-     "  kubectl create serviceaccount orders\n"
-     "  kubectl create rolebinding orders --clusterrole edit --serviceaccount default:orders\n"
-     "  tuttictl access-key create orders >orders.env",
-     run_create},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "access-key create",
+        .usage = "SERVICE-ACCOUNT [--name NAME]",
+        .summary = "Create an access key that signs requests as a ServiceAccount.",
+        .help =
+            "Use the key with clients of the Step Functions API, such as \"aws stepfunctions\".\n"
+            "The output can be sourced by a shell and is shown only once. The key is stored\n"
+            "as a Secret and is valid until the Secret or the ServiceAccount is deleted.\n\n"
+            "Examples:\n"
+            "  kubectl create serviceaccount orders\n"
+            "  kubectl create rolebinding orders --clusterrole edit \\\n"
+            "    --serviceaccount default:orders\n"
+            "  tuttictl access-key create orders >orders.env",
+        .options = create_options,
+        .state = CTL_ZERO_STATE(struct create_options),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_create,
+    },
+    {.name = NULL},
 };

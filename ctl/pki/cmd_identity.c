@@ -19,65 +19,48 @@
 
 enum { BODY_SIZE_MAX = 128 << 10, KEY_MODE = 0600, CERT_MODE = 0644, TTL_S_DEFAULT = 3600 };
 
-static int post(const struct ctl_common *common, const char *path, struct tt_str body,
+static int post(struct ctl_session *session, const char *path, struct tt_str body,
                 struct ctl_answer *ret, struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
-    int r = ctl_session_open(common, &session, err);
-    if (r != TT_OK) {
-        return r;
-    }
     const struct ctl_request request = {.method = "POST", .path = tt_str_c(path), .body = body};
     return ctl_ask(session, &request, ret, err);
 }
 
 /* ---- token ---- */
 
-static int run_token(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct token_options {
+    const char *name;
+    const char *output;
+    uint64_t ttl_s;
+    bool with_keys;
+};
+
+static int run_token(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    const char *name = NULL;
-    const char *output = NULL;
-    uint64_t ttl_s = TTL_S_DEFAULT;
-    bool with_keys = false;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&common),
-        {"with-keys", 0, TT_OPTION_FLAG, &with_keys, NULL,
-         "a server's: it gets ca.key and seal.key, too, for good; needs --name"},
-        {"name", 0, TT_OPTION_STRING, &name, "NAME", "the only name it may be used for [any]"},
-        {"ttl", 0, TT_OPTION_U64, &ttl_s, "SECONDS", "how long it counts [3600]"},
-        {"output", 'o', TT_OPTION_STRING, &output, "FORMAT", "json or yaml"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 4, argc, argv, {NULL},
-                            0,    false};
+    const struct token_options *options = args->state;
     enum ctl_format format = CTL_FORMAT_TABLE;
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    bool is_role = args.word_count == 1 &&
-                   (strcmp(args.words[0], "server") == 0 || strcmp(args.words[0], "agent") == 0);
+    bool is_role = strcmp(args->words[0], "server") == 0 || strcmp(args->words[0], "agent") == 0;
     if (!is_role) {
         return TT_FAIL(err, TT_EBADREQUEST, "give a role: pki token server|agent");
     }
-    r = ctl_format_parse(output, &format, err);
+    int r = ctl_format_parse(options->output, &format, err);
     TT_AUTO_BUF struct tt_buf body;
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     struct tt_json_writer w;
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_json_begin(&w, &body);
     tt_json_object(&w, NULL);
-    tt_json_c(&w, "role", args.words[0]);
-    tt_json_u64(&w, "ttlSeconds", ttl_s);
-    if (name != NULL) {
-        tt_json_c(&w, "name", name);
+    tt_json_c(&w, "role", args->words[0]);
+    tt_json_u64(&w, "ttlSeconds", options->ttl_s);
+    if (options->name != NULL) {
+        tt_json_c(&w, "name", options->name);
     }
-    if (with_keys) {
+    if (options->with_keys) {
         tt_json_bool(&w, "withKeys", true);
     }
     tt_json_object_end(&w);
     if (r == TT_OK) {
-        r = post(&common, "/tutti/v1/tokens", tt_buf_view(&body), &answer, err);
+        r = post(args->session, "/tutti/v1/tokens", tt_buf_view(&body), &answer, err);
     }
     if (r != TT_OK) {
         return r;
@@ -96,7 +79,7 @@ static int run_token(const struct ctl_command *self, int argc, char **argv, stru
 /* ---- renew ---- */
 
 struct renewal {
-    struct ctl_common common;       /* options of the connection */
+    struct ctl_session *session;    /* borrowed */
     const char *cert, *key;         /* files, both replaced */
     struct tt_buf csr_pem, key_pem; /* of the new pair; key_pem is wiped in the end */
 };
@@ -114,7 +97,7 @@ static int ask_certificate(struct renewal *renewal, const struct tt_pki_info *in
         tt_json_c(&w, "hosts", info->hosts);
     }
     tt_json_object_end(&w);
-    return post(&renewal->common, "/tutti/v1/certificates/renew", tt_buf_view(&body), ret, err);
+    return post(renewal->session, "/tutti/v1/certificates/renew", tt_buf_view(&body), ret, err);
 }
 
 /* The new certificate is on the disk as CERT.new before the old key goes, so that no crash leaves
@@ -165,27 +148,17 @@ static int renew(struct renewal *renewal, struct tt_err *err)
     return r;
 }
 
-static int run_renew(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_renew(const struct ctl_args *args, struct tt_err *err)
 {
-    struct renewal renewal = {.cert = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&renewal.common),
-        {"cert", 0, TT_OPTION_STRING, &renewal.cert, "FILE", "the certificate; replaced"},
-        {"key", 0, TT_OPTION_STRING, &renewal.key, "FILE", "its key; replaced"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (renewal.cert == NULL || renewal.key == NULL) {
+    struct renewal *renewal = args->state;
+    renewal->session = args->session;
+    if (renewal->cert == NULL || renewal->key == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "--cert and --key are needed: the pair of the kubeconfig");
     }
-    r = renew(&renewal, err);
-    tt_buf_fini(&renewal.csr_pem);
-    tt_pki_buf_wipe(&renewal.key_pem);
+    int r = renew(renewal, err);
+    tt_buf_fini(&renewal->csr_pem);
+    tt_pki_buf_wipe(&renewal->key_pem);
     return r;
 }
 
@@ -227,27 +200,26 @@ static int find_target(const char *word, struct target *target, struct tt_err *e
 }
 
 /* `pki issue` finds the moment by itself where it reaches the cluster. */
-static void print_next(const struct ctl_common *common)
+static void print_next(struct ctl_session *session)
 {
-    TT_AUTO(ctl_session) session = NULL;
+
     struct ctl_moment moment;
     ctl_print("next: to let it in again, tuttictl pki token (servers, agents) or pki issue "
               "(users)");
-    if (ctl_session_open(common, &session, NULL) == TT_OK &&
-        ctl_moment_get(session, &moment, NULL) == TT_OK) {
+    if (ctl_moment_get(session, &moment, NULL) == TT_OK) {
         ctl_print("; on a machine that does not reach the cluster, pki issue --as-of %s/%llu",
                   moment.store_id, (unsigned long long)moment.revision);
     }
     ctl_print("\n");
 }
 
-static void print_revoked(const struct ctl_common *common, const struct target *target)
+static void print_revoked(struct ctl_session *session, const struct target *target)
 {
     if (strcmp(target->field, "identity") == 0) {
         ctl_print("every certificate of %s issued until now is revoked: it opens nothing any more, "
                   "and its connections are cut\n",
                   target->value);
-        print_next(common);
+        print_next(session);
         return;
     }
     ctl_print("%s is revoked: it opens nothing any more, and its connections are cut\n",
@@ -258,24 +230,13 @@ static void print_revoked(const struct ctl_common *common, const struct target *
     }
 }
 
-static int run_revoke(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_revoke(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&common)};
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "give a certificate's file, its serial, or an identity");
-    }
     struct target target;
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     TT_AUTO_BUF struct tt_buf body = {0};
     struct tt_json_writer w;
-    r = find_target(args.words[0], &target, err);
+    int r = find_target(args->words[0], &target, err);
     if (r != TT_OK) {
         return r;
     }
@@ -284,29 +245,72 @@ static int run_revoke(const struct ctl_command *self, int argc, char **argv, str
     tt_json_object(&w, NULL);
     tt_json_c(&w, target.field, target.value);
     tt_json_object_end(&w);
-    r = post(&common, "/tutti/v1/certificates/revoked", tt_buf_view(&body), &answer, err);
+    r = post(args->session, "/tutti/v1/certificates/revoked", tt_buf_view(&body), &answer, err);
     if (r == TT_OK) {
-        print_revoked(&common, &target);
+        print_revoked(args->session, &target);
     }
     return r;
 }
 
+static const struct ctl_option token_options[] = {
+    CTL_OPTION(
+        struct token_options, with_keys, "with-keys", 0, NULL,
+        "Also give the joining server permanent copies of ca.key and seal.key; requires --name"),
+    CTL_OPTION(struct token_options, name, "name", 0, "NAME",
+               "Restrict the token to this name (default: any name)"),
+    CTL_OPTION(struct token_options, ttl_s, "ttl", 0, "SECONDS",
+               "Lifetime of the token (default: 3600)"),
+    CTL_OPTION(struct token_options, output, "output", 'o', "FORMAT",
+               "Output format: json or yaml"),
+    {.name = NULL},
+};
+
+static const struct ctl_option renew_options[] = {
+    CTL_OPTION(struct renewal, cert, "cert", 0, "FILE", "Certificate file to replace (required)"),
+    CTL_OPTION(struct renewal, key, "key", 0, "FILE", "Private key file to replace (required)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_identity_commands[] = {
-    {"pki token", "server|agent [--name NAME] [--ttl SECONDS]",
-     "Makes a token that lets one new server or agent join.",
-     "Examples:\n"
-     "  tuttictl pki token agent --name node-7\n"
-     "  tuttictl pki token server --ttl 600",
-     run_token},
-    {"pki renew", "--cert FILE --key FILE", "Replaces your certificate by a fresh one.",
-     "Examples:\n"
-     "  tuttictl pki renew --cert alice.crt --key alice.key",
-     run_renew},
-    {"pki revoke", "IDENTITY|FILE|SERIAL",
-     "Makes an identity's certificates, or one certificate, worthless at once.",
-     "Examples:\n"
-     "  tuttictl pki revoke user/mallory      # every certificate of hers issued until now\n"
-     "  tuttictl pki revoke pki/mallory.crt   # this one; one renewed from it still counts",
-     run_revoke},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "pki token",
+        .usage = "server|agent [--name NAME] [--ttl SECONDS]",
+        .summary = "Create a single-use join token for a server or agent.",
+        .help = "Examples:\n"
+                "  tuttictl pki token agent --name node-7\n"
+                "  tuttictl pki token server --ttl 600",
+        .options = token_options,
+        .state = CTL_STATE(struct token_options, .ttl_s = TTL_S_DEFAULT),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_token,
+    },
+    {
+        .name = "pki renew",
+        .usage = "--cert FILE --key FILE",
+        .summary = "Renew your client certificate.",
+        .help = "Examples:\n"
+                "  tuttictl pki renew --cert alice.crt --key alice.key",
+        .options = renew_options,
+        .state = CTL_ZERO_STATE(struct renewal),
+        .needs_session = true,
+        .run = run_renew,
+    },
+    {
+        .name = "pki revoke",
+        .usage = "IDENTITY|FILE|SERIAL",
+        .summary = "Revoke one certificate, or all certificates of an identity.",
+        .help = "Revocation takes effect immediately. Revoking an identity revokes every\n"
+                "certificate issued to it so far. Revoking one certificate does not revoke those\n"
+                "renewed from it.\n\n"
+                "Examples:\n"
+                "  tuttictl pki revoke user/mallory\n"
+                "  tuttictl pki revoke pki/mallory.crt",
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_revoke,
+    },
+    {.name = NULL},
 };

@@ -203,63 +203,62 @@ static int run_joining(struct joining *joining, struct tt_err *err)
     return r;
 }
 
-static int run_join(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_join(const struct ctl_args *args, struct tt_err *err)
 {
-    struct joining joining = {.token_file = "-", .out = "pki"};
-    const struct tt_option options[] = {
-        {"server", 's', TT_OPTION_STRING, &joining.server, "URL", "https://HOST:PORT of a server"},
-        {"token-file", 0, TT_OPTION_STRING, &joining.token_file, "FILE",
-         "what pki token printed; -: standard input [-]"},
-        {"name", 0, TT_OPTION_STRING, &joining.name, "NAME", "of the new server or agent"},
-        {"hosts", 0, TT_OPTION_STRING, &joining.hosts, "LIST",
-         "a server's DNS names and addresses, for its certificate"},
-        {"out", 'o', TT_OPTION_STRING, &joining.out, "DIR", "where to write [pki]"},
-    };
-    struct ctl_args args = {self, options, 5, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    return args.word_count > 0 ? TT_FAIL(err, TT_EBADREQUEST, "--server and --name are needed")
-                               : run_joining(&joining, err);
+    return run_joining(args->state, err);
 }
 
-static int run_site_join(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
-{
-    struct joining joining = {.token_file = "-", .out = "home", .is_site = true};
-    const struct tt_option options[] = {
-        {"server", 's', TT_OPTION_STRING, &joining.server, "URL",
-         "https://HOST:PORT of a server of the other cluster"},
-        {"token-file", 0, TT_OPTION_STRING, &joining.token_file, "FILE",
-         "what site invite printed there; -: standard input [-]"},
-        {"name", 0, TT_OPTION_STRING, &joining.name, "NAME", "this site's, as it was invited"},
-        {"out", 'o', TT_OPTION_STRING, &joining.out, "DIR", "where to write [home]"},
-    };
-    struct ctl_args args = {self, options, 4, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    return args.word_count > 0 ? TT_FAIL(err, TT_EBADREQUEST, "--server and --name are needed")
-                               : run_joining(&joining, err);
-}
+static const struct ctl_option join_options[] = {
+    CTL_OPTION(struct joining, server, "server", 's', "URL",
+               "URL of a server, as https://HOST:PORT (required)"),
+    CTL_OPTION(struct joining, token_file, "token-file", 0, "FILE",
+               "File with the output of \"pki token\" (default: - for standard input)"),
+    CTL_OPTION(struct joining, name, "name", 0, "NAME",
+               "Name of the new server or agent (required)"),
+    CTL_OPTION(struct joining, hosts, "hosts", 0, "LIST",
+               "Comma-separated DNS names and IP addresses for a server certificate"),
+    CTL_OPTION(struct joining, out, "out", 'o', "DIR", "Output directory (default: pki)"),
+    {.name = NULL},
+};
 
 const struct ctl_command ctl_join_commands[] = {
-    {"pki join", "--server URL --name NAME [--token-file FILE]",
-     "Gets the first certificate of a new server or agent for a token.",
-     "Examples:\n"
-     "  tuttictl pki token agent | ssh node-7 tuttictl pki join -s https://10.0.0.1:6443 \\\n"
-     "    --name node-7 --out /etc/tutti/pki",
-     run_join},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "pki join",
+        .usage = "--server URL --name NAME [--token-file FILE]",
+        .summary = "Exchange a join token for a server or agent certificate.",
+        .help = "Examples:\n"
+                "  tuttictl pki token agent | ssh node-7 tuttictl pki join \\\n"
+                "    -s https://10.0.0.1:6443 --name node-7 --out /etc/tutti/pki",
+        .options = join_options,
+        .state = CTL_STATE(struct joining, .token_file = "-", .out = "pki"),
+        .run = run_join,
+    },
+    {.name = NULL},
 };
+static const struct ctl_option site_join_options[] = {
+    CTL_OPTION(struct joining, server, "server", 's', "URL",
+               "URL of a hub server, as https://HOST:PORT (required)"),
+    CTL_OPTION(struct joining, token_file, "token-file", 0, "FILE",
+               "File with the output of \"site invite\" (default: - for standard input)"),
+    CTL_OPTION(struct joining, name, "name", 0, "NAME",
+               "Name of this site, as given to \"site invite\" (required)"),
+    CTL_OPTION(struct joining, out, "out", 'o', "DIR", "Output directory (default: home)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_site_join_commands[] = {
-    {"site join", "--server URL --name NAME [--token-file FILE]",
-     "Gets this cluster its certificate from the one that invited it.",
-     "The key is made here and stays here. `tuttid site` uses what is written.\n\n"
-     "Examples:\n"
-     "  tuttictl site join -s https://hq.example.com:6443 --name shop-7 --token-file token \\\n"
-     "    --out /etc/tutti/home",
-     run_site_join},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "site join",
+        .usage = "--server URL --name NAME [--token-file FILE]",
+        .summary = "Exchange a join token for a site certificate from the hub.",
+        .help = "The private key is generated locally and is never sent. Pass the output\n"
+                "directory to \"tuttid site --hub-pki\".\n\n"
+                "Examples:\n"
+                "  tuttictl site join -s https://hq.example.com:6443 --name shop-7 \\\n"
+                "    --token-file token --out /etc/tutti/home",
+        .options = site_join_options,
+        .state = CTL_STATE(struct joining, .token_file = "-", .out = "home", .is_site = true),
+        .run = run_join,
+    },
+    {.name = NULL},
 };

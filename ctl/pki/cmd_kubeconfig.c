@@ -187,58 +187,33 @@ static int lead_to_site(struct kubeconfig *config, struct tt_arena *arena, struc
     return name_servers(config, arena, err);
 }
 
-static int run_kubeconfig(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
 {
-    struct kubeconfig config = {.namespace = "default"};
-    const struct tt_option options[] = {
-        {"server", 's', TT_OPTION_LIST, &config.servers, "URL",
-         "a server's https://HOST:PORT; again for each further one"},
-        {"ca", 0, TT_OPTION_STRING, &config.ca, "FILE", "the cluster's authority (ca.crt)"},
-        {"cert", 0, TT_OPTION_STRING, &config.cert, "FILE", "your certificate"},
-        {"key", 0, TT_OPTION_STRING, &config.key, "FILE", "your private key"},
-        {"namespace", 'n', TT_OPTION_STRING, &config.namespace, "NAME", "default namespace"},
-        {"embed", 0, TT_OPTION_FLAG, &config.embed, NULL,
-         "put the files' contents in, so that it can be moved"},
-        {"site", 0, TT_OPTION_STRING, &config.site, "NAME",
-         "for a site, by way of the cluster in use, with the credentials in use"},
-        {"kubeconfig", 0, TT_OPTION_STRING, &config.from, "FILE",
-         "with --site: the one in use [$KUBECONFIG, ~/.kube/config]"},
-        {"context", 0, TT_OPTION_STRING, &config.context, "NAME",
-         "with --site: context of that kubeconfig [its current-context]"},
-        {"output", 'o', TT_OPTION_STRING, &config.out, "FILE",
-         "where to write, mode 0600 [standard output]"},
-    };
-    struct ctl_args args = {self, options, sizeof options / sizeof options[0], argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
+    struct kubeconfig *config = args->state;
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
-    if (args.word_count > 0) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "%s: all is said by options", args.words[0]);
-    } else if (config.site != NULL) {
-        r = lead_to_site(&config, arena, err);
-    } else if (config.from != NULL || config.context != NULL) {
+    int r = TT_OK;
+    if (config->site != NULL) {
+        r = lead_to_site(config, arena, err);
+    } else if (config->from != NULL || config->context != NULL) {
         r = TT_FAIL(err, TT_EBADREQUEST, "--kubeconfig and --context go with --site");
-    } else if (config.servers.count == 0 || config.ca == NULL || config.cert == NULL ||
-               config.key == NULL) {
+    } else if (config->servers.count == 0 || config->ca == NULL || config->cert == NULL ||
+               config->key == NULL) {
         r = TT_FAIL(err, TT_EBADREQUEST, "--server, --ca, --cert and --key are needed");
     } else {
-        r = normalise_servers(&config, arena, err);
+        r = normalise_servers(config, arena, err);
     }
     struct tt_buf text;
     tt_buf_init(&text, CONFIG_SIZE_MAX);
     if (r == TT_OK) {
-        r = write_config(&text, &config, err);
+        r = write_config(&text, config, err);
     }
-    if (r == TT_OK && config.out != NULL) {
-        r = tt_file_write_atomic(config.out, tt_buf_view(&text), FILE_MODE, err);
+    if (r == TT_OK && config->out != NULL) {
+        r = tt_file_write_atomic(config->out, tt_buf_view(&text), FILE_MODE, err);
     } else if (r == TT_OK) {
         ctl_print_buf(&text);
     }
     tt_pki_buf_wipe(&text);
-    tt_kubeconfig_free(config.present);
+    tt_kubeconfig_free(config->present);
     return r;
 }
 
@@ -266,29 +241,21 @@ static void write_version_json(struct tt_buf *buf, const struct ctl_answer *answ
     tt_json_object_end(&w);
 }
 
-static int run_version(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct version_options {
+    const char *output;
+    bool client_only;
+};
+
+static int run_version(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_common common = {.kubeconfig = NULL};
-    bool client_only = false;
-    const char *output = NULL;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&common),
-        {"client", 0, TT_OPTION_FLAG, &client_only, NULL, "ask no server"},
-        {"output", 'o', TT_OPTION_STRING, &output, "FORMAT", "json or yaml"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 2, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
+    const struct version_options *options = args->state;
     enum ctl_format format;
-    r = ctl_format_parse(output, &format, err);
+    int r = ctl_format_parse(options->output, &format, err);
     if (r != TT_OK) {
         return r;
     }
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
-    int asked = client_only ? TT_OK : ask_version(&common, &answer, err);
+    int asked = options->client_only ? TT_OK : ask_version(&args->common, &answer, err);
     if (format == CTL_FORMAT_TABLE) {
         ctl_print("client: %s\n", TT_VERSION_TEXT);
         yyjson_val *root = answer.doc != NULL ? yyjson_doc_get_root(answer.doc) : NULL;
@@ -308,21 +275,62 @@ static int run_version(const struct ctl_command *self, int argc, char **argv, st
     return asked;
 }
 
+static const struct ctl_option kubeconfig_options[] = {
+    CTL_OPTION(struct kubeconfig, servers, "server", 's', "URL",
+               "URL of a server, as https://HOST:PORT (repeatable)"),
+    CTL_OPTION(struct kubeconfig, ca, "ca", 0, "FILE", "CA certificate of the cluster (ca.crt)"),
+    CTL_OPTION(struct kubeconfig, cert, "cert", 0, "FILE", "Client certificate"),
+    CTL_OPTION(struct kubeconfig, key, "key", 0, "FILE", "Client private key"),
+    CTL_OPTION(struct kubeconfig, namespace, "namespace", 'n', "NAME",
+               "Default namespace of the context"),
+    CTL_OPTION(struct kubeconfig, embed, "embed-certs", 0, NULL,
+               "Embed the certificates and the key instead of their paths"),
+    CTL_OPTION_ALIAS("embed", 0, "embed-certs"),
+    CTL_OPTION(struct kubeconfig, site, "site", 0, "NAME",
+               "Reach this site through the current cluster, with the current credentials"),
+    CTL_OPTION(struct kubeconfig, from, "kubeconfig", 0, "FILE",
+               "With --site, the source kubeconfig (default: $KUBECONFIG, or ~/.kube/config)"),
+    CTL_OPTION(struct kubeconfig, context, "context", 0, "NAME",
+               "With --site, the source context (default: the current context)"),
+    CTL_OPTION(struct kubeconfig, out, "output", 'o', "FILE",
+               "Output file, created with mode 0600 (default: standard output)"),
+    {.name = NULL},
+};
+
+static const struct ctl_option version_options[] = {
+    CTL_OPTION(struct version_options, client_only, "client", 0, NULL,
+               "Print only the client version, without contacting a server"),
+    CTL_OPTION(struct version_options, output, "output", 'o', "FORMAT",
+               "Output format: json or yaml"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_kubeconfig_commands[] = {
-    {"kubeconfig", "--server URL --ca FILE --cert FILE --key FILE | --site NAME [OPTIONS]",
-     "Makes a kubeconfig for this tool and for kubectl.",
-     "With --site it leads into another cluster that reports to this one; what you may do there, "
-     "that\n"
-     "cluster decides.\n\n"
-     "Examples:\n"
-     "  tuttictl kubeconfig -s 10.0.0.1:6443 -s 10.0.0.2:6443 --ca pki/ca.crt \\\n"
-     "    --cert pki/alice.crt --key pki/alice.key --embed -o alice.kubeconfig\n"
-     "  tuttictl kubeconfig --site shop-7 -o shop-7.kubeconfig",
-     run_kubeconfig},
-    {"version", "[--client] [-o json|yaml]", "Prints the versions of this tool and of the server.",
-     "Examples:\n"
-     "  tuttictl version\n"
-     "  tuttictl version --client -o json",
-     run_version},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "kubeconfig",
+        .usage = "--server URL --ca FILE --cert FILE --key FILE | --site NAME [OPTIONS]",
+        .summary = "Generate a kubeconfig for tuttictl and kubectl.",
+        .help = "With --site, the kubeconfig reaches that site through the hub. The site's RBAC\n"
+                "rules determine your permissions there.\n\n"
+                "Examples:\n"
+                "  tuttictl kubeconfig -s 10.0.0.1:6443 -s 10.0.0.2:6443 --ca pki/ca.crt \\\n"
+                "    --cert pki/alice.crt --key pki/alice.key --embed-certs -o alice.kubeconfig\n"
+                "  tuttictl kubeconfig --site shop-7 -o shop-7.kubeconfig",
+        .options = kubeconfig_options,
+        .state = CTL_STATE(struct kubeconfig, .namespace = "default"),
+        .run = run_kubeconfig,
+    },
+    {
+        .name = "version",
+        .usage = "[--client] [-o json|yaml]",
+        .summary = "Print the client and server versions.",
+        .help = "Examples:\n"
+                "  tuttictl version\n"
+                "  tuttictl version --client -o json",
+        .options = version_options,
+        .state = CTL_ZERO_STATE(struct version_options),
+        .has_connection_options = true,
+        .run = run_version,
+    },
+    {.name = NULL},
 };

@@ -62,34 +62,25 @@ static int make_authority(const struct paths *paths, const char *cluster, uint64
     return r != TT_OK ? r : tt_pki_ca_save(ca, paths->ca_cert, paths->ca_key, err);
 }
 
-static int run_init(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct init_options {
+    const char *dir;
+    const char *cluster;
+    uint64_t days;
+};
+
+static int run_init(const struct ctl_args *args, struct tt_err *err)
 {
-    const char *dir = "pki";
-    const char *cluster = "tutti";
-    uint64_t days = CA_DAYS_DEFAULT;
-    const struct tt_option options[] = {
-        {"dir", 'd', TT_OPTION_STRING, &dir, "DIR", "where to keep it [pki]"},
-        {"cluster", 0, TT_OPTION_STRING, &cluster, "NAME", "the cluster's trust domain [tutti]"},
-        {"days", 0, TT_OPTION_U64, &days, "N", "validity of the authority [3650]"},
-    };
-    struct ctl_args args = {self, options, 3, argc, argv, {NULL}, 0, false};
+    const struct init_options *options = args->state;
     struct paths paths = {.ca_cert = ""};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": pki init takes options only", args.words[0]);
-    }
-    if (days == 0 || days > CA_DAYS_MAX) {
+    if (options->days == 0 || options->days > CA_DAYS_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "--days: 1 to %d", CA_DAYS_MAX);
     }
-    r = fill_paths(dir, &paths, err);
+    int r = fill_paths(options->dir, &paths, err);
     if (r == TT_OK) {
-        r = tt_dir_make(dir, 0700, err);
+        r = tt_dir_make(options->dir, 0700, err);
     }
     if (r == TT_OK) {
-        r = make_authority(&paths, cluster, days, err);
+        r = make_authority(&paths, options->cluster, options->days, err);
     }
     if (r == TT_OK && !tt_path_exists(paths.seal_key)) {
         r = tt_seal_root_create(paths.seal_key, err);
@@ -100,7 +91,7 @@ static int run_init(const struct ctl_command *self, int argc, char **argv, struc
     if (r == TT_OK) {
         ctl_print("cluster %s: authority in %s (keep ca.key and seal.key safe)\n"
                   "next: tuttictl pki issue --dir %s server NAME\n",
-                  cluster, paths.ca_cert, dir);
+                  options->cluster, paths.ca_cert, options->dir);
     }
     return r;
 }
@@ -202,55 +193,77 @@ static int issue(const struct issue *issue, struct tt_err *err)
     return r;
 }
 
-static int run_issue(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_issue(const struct ctl_args *args, struct tt_err *err)
 {
-    struct issue what = {.dir = "pki", .hours = UINT64_MAX};
-    const struct tt_option options[] = {
-        {"dir", 'd', TT_OPTION_STRING, &what.dir, "DIR", "the PKI directory [pki]"},
-        {"out", 'o', TT_OPTION_STRING, &what.out, "DIR", "where to write [that of --dir]"},
-        {"hosts", 0, TT_OPTION_STRING, &what.hosts, "LIST",
-         "DNS names and addresses of a server or agent [localhost,127.0.0.1]"},
-        {"groups", 0, TT_OPTION_STRING, &what.groups, "LIST",
-         "groups of a user; tutti:admins may do everything"},
-        {"hours", 0, TT_OPTION_U64, &what.hours, "N", "validity [24; users: 8760]"},
-        {"kubeconfig", 0, TT_OPTION_STRING, &what.kubeconfig, "FILE",
-         "of the cluster, which says as of when it is issued [$KUBECONFIG, ~/.kube/config]"},
-        {"as-of", 0, TT_OPTION_STRING, &what.as_of, "MOMENT",
-         "where no cluster is reached: what `tuttictl pki revoke` printed"},
-    };
-    struct ctl_args args = {self, options, 7, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 2 || !parse_role(args.words[0], &what.role)) {
+    struct issue *what = args->state;
+    if (!parse_role(args->words[0], &what->role)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "give a role and a name: pki issue server|agent|user NAME");
     }
-    what.name = args.words[1];
-    if (what.hours == UINT64_MAX) {
-        what.hours = what.role == TT_IDENTITY_USER ? USER_DAYS_DEFAULT * 24 : 24;
+    what->name = args->words[1];
+    if (what->hours == UINT64_MAX) {
+        what->hours = what->role == TT_IDENTITY_USER ? USER_DAYS_DEFAULT * 24 : 24;
     }
-    if (what.hours == 0 || what.hours > HOURS_MAX) {
+    if (what->hours == 0 || what->hours > HOURS_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "--hours: 1 to %d", HOURS_MAX);
     }
-    if (what.hosts == NULL && what.role != TT_IDENTITY_USER) {
-        what.hosts = "localhost,127.0.0.1";
+    if (what->hosts == NULL && what->role != TT_IDENTITY_USER) {
+        what->hosts = "localhost,127.0.0.1";
     }
-    return issue(&what, err);
+    return issue(what, err);
 }
 
+static const struct ctl_option init_options[] = {
+    CTL_OPTION(struct init_options, dir, "dir", 'd', "DIR", "PKI directory (default: pki)"),
+    CTL_OPTION(struct init_options, cluster, "cluster", 0, "NAME",
+               "Trust domain of the cluster (default: tutti)"),
+    CTL_OPTION(struct init_options, days, "days", 0, "DAYS",
+               "Validity period of the CA certificate (default: 3650)"),
+    {.name = NULL},
+};
+
+static const struct ctl_option issue_options[] = {
+    CTL_OPTION(struct issue, dir, "dir", 'd', "DIR", "PKI directory (default: pki)"),
+    CTL_OPTION(struct issue, out, "out", 'o', "DIR",
+               "Output directory (default: the PKI directory)"),
+    CTL_OPTION(struct issue, hosts, "hosts", 0, "LIST",
+               "DNS names and IP addresses of a server or agent (default: localhost,127.0.0.1)"),
+    CTL_OPTION(struct issue, groups, "groups", 0, "LIST",
+               "Comma-separated groups of a user; tutti:admins has all permissions"),
+    CTL_OPTION(struct issue, hours, "hours", 0, "HOURS",
+               "Validity period (default: 24, or 8760 for users)"),
+    CTL_OPTION(struct issue, kubeconfig, "kubeconfig", 0, "FILE",
+               "Kubeconfig used to read the cluster's current revision (default: $KUBECONFIG, or "
+               "~/.kube/config)"),
+    CTL_OPTION(struct issue, as_of, "as-of", 0, "STORE-ID/REVISION",
+               "Revision printed by \"pki revoke\", for use when the cluster is unreachable"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_pki_commands[] = {
-    {"pki init", "[--dir DIR] [--cluster NAME]",
-     "Makes a certificate authority and the root key that seals Secrets.",
-     "Examples:\n"
-     "  tuttictl pki init --dir pki --cluster prod",
-     run_init},
-    {"pki issue", "server|agent|user NAME [OPTIONS]",
-     "Issues a certificate and its key as NAME.crt and NAME.key.",
-     "Examples:\n"
-     "  tuttictl pki issue server s1 --hosts 10.0.0.1,localhost\n"
-     "  tuttictl pki issue user alice --groups tutti:admins",
-     run_issue},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "pki init",
+        .usage = "[--dir DIR] [--cluster NAME]",
+        .summary = "Create a CA and the encryption key for Secrets.",
+        .help = "Examples:\n"
+                "  tuttictl pki init --dir pki --cluster prod",
+        .options = init_options,
+        .state = CTL_STATE(struct init_options, .dir = "pki", .cluster = "tutti",
+                           .days = CA_DAYS_DEFAULT),
+        .run = run_init,
+    },
+    {
+        .name = "pki issue",
+        .usage = "server|agent|user NAME [OPTIONS]",
+        .summary = "Issue a certificate and key as NAME.crt and NAME.key.",
+        .help = "Examples:\n"
+                "  tuttictl pki issue server s1 --hosts 10.0.0.1,localhost\n"
+                "  tuttictl pki issue user alice --groups tutti:admins",
+        .options = issue_options,
+        .state = CTL_STATE(struct issue, .dir = "pki", .hours = UINT64_MAX),
+        .args_min = 2,
+        .args_max = 2,
+        .run = run_issue,
+    },
+    {.name = NULL},
 };

@@ -15,11 +15,13 @@
 enum { QUERY_SIZE_MAX = 24 << 10, DEBUG_S = 60 /* until the container has begun */ };
 
 struct options {
-    struct ctl_common common; /* options of the connection */
-    struct ctl_log_wish wish; /* which container */
-    bool has_input;           /* -i */
-    bool has_terminal;        /* -t */
-    const char *address;      /* of port-forward */
+    struct ctl_session *session; /* borrowed */
+    uint64_t timeout_s;          /* --request-timeout; 0: the default */
+    struct ctl_log_wish wish;    /* which container */
+    bool has_input;              /* -i */
+    bool has_terminal;           /* -t */
+    const char *address;         /* of port-forward */
+    const char *image, *target;  /* --image and --target of debug */
 };
 
 /* The one container that was meant. */
@@ -35,10 +37,9 @@ static int find(struct options *options, struct ctl_session *session,
 
 static int run_remote(struct options *options, struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_session *session = options->session;
     struct ctl_log_sources sources = {.items = NULL};
-    int r = ctl_session_open(&options->common, &session, err);
-    r = r != TT_OK ? r : find(options, session, &sources, err);
+    int r = find(options, session, &sources, err);
     if (r == TT_OK) {
         const struct ctl_remote remote = {.kubeconfig = ctl_session_kubeconfig(session),
                                           .path = tt_str_c(sources.items[0].path),
@@ -57,49 +58,25 @@ static void write_streams(const struct options *options, struct tt_buf *query)
                   options->has_terminal ? "true" : "false");
 }
 
-static int run(const struct ctl_command *self, int argc, char **argv, const char *subresource,
-               struct tt_err *err)
+static int run_stream(const struct ctl_args *args, struct tt_err *err)
 {
-    struct options options = {.wish = {.subresource = subresource}};
-    const struct tt_option list[] = {
-        CTL_COMMON_OPTIONS(&options.common),
-        {"container", 'c', TT_OPTION_STRING, &options.wish.container, "NAME",
-         "which one [the pod's default, else the first]"},
-        {"stdin", 'i', TT_OPTION_FLAG, &options.has_input, NULL, "pass standard input on"},
-        {"tty", 't', TT_OPTION_FLAG, &options.has_terminal, NULL, "standard input is a terminal"},
-    };
-    bool has_command = strcmp(subresource, "exec") == 0;
-    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 3, argc, argv, {NULL}, 0, false};
+    struct options *options = args->state;
+    options->session = args->session;
+
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, QUERY_SIZE_MAX);
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (has_command ? args.word_count < 2 : args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
-    }
-    write_streams(&options, &query);
-    for (size_t i = 1; i < args.word_count; i++) {
+
+    write_streams(options, &query);
+    for (size_t i = 1; i < args->word_count; i++) {
         tt_buf_c(&query, "&command=");
-        tt_uri_encode(&query, tt_str_c(args.words[i]));
+        tt_uri_encode(&query, tt_str_c(args->words[i]));
     }
     if (!tt_buf_ok(&query)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the command is longer than a request may be");
     }
-    options.wish.word = args.words[0];
-    options.wish.query = tt_buf_view(&query);
-    return run_remote(&options, err);
-}
-
-static int run_exec(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
-{
-    return run(self, argc, argv, "exec", err);
-}
-
-static int run_attach(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
-{
-    return run(self, argc, argv, "attach", err);
+    options->wish.word = args->words[0];
+    options->wish.query = tt_buf_view(&query);
+    return run_remote(options, err);
 }
 
 /* ---- cp ---- */
@@ -201,37 +178,25 @@ static int run_both(struct options *options, const struct copy *copy, struct tt_
     return r;
 }
 
-static int run_copy(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_copy(const struct ctl_args *args, struct tt_err *err)
 {
-    struct options options = {.wish = {.subresource = "exec"}};
+    struct options *options = args->state;
+    options->session = args->session;
     struct copy copy = {.pod = NULL};
-    const struct tt_option list[] = {
-        CTL_COMMON_OPTIONS(&options.common),
-        {"container", 'c', TT_OPTION_STRING, &options.wish.container, "NAME",
-         "which one [the pod's default, else the first]"},
-    };
-    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL}, 0, false};
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, QUERY_SIZE_MAX);
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 2) {
-        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
-    }
-    r = read_copy(args.words[0], args.words[1], &copy, err);
+    int r = read_copy(args->words[0], args->words[1], &copy, err);
     if (r == TT_OK) {
         const char *const *words = copy.is_up ? copy.receiver : copy.sender;
-        options.has_input = copy.is_up;
-        write_streams(&options, &query);
+        options->has_input = copy.is_up;
+        write_streams(options, &query);
         for (size_t i = 0; words[i] != NULL; i++) {
             tt_buf_c(&query, "&command=");
             tt_uri_encode(&query, tt_str_c(words[i]));
         }
-        options.wish.word = copy.pod;
-        options.wish.query = tt_buf_view(&query);
-        r = tt_buf_ok(&query) ? run_both(&options, &copy, err)
+        options->wish.word = copy.pod;
+        options->wish.query = tt_buf_view(&query);
+        r = tt_buf_ok(&query) ? run_both(options, &copy, err)
                               : TT_FAIL(err, TT_ETOOLARGE, "the paths are too long");
     }
     copy_fini(&copy);
@@ -301,17 +266,13 @@ static void write_debug(const struct debug *debug, const struct options *options
 static int add_debug(struct options *options, struct debug *debug, struct tt_str body,
                      struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_session *session = options->session;
     TT_AUTO_BUF struct tt_buf path;
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     const struct ctl_resource pods = {
         .version = TT_STR("v1"), .plural = TT_STR("pods"), .namespaced = true};
     const struct ctl_target target = {&pods, tt_str_c(options->wish.word)};
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
-    int r = ctl_session_open(&options->common, &session, err);
-    if (r != TT_OK) {
-        return r;
-    }
     ctl_resource_path(&pods, ctl_session_namespace(session), target.name, &path);
     tt_buf_c(&path, "/ephemeralcontainers");
     const struct ctl_request request = {.method = "PATCH",
@@ -320,7 +281,7 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
                                         .content_type = "application/strategic-merge-patch+json"};
     struct ctl_follow follow = {
         .ns = ctl_session_namespace(session), .check = look_at_start, .ctx = debug};
-    r = ctl_ask(session, &request, &answer, err);
+    int r = ctl_ask(session, &request, &answer, err);
     r = r != TT_OK ? r : ctl_deadline_parse(NULL, DEBUG_S, &follow.deadline_ms, err);
     r = r != TT_OK ? r : ctl_follow(session, &target, &follow, err);
     return r != TT_OK || debug->has_begun
@@ -331,17 +292,16 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
 /* What a container wrote that had ended before anybody was attached. */
 static int show_log(struct options *options, struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_session *session = options->session;
     struct ctl_log_sources sources = {.items = NULL};
     options->wish.subresource = NULL;
     options->wish.query = TT_STR("follow=false");
-    int r = ctl_session_open(&options->common, &session, err);
-    r = r != TT_OK ? r : find(options, session, &sources, err);
+    int r = find(options, session, &sources, err);
     if (r == TT_OK) {
         const struct ctl_log_show show = {.kubeconfig = ctl_session_kubeconfig(session),
                                           .sources = &sources,
                                           .at_once = 1,
-                                          .timeout_ms = options->common.timeout_s * 1000};
+                                          .timeout_ms = options->timeout_s * 1000};
         r = ctl_log_show(&show, err);
     }
     ctl_log_sources_fini(&sources);
@@ -365,50 +325,39 @@ static int attach(struct options *options, struct tt_err *err)
     return show_log(options, err);
 }
 
-static int run_debug(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_debug(const struct ctl_args *args, struct tt_err *err)
 {
-    struct options options = {.wish = {.subresource = "attach"}};
-    struct debug debug = {.has_begun = false};
+    struct options *options = args->state;
+    options->session = args->session;
+    options->timeout_s = args->common.timeout_s;
+    struct debug debug = {
+        .image = options->image, .target = options->target, .name = options->wish.container};
     char name[32];
-    const struct tt_option list[] = {
-        CTL_COMMON_OPTIONS(&options.common),
-        {"image", 0, TT_OPTION_STRING, &debug.image, "IMAGE", "what the new container is made of"},
-        {"target", 0, TT_OPTION_STRING, &debug.target, "CONTAINER",
-         "whose processes it sees [its own only]"},
-        {"container", 'c', TT_OPTION_STRING, &debug.name, "NAME", "its name [debug-…]"},
-        {"stdin", 'i', TT_OPTION_FLAG, &options.has_input, NULL, "pass standard input on"},
-        {"tty", 't', TT_OPTION_FLAG, &options.has_terminal, NULL, "standard input is a terminal"},
-    };
-    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 5, argc, argv, {NULL}, 0, false};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, QUERY_SIZE_MAX);
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count == 0 || debug.image == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
+    if (debug.image == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--image IMAGE is required");
     }
     (void)snprintf(name, sizeof name, "debug-%05x", (unsigned)(tt_random_u64() & 0xfffff));
     debug.name = debug.name != NULL ? debug.name : name;
-    options.wish.word = args.words[0];
-    options.wish.container = debug.name;
-    write_debug(&debug, &options, &args, &text);
-    r = tt_buf_ok(&text) ? add_debug(&options, &debug, tt_buf_view(&text), err)
-                         : TT_FAIL(err, TT_ETOOLARGE, "the command is too long");
-    if (r != TT_OK || !options.has_input) {
+    options->wish.word = args->words[0];
+    options->wish.container = debug.name;
+    write_debug(&debug, options, args, &text);
+    int r = tt_buf_ok(&text) ? add_debug(options, &debug, tt_buf_view(&text), err)
+                             : TT_FAIL(err, TT_ETOOLARGE, "the command is too long");
+    if (r != TT_OK || !options->has_input) {
         if (r == TT_OK) {
-            ctl_print("container %s runs in pod/%s\n", debug.name, args.words[0]);
+            ctl_print("container %s runs in pod/%s\n", debug.name, args->words[0]);
         }
         return r;
     }
     if (debug.has_ended) {
-        return show_log(&options, err);
+        return show_log(options, err);
     }
     tt_buf_reset(&text);
-    write_streams(&options, &text);
-    options.wish.query = tt_buf_view(&text);
-    return attach(&options, err);
+    write_streams(options, &text);
+    options->wish.query = tt_buf_view(&text);
+    return attach(options, err);
 }
 
 /* ---- port-forward ---- */
@@ -434,10 +383,9 @@ static int parse_port(const char *word, struct ctl_forward_port *ret_port, struc
 
 static int forward_to(struct options *options, struct ctl_forward *forward, struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_session *session = options->session;
     struct ctl_log_sources sources = {.items = NULL};
-    int r = ctl_session_open(&options->common, &session, err);
-    r = r != TT_OK ? r : find(options, session, &sources, err);
+    int r = find(options, session, &sources, err);
     if (r == TT_OK) {
         forward->kubeconfig = ctl_session_kubeconfig(session);
         forward->path = tt_str_c(sources.items[0].path);
@@ -447,66 +395,138 @@ static int forward_to(struct options *options, struct ctl_forward *forward, stru
     return r;
 }
 
-static int run_forward(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_forward(const struct ctl_args *args, struct tt_err *err)
 {
-    struct options options = {.wish = {.subresource = "portforward", .container = ""},
-                              .address = "127.0.0.1"};
+    struct options *options = args->state;
+    options->session = args->session;
     struct ctl_forward forward = {.port_count = 0};
-    const struct tt_option list[] = {
-        CTL_COMMON_OPTIONS(&options.common),
-        {"address", 0, TT_OPTION_STRING, &options.address, "ADDRESS",
-         "where to listen [127.0.0.1]"},
-    };
-    struct ctl_args args = {self, list, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL}, 0, false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
+
+    int r = TT_OK;
+    for (size_t i = 1; i < args->word_count && r == TT_OK; i++) {
+        r = parse_port(args->words[i], &forward.ports[forward.port_count++], err);
     }
-    if (args.word_count < 2 || args.word_count > CTL_FORWARD_PORTS_MAX + 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
-    }
-    for (size_t i = 1; i < args.word_count && r == TT_OK; i++) {
-        r = parse_port(args.words[i], &forward.ports[forward.port_count++], err);
-    }
-    options.wish.word = args.words[0];
-    options.wish.query = TT_STR("");
-    forward.address = options.address;
-    return r == TT_OK ? forward_to(&options, &forward, err) : r;
+    options->wish.word = args->words[0];
+    options->wish.query = TT_STR("");
+    forward.address = options->address;
+    return r == TT_OK ? forward_to(options, &forward, err) : r;
 }
 
+static const struct ctl_option stream_options[] = {
+    CTL_OPTION(struct options, wish.container, "container", 'c', "NAME",
+               "Container name (default: the pod's default container, or the first)"),
+    CTL_OPTION(struct options, has_input, "stdin", 'i', NULL,
+               "Pass standard input to the container"),
+    CTL_OPTION(struct options, has_terminal, "tty", 't', NULL,
+               "Treat standard input as a terminal"),
+    {.name = NULL},
+};
+
+static const struct ctl_option copy_options[] = {
+    CTL_OPTION(struct options, wish.container, "container", 'c', "NAME",
+               "Container name (default: the pod's default container, or the first)"),
+    {.name = NULL},
+};
+
+static const struct ctl_option debug_options[] = {
+    CTL_OPTION(struct options, image, "image", 0, "IMAGE",
+               "Image of the debug container (required)"),
+    CTL_OPTION(struct options, target, "target", 0, "CONTAINER",
+               "Share the process namespace of this container"),
+    CTL_OPTION(struct options, wish.container, "container", 'c', "NAME",
+               "Name of the debug container (default: debug- and a random suffix)"),
+    CTL_OPTION(struct options, has_input, "stdin", 'i', NULL,
+               "Pass standard input to the container"),
+    CTL_OPTION(struct options, has_terminal, "tty", 't', NULL,
+               "Treat standard input as a terminal"),
+    {.name = NULL},
+};
+
+static const struct ctl_option forward_options[] = {
+    CTL_OPTION(struct options, address, "address", 0, "ADDRESS",
+               "Local address to listen on (default: 127.0.0.1)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_session_commands[] = {
-    {"exec", "POD | TYPE/NAME [OPTIONS] -- COMMAND [WORDS]", "Runs a command in a container.",
-     "Ends with the command's exit code.\n\n"
-     "Examples:\n"
-     "  tuttictl exec web-1 -- ls /data\n"
-     "  tuttictl exec -it deploy/web -c app -- sh\n"
-     "  tuttictl exec -i db-0 -- psql < dump.sql",
-     run_exec},
-    {"attach", "POD | TYPE/NAME [OPTIONS]", "Shows and feeds a container's own process.",
-     "With -t the container must have a terminal (tty: true). Ctrl-C goes to the process.\n\n"
-     "Example:\n"
-     "  tuttictl attach -i reader",
-     run_attach},
-    {"cp", "SOURCE TARGET [OPTIONS]", "Copies files into a container, or out of it.",
-     "One of the two is POD:PATH or TYPE/NAME:PATH. A directory comes with all that is in it; a\n"
-     "TARGET that is a directory takes SOURCE in. The container needs tar and, to copy into it, "
-     "sh.\n\n"
-     "Examples:\n"
-     "  tuttictl cp settings.json web-1:/etc/app/settings.json\n"
-     "  tuttictl cp deploy/web:/var/log/app ./logs -c app",
-     run_copy},
-    {"debug", "POD --image IMAGE [OPTIONS] [-- COMMAND [WORDS]]",
-     "Adds a container to a running pod, to look into it.",
-     "It stays in the pod's list until the pod ends. With -i this terminal is attached to it.\n\n"
-     "Examples:\n"
-     "  tuttictl debug -it web-1 --image busybox --target app -- sh\n"
-     "  tuttictl debug web-1 --image tools -- tcpdump -w /tmp/packets",
-     run_debug},
-    {"port-forward", "POD | TYPE/NAME [LOCAL:]REMOTE …", "Makes ports of a pod local ones.",
-     "Goes on until it is interrupted or the pod ends.\n\n"
-     "Examples:\n"
-     "  tuttictl port-forward web-1 8080:80\n"
-     "  tuttictl port-forward deploy/db :5432",
-     run_forward},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "exec",
+        .usage = "POD | TYPE/NAME [OPTIONS] -- COMMAND [ARG…]",
+        .summary = "Execute a command in a container.",
+        .help = "Exits with the command's exit code.\n\n"
+                "Examples:\n"
+                "  tuttictl exec web-1 -- ls /data\n"
+                "  tuttictl exec -it deploy/web -c app -- sh\n"
+                "  tuttictl exec -i db-0 -- psql < dump.sql",
+        .options = stream_options,
+        .state = CTL_STATE(struct options, .wish.subresource = "exec"),
+        .args_min = 2,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .run = run_stream,
+    },
+    {
+        .name = "attach",
+        .usage = "POD | TYPE/NAME [OPTIONS]",
+        .summary = "Attach to the main process of a running container.",
+        .help = "With -t, the container must have a terminal (tty: true). Ctrl-C is sent to the\n"
+                "process.\n\n"
+                "Examples:\n"
+                "  tuttictl attach -i reader",
+        .options = stream_options,
+        .state = CTL_STATE(struct options, .wish.subresource = "attach"),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_stream,
+    },
+    {
+        .name = "cp",
+        .usage = "SOURCE DESTINATION [OPTIONS]",
+        .summary = "Copy files and directories to and from containers.",
+        .help = "One argument must be POD:PATH or TYPE/NAME:PATH. Directories are copied\n"
+                "recursively. If DESTINATION is a directory, SOURCE is copied into it. The\n"
+                "container must provide tar, and also sh when it is the destination.\n\n"
+                "Examples:\n"
+                "  tuttictl cp settings.json web-1:/etc/app/settings.json\n"
+                "  tuttictl cp deploy/web:/var/log/app ./logs -c app",
+        .options = copy_options,
+        .state = CTL_STATE(struct options, .wish.subresource = "exec"),
+        .args_min = 2,
+        .args_max = 2,
+        .needs_session = true,
+        .run = run_copy,
+    },
+    {
+        .name = "debug",
+        .usage = "POD --image IMAGE [OPTIONS] [-- COMMAND [ARG…]]",
+        .summary = "Add an ephemeral debug container to a running pod.",
+        .help = "The container stays in the pod's spec for the lifetime of the pod. With -i, this\n"
+                "terminal is attached to it.\n\n"
+                "Examples:\n"
+                "  tuttictl debug -it web-1 --image busybox --target app -- sh\n"
+                "  tuttictl debug web-1 --image tools -- tcpdump -w /tmp/packets",
+        .options = debug_options,
+        .state = CTL_STATE(struct options, .wish.subresource = "attach"),
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .run = run_debug,
+    },
+    {
+        .name = "port-forward",
+        .usage = "POD | TYPE/NAME [LOCAL:]REMOTE …",
+        .summary = "Forward local ports to a pod.",
+        .help = "Runs until it is interrupted or the pod terminates.\n\n"
+                "Examples:\n"
+                "  tuttictl port-forward web-1 8080:80\n"
+                "  tuttictl port-forward deploy/db :5432",
+        .options = forward_options,
+        .state = CTL_STATE(struct options, .wish = {.subresource = "portforward", .container = ""},
+                           .address = "127.0.0.1"),
+        .args_min = 2,
+        .args_max = CTL_FORWARD_PORTS_MAX + 1,
+        .needs_session = true,
+        .run = run_forward,
+    },
+    {.name = NULL},
 };

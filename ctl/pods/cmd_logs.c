@@ -12,7 +12,7 @@ enum { FOLLOWED_MAX = 20, TAIL_SELECTED = 10, QUERY_SIZE_MAX = 4096 };
 #define NS_PER_S 1000000000
 
 struct logs {
-    struct ctl_common common;                  /* options of the connection */
+    uint64_t timeout_s;                        /* --request-timeout; 0: the default */
     struct ctl_log_wish wish;                  /* whose logs; its query is made of the rest */
     const char *since, *since_time;            /* "5m", RFC 3339; one at most; NULL: not given */
     uint64_t tail;                             /* lines; UINT64_MAX: all */
@@ -55,43 +55,19 @@ static int write_query(struct logs *logs, struct tt_buf *query, struct tt_err *e
     return r;
 }
 
-static int parse(struct logs *logs, const struct ctl_command *self, int argc, char **argv,
-                 bool *ret_help, struct tt_err *err)
+static int prepare_logs(const struct ctl_args *args, struct tt_err *err)
 {
+    struct logs *logs = args->state;
     struct ctl_log_wish *wish = &logs->wish;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&logs->common),
-        {"selector", 'l', TT_OPTION_STRING, &wish->labels, "LABELS",
-         "of all pods with these labels"},
-        {"container", 'c', TT_OPTION_STRING, &wish->container, "NAME",
-         "which one [the pod's default, else the first]"},
-        {"all-containers", 0, TT_OPTION_FLAG, &wish->all_containers, NULL, "of each pod"},
-        {"all-pods", 0, TT_OPTION_FLAG, &wish->all_pods, NULL, "of the workload [one that runs]"},
-        {"follow", 'f', TT_OPTION_FLAG, &logs->follow, NULL, "go on as it is written"},
-        {"tail", 0, TT_OPTION_U64, &logs->tail, "LINES", "the last ones only [all; with -l: 10]"},
-        {"since", 0, TT_OPTION_STRING, &logs->since, "TIME", "younger than 30s, 5m, 2h"},
-        {"since-time", 0, TT_OPTION_STRING, &logs->since_time, "RFC3339", "written after this"},
-        {"timestamps", 0, TT_OPTION_FLAG, &logs->timestamps, NULL, "each line with its time"},
-        {"previous", 'p', TT_OPTION_FLAG, &logs->previous, NULL,
-         "of the container before its last restart"},
-        {"prefix", 0, TT_OPTION_FLAG, &logs->prefix, NULL, "each line with its pod and container"},
-        {"max-log-requests", 0, TT_OPTION_U64, &logs->followed_max, "COUNT",
-         "most logs that are followed at once [20]"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 12, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    *ret_help = args.help;
-    if (r != TT_OK || args.help) {
-        return r;
+    size_t count = args->word_count;
+    if (count == 2 && wish->container == NULL && strchr(args->words[0], '/') == NULL) {
+        wish->container = args->words[--count]; /* logs POD CONTAINER */
     }
-    if (args.word_count == 2 && wish->container == NULL && strchr(args.words[0], '/') == NULL) {
-        wish->container = args.words[--args.word_count]; /* logs POD CONTAINER */
-    }
-    wish->word = args.word_count > 0 ? args.words[0] : NULL;
-    if (args.word_count > 1 || (wish->word != NULL) == (wish->labels != NULL)) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "say whose: logs POD, logs TYPE/NAME or logs -l LABELS (tuttictl get pods)");
+    wish->word = count > 0 ? args->words[0] : NULL;
+    if (count > 1 || (wish->word != NULL) == (wish->labels != NULL)) {
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "say whose: logs POD, logs TYPE/NAME or logs -l SELECTOR (tuttictl get pods)");
     }
     if (wish->container != NULL && wish->all_containers) {
         return TT_FAIL(err, TT_EBADREQUEST, "give -c or --all-containers");
@@ -112,45 +88,76 @@ static int show(const struct logs *logs, struct ctl_session *session,
                                       .sources = sources,
                                       .at_once = logs->follow ? sources->count : 1,
                                       .timeout_ms =
-                                          logs->follow ? UINT64_MAX : logs->common.timeout_s * 1000,
+                                          logs->follow ? UINT64_MAX : logs->timeout_s * 1000,
                                       .prefix = logs->prefix};
     return ctl_log_show(&show, err);
 }
 
-static int run_logs(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_logs(const struct ctl_args *args, struct tt_err *err)
 {
-    struct logs logs = {.tail = UINT64_MAX, .followed_max = FOLLOWED_MAX};
-    bool help = false;
-    int r = parse(&logs, self, argc, argv, &help, err);
-    if (r != TT_OK || help) {
-        return r;
-    }
-    TT_AUTO(ctl_session) session = NULL;
+    struct logs *logs = args->state;
+    logs->timeout_s = args->common.timeout_s;
+
+    struct ctl_session *session = args->session;
     TT_AUTO_BUF struct tt_buf query;
     struct ctl_log_sources sources = {.items = NULL};
     tt_buf_init(&query, QUERY_SIZE_MAX);
-    r = write_query(&logs, &query, err);
+    int r = write_query(logs, &query, err);
     if (r == TT_OK) {
-        r = ctl_session_open(&logs.common, &session, err);
+        r = ctl_log_sources_find(session, &logs->wish, &sources, err);
     }
     if (r == TT_OK) {
-        r = ctl_log_sources_find(session, &logs.wish, &sources, err);
-    }
-    if (r == TT_OK) {
-        r = show(&logs, session, &sources, err);
+        r = show(logs, session, &sources, err);
     }
     ctl_log_sources_fini(&sources);
     return r;
 }
 
+static const struct ctl_option logs_options[] = {
+    CTL_OPTION(struct logs, wish.labels, "selector", 'l', "SELECTOR",
+               "Filter by label selector, such as a=b,c!=d"),
+    CTL_OPTION(struct logs, wish.container, "container", 'c', "NAME",
+               "Container name (default: the pod's default container, or the first)"),
+    CTL_OPTION(struct logs, wish.all_containers, "all-containers", 0, NULL,
+               "Print the logs of all containers in each pod"),
+    CTL_OPTION(struct logs, wish.all_pods, "all-pods", 0, NULL,
+               "Print the logs of all pods of the workload"),
+    CTL_OPTION(struct logs, follow, "follow", 'f', NULL, "Stream the logs"),
+    CTL_OPTION(struct logs, tail, "tail", 0, "LINES",
+               "Number of recent lines to print (default: all, or 10 with -l)"),
+    CTL_OPTION(struct logs, since, "since", 0, "DURATION",
+               "Print only logs newer than a duration such as 30s, 5m or 2h"),
+    CTL_OPTION(struct logs, since_time, "since-time", 0, "RFC3339",
+               "Print only logs written after this time"),
+    CTL_OPTION(struct logs, timestamps, "timestamps", 0, NULL,
+               "Prefix each line with its timestamp"),
+    CTL_OPTION(struct logs, previous, "previous", 'p', NULL,
+               "Print the logs of the previous instance of the container"),
+    CTL_OPTION(struct logs, prefix, "prefix", 0, NULL,
+               "Prefix each line with its pod and container name"),
+    CTL_OPTION(struct logs, followed_max, "max-log-requests", 0, "COUNT",
+               "Maximum number of logs to follow concurrently (default: 20)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_logs_commands[] = {
-    {"logs", "POD | TYPE/NAME | -l LABELS [OPTIONS]", "Shows what containers write.",
-     "Of a workload (deploy/web) one running pod is taken, or all with --all-pods.\n\n"
-     "Examples:\n"
-     "  tuttictl logs web-1 -f --tail 20\n"
-     "  tuttictl logs web-1 -c sidecar --since 5m --timestamps\n"
-     "  tuttictl logs deploy/web --all-pods --prefix\n"
-     "  tuttictl logs -l app=web --all-containers -f",
-     run_logs},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "logs",
+        .usage = "POD | TYPE/NAME | -l SELECTOR [OPTIONS]",
+        .summary = "Print the logs of containers.",
+        .help = "For a workload such as deploy/web, one running pod is selected unless --all-pods\n"
+                "is set.\n\n"
+                "Examples:\n"
+                "  tuttictl logs web-1 -f --tail 20\n"
+                "  tuttictl logs web-1 -c sidecar --since 5m --timestamps\n"
+                "  tuttictl logs deploy/web --all-pods --prefix\n"
+                "  tuttictl logs -l app=web --all-containers -f",
+        .options = logs_options,
+        .state = CTL_STATE(struct logs, .tail = UINT64_MAX, .followed_max = FOLLOWED_MAX),
+        .args_max = 2,
+        .needs_session = true,
+        .prepare = prepare_logs,
+        .run = run_logs,
+    },
+    {.name = NULL},
 };

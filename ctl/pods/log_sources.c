@@ -189,7 +189,7 @@ static int add_owned(struct search *search, const struct ctl_target *target, str
     }
     ctl_selector_write(&selector, tt_json_get(yyjson_doc_get_root(answer.doc), "spec.selector"));
     if (selector.len == 0 || !tt_buf_ok(&selector)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "%s selects no pods: name a pod, or give -l LABELS",
+        return TT_FAIL(err, TT_EBADREQUEST, "%s selects no pods: name a pod, or give -l SELECTOR",
                        label.ptr);
     }
     return add_selected(search, tt_buf_view(&selector), label.ptr, err);

@@ -25,11 +25,10 @@ enum {
 #define KUBERNETES  "kubernetes_"
 
 struct import {
-    struct ctl_common common;     /* options of the connection */
     const char *path;             /* of the state; "-": standard input */
     const char *name;             /* of the stack; NULL: that of the file */
     const char *out;              /* NULL: standard output */
-    struct ctl_session *session;  /* owned */
+    struct ctl_session *session;  /* borrowed */
     struct ctl_resources *kinds;  /* owned */
     struct ctl_answer providers;  /* owned; the cluster's */
     struct ctl_answer definition; /* owned; of the kind that was looked at last */
@@ -473,7 +472,6 @@ static int load_state(struct import *import, struct tt_err *err)
 static int import_state(struct import *import, struct tt_err *err)
 {
     int r = load_state(import, err);
-    r = r ? r : ctl_session_open(&import->common, &import->session, err);
     r = r ? r : ctl_resources_load(import->session, &import->kinds, err);
     if (r == TT_OK && find_kind(import, TT_STR("provider"), false)) {
         r = ctl_get(import->session, TT_STR("/apis/infra.tutti.dev/v1/providers"),
@@ -487,47 +485,47 @@ static int import_state(struct import *import, struct tt_err *err)
     return r;
 }
 
-static int run_import(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_import(const struct ctl_args *args, struct tt_err *err)
 {
-    struct import import = {.path = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&import.common),
-        {"name", 0, TT_OPTION_STRING, &import.name, "NAME", "of the stack [that of the file]"},
-        {"out", 'o', TT_OPTION_STRING, &import.out, "FILE", "write there [standard output]"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 2,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_parse(&args, err);
-    if (r || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "say which state: tuttictl import terraform.tfstate");
-    }
-    import.path = args.words[0];
-    import.arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    tt_arena_hold_secret(import.arena);
-    tt_buf_init(&import.report, STATE_SIZE_MAX);
-    r = import_state(&import, err);
-    tt_buf_fini(&import.report);
-    ctl_answer_fini(&import.definition);
-    ctl_answer_fini(&import.providers);
-    ctl_resources_free(import.kinds);
-    ctl_session_free(import.session);
-    tt_arena_free(import.arena);
+    struct import *import = args->state;
+    import->session = args->session;
+    import->path = args->words[0];
+    import->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    tt_arena_hold_secret(import->arena);
+    tt_buf_init(&import->report, STATE_SIZE_MAX);
+    int r = import_state(import, err);
+    tt_buf_fini(&import->report);
+    ctl_answer_fini(&import->definition);
+    ctl_answer_fini(&import->providers);
+    ctl_resources_free(import->kinds);
+    tt_arena_free(import->arena);
     return r;
 }
 
+static const struct ctl_option import_options[] = {
+    CTL_OPTION(struct import, name, "name", 0, "NAME",
+               "Name of the Stack (default: derived from the file name)"),
+    CTL_OPTION(struct import, out, "out", 'o', "FILE", "Output file (default: standard output)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_import_commands[] = {
-    {"import", "FILE [-o FILE] [OPTIONS]", "Makes a stack of what Terraform has made.",
-     "Reads a state and writes a Stack that takes over what is in it, without a change to it; says "
-     "of the\nrest why it does not and what to do. The cluster is only asked.\n\n"
-     "Examples:\n"
-     "  tuttictl import terraform.tfstate -o shop.yaml\n"
-     "  tuttictl terraform pull shop | tuttictl import - --name shop -o shop.yaml",
-     run_import},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "import",
+        .usage = "FILE [-o FILE] [OPTIONS]",
+        .summary = "Generate a Stack from a Terraform state.",
+        .help = "The generated Stack adopts the resources in the state without changing them. For\n"
+                "each resource that cannot be imported, the reason and a remedy are printed. The\n"
+                "cluster is not modified.\n\n"
+                "Examples:\n"
+                "  tuttictl import terraform.tfstate -o shop.yaml\n"
+                "  tuttictl terraform pull shop | tuttictl import - --name shop -o shop.yaml",
+        .options = import_options,
+        .state = CTL_ZERO_STATE(struct import),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_import,
+    },
+    {.name = NULL},
 };

@@ -10,7 +10,7 @@
 enum { TEXT_SIZE_MAX = 64 << 20, ARENA_CHUNK = 64 << 10, ARENA_MAX = 1 << 30 };
 
 struct planning {
-    struct ctl_common common;        /* options of the connection */
+    struct ctl_session *session;     /* borrowed */
     struct ctl_plan_sources sources; /* of what is wished */
     const char *output_text;         /* -o as given; NULL: text */
     const char *out;                 /* --out as given; NULL: it is not saved */
@@ -41,13 +41,12 @@ static int parse_format(struct planning *planning, struct tt_err *err)
 static int plan(struct planning *planning, struct tt_err *err)
 {
     struct ctl_manifest manifest;
-    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_session *session = planning->session;
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     const struct ctl_plan_request request = {.manifest = &manifest};
     ctl_manifest_init(&manifest);
     int r =
         ctl_manifest_read(&manifest, &planning->sources.files, planning->sources.recursive, err);
-    r = r == TT_OK ? ctl_session_open(&planning->common, &session, err) : r;
     r = r == TT_OK ? ctl_plan_ask(session, &request, &answer, err) : r;
     yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL;
     if (r == TT_OK && planning->out != NULL) {
@@ -57,35 +56,21 @@ static int plan(struct planning *planning, struct tt_err *err)
     return r == TT_OK ? show(planning, root) : r;
 }
 
-/* Whatever went wrong, the exit code is 1: 2 says that there are changes. */
-static int finish(int r)
+static int prepare_plan(const struct ctl_args *args, struct tt_err *err)
 {
-    return r < 0 ? TT_EINTERNAL : r;
+    struct planning *planning = args->state;
+    if (planning->sources.files.count == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "no manifests given: use -f FILE, -f DIRECTORY or -f -");
+    }
+    return parse_format(planning, err);
 }
 
-static int run_plan(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_plan(const struct ctl_args *args, struct tt_err *err)
 {
-    struct planning planning = {.out = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&planning.common),
-        {"filename", 'f', TT_OPTION_LIST, &planning.sources.files, "PATH",
-         "file, directory or - (standard input); may be repeated"},
-        {"recursive", 'R', TT_OPTION_FLAG, &planning.sources.recursive, NULL,
-         "directories below too"},
-        {"output", 'o', TT_OPTION_STRING, &planning.output_text, "FORMAT", "json or yaml"},
-        {"out", 0, TT_OPTION_STRING, &planning.out, "FILE", "saves the plan for apply FILE"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 4, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return finish(r);
-    }
-    if (planning.sources.files.count == 0 || args.word_count > 0) {
-        return TT_FAIL(err, TT_EINTERNAL, "say what: -f FILE, -f DIRECTORY or -f -");
-    }
-    r = parse_format(&planning, err);
-    return finish(r == TT_OK ? plan(&planning, err) : r);
+    struct planning *planning = args->state;
+    planning->session = args->session;
+    return plan(planning, err);
 }
 
 /* What stacks say of the objects that they have made, and what objects say of the world. plan: NULL
@@ -137,21 +122,17 @@ static void tell_unread(const struct ctl_drift *drift)
  * user may not read. */
 static int find_drift(struct planning *planning, struct tt_str stack, struct tt_err *err)
 {
-    TT_AUTO(ctl_session) session = NULL;
+    struct ctl_session *session = planning->session;
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     struct ctl_drift drift = {.arena = arena, .doc = tt_json_new(arena)};
-    int r = ctl_session_open(&planning->common, &session, err);
-    if (r != TT_OK) {
-        return r;
-    }
     int found = ctl_drift_find(session, stack, &drift, err);
     const struct ctl_plan_request request = {.stacks = drift.stacks,
                                              .stack_count = drift.stack_count};
     struct tt_err cause;
     tt_err_init(&cause);
     int planned = ctl_plan_ask(session, &request, &answer, &cause);
-    r = show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL, &drift);
+    int r = show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL, &drift);
     tell_unread(&drift);
     ctl_drift_fini(&drift);
     if (planned == TT_EFORBIDDEN && stack.len == 0) {
@@ -163,48 +144,77 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
     return found == TT_OK ? r : found;
 }
 
-static int run_drift(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int prepare_drift(const struct ctl_args *args, struct tt_err *err)
 {
-    struct planning planning = {.out = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&planning.common),
-        {"output", 'o', TT_OPTION_STRING, &planning.output_text, "FORMAT", "json or yaml"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return finish(r);
-    }
-    if (args.word_count > 1) {
-        return TT_FAIL(err, TT_EINTERNAL, "one stack at a time: tuttictl drift NAME");
-    }
-    r = parse_format(&planning, err);
-    struct tt_str stack = args.word_count == 1 ? tt_str_c(args.words[0]) : TT_STR("");
-    return finish(r == TT_OK ? find_drift(&planning, stack, err) : r);
+    return parse_format(args->state, err);
 }
 
+static int run_drift(const struct ctl_args *args, struct tt_err *err)
+{
+    struct planning *planning = args->state;
+    planning->session = args->session;
+    return find_drift(planning, args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), err);
+}
+
+static const struct ctl_option plan_options[] = {
+    CTL_OPTION(struct planning, sources.files, "filename", 'f', "PATH",
+               "Manifest file, directory, or - for standard input (repeatable)"),
+    CTL_OPTION(struct planning, sources.recursive, "recursive", 'R', NULL,
+               "Process the directories given by -f recursively"),
+    CTL_OPTION(struct planning, output_text, "output", 'o', "FORMAT",
+               "Output format: json or yaml"),
+    CTL_OPTION(struct planning, out, "out", 0, "FILE",
+               "Save the plan to a file for \"tuttictl apply FILE\""),
+    {.name = NULL},
+};
+
+static const struct ctl_option drift_options[] = {
+    CTL_OPTION(struct planning, output_text, "output", 'o', "FORMAT",
+               "Output format: json or yaml"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_plan_commands[] = {
-    {"plan", "-f PATH… [OPTIONS]", "Says what apply would do, and does nothing.",
-     "Counts first, then every field; what is only known on the way is marked. A Stack is planned\n"
-     "with all its resources, and with what it would take down. Exit code: 0 nothing to do, 2\n"
-     "changes, 1 error or something that cannot be done.\n\n"
-     "Examples:\n"
-     "  tuttictl plan -f shop.yaml\n"
-     "  tuttictl plan -f shop/ --out shop.plan && tuttictl apply shop.plan\n"
-     "  tuttictl plan -f shop.yaml -o json | jq .summary",
-     run_plan},
-    {"drift", "[STACK] [OPTIONS]", "Says what somebody else has changed.",
-     "Objects of stacks that are not as their stack wants them, and what is not as wanted "
-     "outside:\n"
-     "machines, firewalls, load balancers, records, clouds; with what differs and since when. It "
-     "is\n"
-     "about to be put back, or stays, as driftPolicy says. Without a name: everything in the\n"
-     "namespace. Kinds that you may not list are named on the error output. Exit code: 0 all is as "
-     "wanted, 2 something is not, 1 error.\n\n"
-     "Examples:\n"
-     "  tuttictl drift -n prod\n"
-     "  tuttictl drift shop -o json | jq .outside",
-     run_drift},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "plan",
+        .usage = "-f PATH… [OPTIONS]",
+        .summary = "Show the changes that apply would make.",
+        .help = "Prints a summary and then each changed field. Values that are known only after\n"
+                "apply are marked. The plan of a Stack includes all its resources and those it\n"
+                "would delete.\n"
+                "Exit codes: 0 no changes; 2 changes are pending; 1 an error or an impossible\n"
+                "change.\n\n"
+                "Examples:\n"
+                "  tuttictl plan -f shop.yaml\n"
+                "  tuttictl plan -f shop/ --out shop.plan && tuttictl apply shop.plan\n"
+                "  tuttictl plan -f shop.yaml -o json | jq .summary",
+        .options = plan_options,
+        .state = CTL_ZERO_STATE(struct planning),
+        .needs_session = true,
+        .has_detailed_exit_code = true,
+        .prepare = prepare_plan,
+        .run = run_plan,
+    },
+    {
+        .name = "drift",
+        .usage = "[STACK] [OPTIONS]",
+        .summary = "Show resources that have drifted from their desired state.",
+        .help = "Reports the objects of Stacks and the external resources (machines, firewalls,\n"
+                "load balancers, DNS records and cloud resources) that differ from their desired\n"
+                "state, with the differences and their age. driftPolicy determines whether the\n"
+                "drift is repaired. Without STACK, the whole namespace is checked. Kinds that you\n"
+                "are not permitted to list are reported on standard error.\n"
+                "Exit codes: 0 no drift; 2 drift was found; 1 an error.\n\n"
+                "Examples:\n"
+                "  tuttictl drift -n prod\n"
+                "  tuttictl drift shop -o json | jq .outside",
+        .options = drift_options,
+        .state = CTL_ZERO_STATE(struct planning),
+        .args_max = 1,
+        .needs_session = true,
+        .has_detailed_exit_code = true,
+        .prepare = prepare_drift,
+        .run = run_drift,
+    },
+    {.name = NULL},
 };

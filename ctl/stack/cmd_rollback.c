@@ -1,4 +1,4 @@
-/* tuttictl undo: a stack goes back to a spec that has once come up as a whole.
+/* tuttictl rollback: a stack goes back to a spec that has once come up as a whole.
  *
  * The system keeps such specs (kind StackRevision). The one before the newest is put into the
  * stack, on the condition that nobody changed it meanwhile; from there on it is a change like any
@@ -16,10 +16,9 @@ enum {
 #define GROUP "/apis/infra.tutti.dev/v1/namespaces/"
 
 struct undoing {
-    struct ctl_common common;    /* options of the connection */
     uint64_t wanted;             /* generation; 0: the one before */
     struct tt_str name;          /* of the stack */
-    struct ctl_session *session; /* owned */
+    struct ctl_session *session; /* borrowed */
     struct ctl_answer stack;     /* owned; as it is */
     struct ctl_answer revisions; /* owned; of all stacks of the namespace */
 };
@@ -84,8 +83,7 @@ static int put(struct undoing *undoing, yyjson_val *revision, struct tt_err *err
 
 static int undo(struct undoing *undoing, struct tt_err *err)
 {
-    int r = ctl_session_open(&undoing->common, &undoing->session, err);
-    r = r == TT_OK ? get(undoing, "stacks", undoing->name, &undoing->stack, err) : r;
+    int r = get(undoing, "stacks", undoing->name, &undoing->stack, err);
     r = r == TT_OK ? get(undoing, "stackrevisions", TT_STR(""), &undoing->revisions, err) : r;
     if (r != TT_OK) {
         return r;
@@ -105,38 +103,43 @@ static int undo(struct undoing *undoing, struct tt_err *err)
     return r;
 }
 
-static int run_undo(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_rollback(const struct ctl_args *args, struct tt_err *err)
 {
-    struct undoing undoing = {.wanted = 0};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&undoing.common),
-        {"to", 0, TT_OPTION_U64, &undoing.wanted, "GENERATION", "which one [the one before]"},
-    };
-    struct ctl_args args = {self, options, CTL_COMMON_OPTION_COUNT + 1, argc, argv, {NULL},
-                            0,    false};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "say which stack: tuttictl undo NAME");
-    }
-    undoing.name = tt_str_c(args.words[0]);
-    r = undo(&undoing, err);
-    ctl_answer_fini(&undoing.revisions);
-    ctl_answer_fini(&undoing.stack);
-    ctl_session_free(undoing.session);
+    struct undoing *undoing = args->state;
+    undoing->session = args->session;
+    undoing->name = tt_str_c(args->words[0]);
+    int r = undo(undoing, err);
+    ctl_answer_fini(&undoing->revisions);
+    ctl_answer_fini(&undoing->stack);
     return r;
 }
 
-const struct ctl_command ctl_undo_commands[] = {
-    {"undo", "STACK [OPTIONS]", "Puts a stack back to what it was when it was last fine.",
-     "Goes back to the spec before this one that had come up as a whole; once more is the way "
-     "back.\n"
-     "See first what it would do: tuttictl get stackrevisions, tuttictl plan.\n\n"
-     "Examples:\n"
-     "  tuttictl undo shop\n"
-     "  tuttictl undo shop --to 4",
-     run_undo},
-    {NULL, NULL, NULL, NULL, NULL},
+static const struct ctl_option rollback_options[] = {
+    CTL_OPTION(struct undoing, wanted, "to-revision", 0, "GENERATION",
+               "Generation of the revision to restore (default: the previous one)"),
+    CTL_OPTION_ALIAS("to", 0, "to-revision"),
+    {.name = NULL},
+};
+
+const struct ctl_command ctl_rollback_commands[] = {
+    {
+        .name = "rollback",
+        .alias = "undo",
+        .usage = "STACK [OPTIONS]",
+        .summary = "Roll a Stack back to its previous ready revision.",
+        .help =
+            "Restores the most recent earlier spec that became fully ready. A second rollback\n"
+            "reverts the first. To preview the change, use \"tuttictl get stackrevisions\" and\n"
+            "\"tuttictl plan\".\n\n"
+            "Examples:\n"
+            "  tuttictl rollback shop\n"
+            "  tuttictl rollback shop --to-revision 4",
+        .options = rollback_options,
+        .state = CTL_ZERO_STATE(struct undoing),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_rollback,
+    },
+    {.name = NULL},
 };

@@ -19,7 +19,7 @@ struct terraform {
     const char *name;            /* of the state */
     const char *lock_id;         /* of unlock; NULL: whatever lock is there */
     const char *revision;        /* of pull; NULL: the newest */
-    struct ctl_session *session; /* owned */
+    struct ctl_session *session; /* borrowed */
 };
 
 /* ---- env ---- */
@@ -187,69 +187,84 @@ static int pull(struct terraform *terraform, struct tt_err *err)
 
 /* ---- */
 
-static int run(const struct ctl_command *self, int argc, char **argv,
+static int run(const struct ctl_args *args,
                int (*act)(struct terraform *terraform, struct tt_err *err), struct tt_err *err)
 {
-    struct terraform terraform = {.name = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&terraform.common),
-        {"revision", 0, TT_OPTION_STRING, &terraform.revision, "NAME",
-         "an earlier one: tuttictl get terraformstaterevisions"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + (act == pull),
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_parse(&args, err);
-    if (r || args.help) {
-        return r;
-    }
-    if (args.word_count == 0 || args.word_count > (act == unlock ? 2 : 1)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "usage: tuttictl %s %s", self->name, self->usage);
-    }
-    terraform.name = args.words[0];
-    terraform.lock_id = args.words[1];
-    r = ctl_session_open(&terraform.common, &terraform.session, err);
-    r = r ? r : act(&terraform, err);
-    ctl_session_free(terraform.session);
-    return r;
+    struct terraform *terraform = args->state;
+    terraform->common = args->common;
+    terraform->session = args->session;
+    terraform->name = args->words[0];
+    terraform->lock_id = args->words[1];
+    return act(terraform, err);
 }
 
-static int run_env(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_env(const struct ctl_args *args, struct tt_err *err)
 {
-    return run(self, argc, argv, print_env, err);
+    return run(args, print_env, err);
 }
 
-static int run_unlock(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_unlock(const struct ctl_args *args, struct tt_err *err)
 {
-    return run(self, argc, argv, unlock, err);
+    return run(args, unlock, err);
 }
 
-static int run_pull(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_pull(const struct ctl_args *args, struct tt_err *err)
 {
-    return run(self, argc, argv, pull, err);
+    return run(args, pull, err);
 }
+
+static const struct ctl_option pull_options[] = {
+    CTL_OPTION(struct terraform, revision, "revision", 0, "NAME",
+               "Name of a TerraformStateRevision (default: the current state)"),
+    {.name = NULL},
+};
 
 const struct ctl_command ctl_terraform_commands[] = {
-    {"terraform env", "STATE [OPTIONS]", "Lets Terraform keep a project's state in this cluster.",
-     "Prints what Terraform's backend `http` wants to know, with your certificate and key: for the "
-     "shell, not for a file.\n\n"
-     "Example, in a project with  terraform { backend \"http\" {} }:\n"
-     "  eval \"$(tuttictl terraform env shop)\"\n"
-     "  terraform init",
-     run_env},
-    {"terraform unlock", "STATE [LOCK-ID] [OPTIONS]", "Takes away a lock that somebody left.",
-     "See first whose it is: tuttictl get terraformstates -o wide. With its ID no other lock is "
-     "taken away.\n\n"
-     "Example:\n"
-     "  tuttictl terraform unlock shop",
-     run_unlock},
-    {"terraform pull", "STATE [--revision NAME] [OPTIONS]", "Prints a state, also an earlier one.",
-     "Examples:\n"
-     "  tuttictl get terraformstaterevisions\n"
-     "  tuttictl terraform pull shop --revision shop-1207 > earlier.tfstate\n"
-     "  terraform state push -force earlier.tfstate",
-     run_pull},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "terraform env",
+        .usage = "STATE [OPTIONS]",
+        .summary = "Print the environment for Terraform's http state backend.",
+        .help =
+            "Configures a project that declares terraform { backend \"http\" {} } to store its\n"
+            "state in this cluster. The output contains your certificate and private key:\n"
+            "evaluate it in a shell, and do not save it to a file.\n\n"
+            "Examples:\n"
+            "  eval \"$(tuttictl terraform env shop)\"\n"
+            "  terraform init",
+        .state = CTL_ZERO_STATE(struct terraform),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_env,
+    },
+    {
+        .name = "terraform unlock",
+        .usage = "STATE [LOCK-ID] [OPTIONS]",
+        .summary = "Release a stale lock on a Terraform state.",
+        .help = "Check the lock holder first with \"tuttictl get terraformstates -o wide\". With\n"
+                "LOCK-ID, only that lock is released.\n\n"
+                "Examples:\n"
+                "  tuttictl terraform unlock shop",
+        .state = CTL_ZERO_STATE(struct terraform),
+        .args_min = 1,
+        .args_max = 2,
+        .needs_session = true,
+        .run = run_unlock,
+    },
+    {
+        .name = "terraform pull",
+        .usage = "STATE [--revision NAME] [OPTIONS]",
+        .summary = "Print the current or an earlier Terraform state.",
+        .help = "Examples:\n"
+                "  tuttictl get terraformstaterevisions\n"
+                "  tuttictl terraform pull shop --revision shop-1207 > earlier.tfstate\n"
+                "  terraform state push -force earlier.tfstate",
+        .options = pull_options,
+        .state = CTL_ZERO_STATE(struct terraform),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_pull,
+    },
+    {.name = NULL},
 };

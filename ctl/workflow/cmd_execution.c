@@ -1,5 +1,5 @@
-/* tuttictl workflow publish, start, stop, answer: executions on a cluster, and the tasks they wait
- * for.
+/* tuttictl workflow publish, start, stop, redrive, approve, reject and complete-task: manage
+ * executions and their pending tasks.
  *
  * All of it can be done with objects alone (docs/guides/workflows/workflows.md); these say it in one line. */
 #include "base/json.h"
@@ -10,23 +10,9 @@
 
 enum { BODY_SIZE_MAX = 1 << 20, PATH_SIZE_MAX = 2048 };
 
-int ctl_call_open(struct ctl_call *call, struct ctl_args *args, const char *word,
-                  struct tt_err *err)
+struct ctl_call ctl_call_of(const struct ctl_args *args)
 {
-    int r = ctl_parse(args, err);
-    if (r != TT_OK || args->help) {
-        return r;
-    }
-    if (args->word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give the name of one %s", word);
-    }
-    call->name = args->words[0];
-    return ctl_session_open(&call->common, &call->session, err);
-}
-
-void ctl_call_end(struct ctl_call *call)
-{
-    ctl_session_free(call->session);
+    return (struct ctl_call){.session = args->session, .name = args->words[0]};
 }
 
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path)
@@ -95,23 +81,15 @@ static int publish(struct ctl_call *call, const char *description, struct tt_err
     return r == TT_OK ? post_version(call, yyjson_doc_get_root(found.doc), description, err) : r;
 }
 
-static int run_publish(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct publish_options {
+    const char *description;
+};
+
+static int run_publish(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_call call = {.session = NULL};
-    const char *description = "";
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&call.common),
-        {"description", 0, TT_OPTION_STRING, &description, "TEXT", "what is new"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_call_open(&call, &args, "state machine", err);
-    r = r == TT_OK && !args.help ? publish(&call, description, err) : r;
-    ctl_call_end(&call);
-    return r;
+    const struct publish_options *options = args->state;
+    struct ctl_call call = ctl_call_of(args);
+    return publish(&call, options->description, err);
 }
 
 /* ---- start ---- */
@@ -169,24 +147,16 @@ static int start(struct ctl_call *call, const char *name, const char *input, str
     return r;
 }
 
-static int run_start(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct start_options {
+    const char *name;
+    const char *input;
+};
+
+static int run_start(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_call call = {.session = NULL};
-    const char *name = NULL, *input = "{}";
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&call.common),
-        {"input", 'i', TT_OPTION_STRING, &input, "JSON", "its input [{}]"},
-        {"name", 0, TT_OPTION_STRING, &name, "NAME", "its name [made up]"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 2,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_call_open(&call, &args, "state machine", err);
-    r = r == TT_OK && !args.help ? start(&call, name, input, err) : r;
-    ctl_call_end(&call);
-    return r;
+    const struct start_options *options = args->state;
+    struct ctl_call call = ctl_call_of(args);
+    return start(&call, options->name, options->input, err);
 }
 
 /* ---- changing what is there ---- */
@@ -227,19 +197,10 @@ static int stop(struct ctl_call *call, struct tt_err *err)
     return r;
 }
 
-static int run_stop(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_stop(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_call call = {.session = NULL};
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&call.common)};
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_call_open(&call, &args, "execution", err);
-    r = r == TT_OK && !args.help ? stop(&call, err) : r;
-    ctl_call_end(&call);
-    return r;
+    struct ctl_call call = ctl_call_of(args);
+    return stop(&call, err);
 }
 
 /* One more than how often it was redriven: asked twice it goes on once. */
@@ -270,19 +231,10 @@ static int redrive(struct ctl_call *call, struct tt_err *err)
     return r;
 }
 
-static int run_redrive(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_redrive(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_call call = {.session = NULL};
-    const struct tt_option options[] = {CTL_COMMON_OPTIONS(&call.common)};
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_call_open(&call, &args, "execution", err);
-    r = r == TT_OK && !args.help ? redrive(&call, err) : r;
-    ctl_call_end(&call);
-    return r;
+    struct ctl_call call = ctl_call_of(args);
+    return redrive(&call, err);
 }
 
 struct result {
@@ -318,26 +270,10 @@ static int answer(struct ctl_call *call, const struct result *result, struct tt_
     return r;
 }
 
-static int run_answer(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_complete_task(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_call call = {.session = NULL};
-    struct result result = {.output = NULL};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&call.common),
-        {"output", 0, TT_OPTION_STRING, &result.output, "JSON", "what came of it"},
-        {"error", 0, TT_OPTION_STRING, &result.error, "NAME",
-         "it failed: what Retry and Catch see"},
-        {"cause", 0, TT_OPTION_STRING, &result.cause, "TEXT", "why it failed, for people"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 3,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_call_open(&call, &args, "task", err);
-    r = r == TT_OK && !args.help ? answer(&call, &result, err) : r;
-    ctl_call_end(&call);
-    return r;
+    struct ctl_call call = ctl_call_of(args);
+    return answer(&call, args->state, err);
 }
 
 /* ---- approve, reject ---- */
@@ -389,62 +325,138 @@ static int decide(struct ctl_call *call, const char *decision, const char *comme
     return r;
 }
 
-static int run_decide(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct decision_options {
+    const char *decision;
+    const char *comment;
+};
+
+static int run_decide(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_call call = {.session = NULL};
-    const char *comment = NULL;
-    bool is_approval = strcmp(self->name, "workflow approve") == 0;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&call.common),
-        {"comment", 'm', TT_OPTION_STRING, &comment, "TEXT", "why"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_call_open(&call, &args, "approval or execution", err);
-    if (r == TT_OK && !args.help) {
-        r = decide(&call, is_approval ? "Approved" : "Rejected", comment, err);
-    }
-    ctl_call_end(&call);
-    return r;
+    const struct decision_options *options = args->state;
+    struct ctl_call call = ctl_call_of(args);
+    return decide(&call, options->decision, options->comment, err);
 }
 
+static const struct ctl_option publish_options[] = {
+    CTL_OPTION(struct publish_options, description, "description", 0, "TEXT",
+               "Description of the version"),
+    {.name = NULL},
+};
+
+static const struct ctl_option start_options[] = {
+    CTL_OPTION(struct start_options, input, "input", 'i', "JSON",
+               "Input of the execution (default: {})"),
+    CTL_OPTION(struct start_options, name, "name", 0, "NAME",
+               "Name of the execution (default: generated)"),
+    {.name = NULL},
+};
+
+static const struct ctl_option decision_options[] = {
+    CTL_OPTION(struct decision_options, comment, "comment", 'm', "TEXT", "Reason for the decision"),
+    {.name = NULL},
+};
+
+static const struct ctl_option complete_task_options[] = {
+    CTL_OPTION(struct result, output, "output", 0, "JSON", "Complete the task with this output"),
+    CTL_OPTION(struct result, error, "error", 0, "NAME",
+               "Fail the task with this error name, which Retry and Catch match"),
+    CTL_OPTION(struct result, cause, "cause", 0, "TEXT", "Human-readable cause of the failure"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_execution_commands[] = {
-    {"workflow publish", "MACHINE [--description TEXT]",
-     "Keeps a state machine as it is now, as its next version.",
-     "Examples:\n"
-     "  tuttictl workflow publish order --description 'ships by air'",
-     run_publish},
-    {"workflow start", "MACHINE[:VERSION|:ALIAS] [OPTIONS]",
-     "Begins an execution of a state machine.",
-     "Examples:\n"
-     "  tuttictl workflow start order --input '{\"total\": 40}'\n"
-     "  tuttictl workflow start order:3",
-     run_start},
-    {"workflow stop", "EXECUTION", "Ends an execution as Aborted.",
-     "Examples:\n"
-     "  tuttictl workflow stop order-x7k2p",
-     run_stop},
-    {"workflow redrive", "EXECUTION", "Has a failed execution go on with the state it failed in.",
-     "Examples:\n"
-     "  tuttictl workflow redrive order-x7k2p",
-     run_redrive},
-    {"workflow approve", "APPROVAL|EXECUTION [-m TEXT]", "Says yes to what a workflow asks.",
-     "tuttictl get approvals lists what is asked.\n\n"
-     "Examples:\n"
-     "  tuttictl workflow approve order-x7k2p -m 'a good customer'",
-     run_decide},
-    {"workflow reject", "APPROVAL|EXECUTION [-m TEXT]", "Says no to it.",
-     "Examples:\n"
-     "  tuttictl workflow reject order-x7k2p -m 'never paid'",
-     run_decide},
-    {"workflow answer", "TASK --output JSON | --error NAME", "Says how a task went.",
-     "tuttictl get tasks lists those that wait.\n\n"
-     "Examples:\n"
-     "  tuttictl workflow answer order-x7k2p-0a1b2c3d-1 --output '{\"paid\": 40}'\n"
-     "  tuttictl workflow answer order-x7k2p-0a1b2c3d-1 --error Declined",
-     run_answer},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "workflow publish",
+        .usage = "STATE-MACHINE [--description TEXT]",
+        .summary = "Publish a new version of a state machine.",
+        .help = "Examples:\n"
+                "  tuttictl workflow publish order --description 'ships by air'",
+        .options = publish_options,
+        .state = CTL_STATE(struct publish_options, .description = ""),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_publish,
+    },
+    {
+        .name = "workflow start",
+        .usage = "STATE-MACHINE[:VERSION|:ALIAS] [OPTIONS]",
+        .summary = "Start an execution of a state machine.",
+        .help = "Examples:\n"
+                "  tuttictl workflow start order --input '{\"total\": 40}'\n"
+                "  tuttictl workflow start order:3",
+        .options = start_options,
+        .state = CTL_STATE(struct start_options, .input = "{}"),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_start,
+    },
+    {
+        .name = "workflow stop",
+        .usage = "EXECUTION",
+        .summary = "Stop an execution and mark it as Aborted.",
+        .help = "Examples:\n"
+                "  tuttictl workflow stop order-x7k2p",
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_stop,
+    },
+    {
+        .name = "workflow redrive",
+        .usage = "EXECUTION",
+        .summary = "Restart a failed execution from the state that failed.",
+        .help = "Examples:\n"
+                "  tuttictl workflow redrive order-x7k2p",
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_redrive,
+    },
+    {
+        .name = "workflow approve",
+        .usage = "APPROVAL|EXECUTION [-m TEXT]",
+        .summary = "Approve a pending approval request.",
+        .help = "Use \"tuttictl get approvals\" to list the requests.\n\n"
+                "Examples:\n"
+                "  tuttictl workflow approve order-x7k2p -m 'a good customer'",
+        .options = decision_options,
+        .state = CTL_STATE(struct decision_options, .decision = "Approved"),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_decide,
+    },
+    {
+        .name = "workflow reject",
+        .usage = "APPROVAL|EXECUTION [-m TEXT]",
+        .summary = "Reject a pending approval request.",
+        .help = "Examples:\n"
+                "  tuttictl workflow reject order-x7k2p -m 'never paid'",
+        .options = decision_options,
+        .state = CTL_STATE(struct decision_options, .decision = "Rejected"),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_decide,
+    },
+    {
+        .name = "workflow complete-task",
+        .alias = "workflow answer",
+        .usage = "TASK --output JSON | --error NAME",
+        .summary = "Report the success or failure of a task.",
+        .help =
+            "Use \"tuttictl get tasks\" to list the pending tasks.\n\n"
+            "Examples:\n"
+            "  tuttictl workflow complete-task order-x7k2p-0a1b2c3d-1 --output '{\"paid\": 40}'\n"
+            "  tuttictl workflow complete-task order-x7k2p-0a1b2c3d-1 --error Declined",
+        .options = complete_task_options,
+        .state = CTL_ZERO_STATE(struct result),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_complete_task,
+    },
+    {.name = NULL},
 };

@@ -139,7 +139,7 @@ static void write_needs(struct tt_json_writer *w, const struct flow *flow,
 
 static int print(const struct flow *flow, bool has_marks, const char *form, struct tt_err *err)
 {
-    const struct ctl_graph_words words = {"STATE", "TYPE", "AFTER", has_marks ? "SO FAR" : NULL};
+    const struct ctl_graph_words words = {"STATE", "TYPE", "PREVIOUS", has_marks ? "STATUS" : NULL};
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf text;
     struct tt_json_writer w;
@@ -165,7 +165,7 @@ static int print(const struct flow *flow, bool has_marks, const char *form, stru
 /* ---- the command ---- */
 
 struct drawing {
-    struct ctl_call call;   /* the connection, unless it is of a file */
+    struct ctl_call call;   /* owns its session; unused with a file */
     struct tt_arena *arena; /* owned; of the definition */
     const char *file;       /* NULL: of the cluster */
     const char *execution;  /* NULL: none */
@@ -225,13 +225,13 @@ static int draw_file(struct drawing *drawing, struct tt_err *err)
 }
 
 /* Of a state machine, or of what an execution began with. */
-static int draw_stored(struct drawing *drawing, const char *machine, struct tt_err *err)
+static int draw_stored(struct drawing *drawing, const struct ctl_args *args, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
     bool is_begun = drawing->execution != NULL;
-    int r = ctl_session_open(&drawing->call.common, &drawing->call.session, err);
+    int r = ctl_session_open(&args->common, &drawing->call.session, err);
     r = r == TT_OK ? get(drawing, is_begun ? "executions" : "statemachines",
-                         tt_str_c(is_begun ? drawing->execution : machine),
+                         tt_str_c(is_begun ? drawing->execution : args->words[0]),
                          is_begun ? "/machine" : "", &answer, err)
                    : r;
     return r == TT_OK
@@ -240,42 +240,42 @@ static int draw_stored(struct drawing *drawing, const char *machine, struct tt_e
                : r;
 }
 
-static int run_graph(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_graph(const struct ctl_args *args, struct tt_err *err)
 {
-    struct drawing drawing = {.form = "text"};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&drawing.call.common),
-        {"filename", 'f', TT_OPTION_STRING, &drawing.file, "FILE", "a definition in a file"},
-        {"execution", 'e', TT_OPTION_STRING, &drawing.execution, "NAME",
-         "an execution: its state machine, and how far it is"},
-        {"output", 'o', TT_OPTION_STRING, &drawing.form, "FORMAT", "text, dot or svg [text]"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 3,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
+    struct drawing *drawing = args->state;
+    if (args->word_count + (drawing->file != NULL) + (drawing->execution != NULL) != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "give one of STATE-MACHINE, -e EXECUTION and -f FILE");
     }
-    if (args.word_count + (drawing.file != NULL) + (drawing.execution != NULL) != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give one of MACHINE, -e EXECUTION and -f FILE");
-    }
-    drawing.arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
-    r = drawing.file != NULL ? draw_file(&drawing, err) : draw_stored(&drawing, args.words[0], err);
-    ctl_call_end(&drawing.call);
-    tt_arena_free(drawing.arena);
+    drawing->arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
+    int r = drawing->file != NULL ? draw_file(drawing, err) : draw_stored(drawing, args, err);
+    ctl_session_free(drawing->call.session);
+    tt_arena_free(drawing->arena);
     return r;
 }
 
+static const struct ctl_option graph_options[] = {
+    CTL_OPTION(struct drawing, file, "filename", 'f', "FILE", "Read the definition from a file"),
+    CTL_OPTION(struct drawing, execution, "execution", 'e', "NAME",
+               "Show the state machine and the progress of this execution"),
+    CTL_OPTION(struct drawing, form, "output", 'o', "FORMAT",
+               "Output format: text, dot or svg (default: text)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_flow_commands[] = {
-    {"workflow graph", "MACHINE | -e EXECUTION | -f FILE [-o FORMAT]",
-     "Shows the states of a workflow, and how far it is.",
-     "As a table, for Graphviz (-o dot), or as a picture (-o svg).\n\n"
-     "Examples:\n"
-     "  tuttictl workflow graph order\n"
-     "  tuttictl workflow graph -e order-x7k2p -o svg > order.svg",
-     run_graph},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "workflow graph",
+        .usage = "STATE-MACHINE | -e EXECUTION | -f FILE [-o FORMAT]",
+        .summary = "Show the state graph of a state machine or an execution.",
+        .help = "Prints a table, Graphviz source (-o dot) or an image (-o svg).\n\n"
+                "Examples:\n"
+                "  tuttictl workflow graph order\n"
+                "  tuttictl workflow graph -e order-x7k2p -o svg > order.svg",
+        .options = graph_options,
+        .state = CTL_STATE(struct drawing, .form = "text"),
+        .args_max = 1,
+        .has_connection_options = true,
+        .run = run_graph,
+    },
+    {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* tuttictl workflow list, show, history: how executions go, with what went in and out.
+/* tuttictl workflow show, history: how executions go, with what went in and out.
  *
  * show --follow prints what is there, then waits for the next change of the object and prints what
  * has come since, until the execution has ended. */
@@ -11,7 +11,7 @@
 enum {
     TEXT_SIZE_MAX = 8 << 20,
     DETAILS_SHOWN = 160,
-    LIST_WORDS = 16,
+
     HISTORY_SIZE_MAX = 32 << 20,    /* bytes: servers keep less */
     HISTORY_MEMORY_MAX = 512 << 20, /* to print it in order */
 };
@@ -50,6 +50,7 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
 /* ---- show ---- */
 
 struct showing {
+    bool follows;         /* --follow */
     struct ctl_call call; /* of the execution */
     uint64_t shown;       /* the last event printed */
     uint64_t begin_ms;    /* Unix time of the first event; 0: none yet */
@@ -140,30 +141,19 @@ static int wait_for_change(struct showing *showing, struct tt_str revision, stru
     return r == TT_EEXPIRED ? TT_OK : r; /* much has changed meanwhile: look */
 }
 
-static int run_show(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_show(const struct ctl_args *args, struct tt_err *err)
 {
-    struct showing showing = {.shown = 0};
-    bool follows = false;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&showing.call.common),
-        {"follow", 'f', TT_OPTION_FLAG, &follows, NULL, "go on until it has ended"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
-                            .argc = argc,
-                            .argv = argv};
+    struct showing *showing = args->state;
     TT_AUTO_BUF struct tt_buf revision;
     tt_buf_init(&revision, 64);
-    int r = ctl_call_open(&showing.call, &args, "execution", err);
-    if (r == TT_OK && !args.help) {
-        r = look(&showing, &revision, err);
-        while (r == TT_OK && follows && !showing.has_ended) {
-            r = wait_for_change(&showing, tt_buf_view(&revision), err);
-            r = r == TT_OK ? look(&showing, &revision, err) : r;
+    showing->call = ctl_call_of(args);
+    int r = look(showing, &revision, err);
+    while (r == TT_OK && showing->follows && !showing->has_ended) {
+        r = wait_for_change(showing, tt_buf_view(&revision), err);
+        if (r == TT_OK) {
+            r = look(showing, &revision, err);
         }
     }
-    ctl_call_end(&showing.call);
     return r;
 }
 
@@ -204,76 +194,67 @@ static int print_history(struct ctl_call *call, enum ctl_format format, struct t
     return r;
 }
 
-static int run_history(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct history_options {
+    const char *output;
+};
+
+static int run_history(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_call call = {.session = NULL};
-    const char *output = "yaml";
+    const struct history_options *options = args->state;
+    struct ctl_call call = ctl_call_of(args);
     enum ctl_format format = CTL_FORMAT_YAML;
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&call.common),
-        {"output", 'o', TT_OPTION_STRING, &output, "FORMAT", "json or yaml [yaml]"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 1,
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_call_open(&call, &args, "execution", err);
-    if (r == TT_OK && !args.help) {
-        r = ctl_format_parse(output, &format, err);
+    int r = ctl_format_parse(options->output, &format, err);
+    if (r != TT_OK) {
+        return r;
     }
-    if (r == TT_OK && !args.help) {
-        r = print_history(&call, format, err);
-    }
-    ctl_call_end(&call);
-    return r;
+    return print_history(&call, format, err);
 }
 
 /* ---- list ---- */
 
 /* `get executions`, of one machine. */
-static int run_list(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
-{
-    char *words[LIST_WORDS + 2] = {NULL};
-    char resource[] = "executions";
-    TT_AUTO_FREE char *selector = NULL;
-    int count = 0;
-    words[count++] = resource;
-    if (argc > 0 && (strcmp(argv[0], "--help") == 0 || strcmp(argv[0], "-h") == 0)) {
-        struct ctl_args args = {.command = self, .argc = argc, .argv = argv};
-        return ctl_parse(&args, err);
-    }
-    if (argc > 0 && argv[0][0] != '-') {
-        selector = tt_xasprintf("--field-selector=spec.stateMachine=%s", argv[0]);
-        words[count++] = selector;
-        argc--;
-        argv++;
-    }
-    if (argc > LIST_WORDS) {
-        return TT_FAIL(err, TT_EBADREQUEST, "more than %d arguments", LIST_WORDS);
-    }
-    for (int i = 0; i < argc; i++) {
-        words[count++] = argv[i];
-    }
-    return ctl_get_commands[0].run(&ctl_get_commands[0], count, words, err);
-}
+
+static const struct ctl_option show_options[] = {
+    CTL_OPTION(struct showing, follows, "follow", 'f', NULL,
+               "Stream events until the execution ends"),
+    {.name = NULL},
+};
+
+static const struct ctl_option history_options[] = {
+    CTL_OPTION(struct history_options, output, "output", 'o', "FORMAT",
+               "Output format: json or yaml (default: yaml)"),
+    {.name = NULL},
+};
 
 const struct ctl_command ctl_history_commands[] = {
-    {"workflow list", "[MACHINE] [OPTIONS]", "Lists executions, of one state machine or of all.",
-     "Takes the options of `tuttictl get`.\n\n"
-     "Examples:\n"
-     "  tuttictl workflow list order -o wide",
-     run_list},
-    {"workflow show", "EXECUTION [--follow]", "Shows what has happened in an execution.",
-     "A line for each event: seconds since the start, its number, type, and the beginning of what\n"
-     "went in or out. `workflow history` has all of it.\n\n"
-     "Examples:\n"
-     "  tuttictl workflow show order-x7k2p --follow",
-     run_show},
-    {"workflow history", "EXECUTION [-o FORMAT]",
-     "Prints all events of an execution, with all data.",
-     "Examples:\n"
-     "  tuttictl workflow history order-x7k2p -o json",
-     run_history},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "workflow show",
+        .usage = "EXECUTION [--follow]",
+        .summary = "Show the timeline of an execution.",
+        .help = "Prints one line per event: the seconds since the start, the event ID, the type,\n"
+                "and the beginning of the input or output. Use \"tuttictl workflow history\" for\n"
+                "the full data.\n\n"
+                "Examples:\n"
+                "  tuttictl workflow show order-x7k2p --follow",
+        .options = show_options,
+        .state = CTL_ZERO_STATE(struct showing),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_show,
+    },
+    {
+        .name = "workflow history",
+        .usage = "EXECUTION [-o FORMAT]",
+        .summary = "Print the full event history of an execution.",
+        .help = "Examples:\n"
+                "  tuttictl workflow history order-x7k2p -o json",
+        .options = history_options,
+        .state = CTL_STATE(struct history_options, .output = "yaml"),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_history,
+    },
+    {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* tuttictl workflow work: has a program do the tasks of a resource, one after the other.
+/* tuttictl workflow worker: has a program do the tasks of a resource, one after the other.
  *
  *   list ─▶ take one: its status, against the revision that was read, so that nobody else gets it
  *      ▲    ─▶ program: the task's input on its standard input, what came of it on its output
@@ -352,56 +352,73 @@ static int work(struct worker *worker, struct tt_err *err)
     return r;
 }
 
-static int run_work(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int prepare_worker(const struct ctl_args *args, struct tt_err *err)
 {
-    char name[NAME_SIZE], host[HOST_NAME_MAX + 1] = "";
+    struct worker *worker = args->state;
     int own = 0; /* arguments before "--" */
-    sigset_t ends;
-    struct worker worker = {.left = UINT64_MAX, .beat_s = BEAT_S_DEFAULT, .name = name};
-    const struct tt_option options[] = {
-        CTL_COMMON_OPTIONS(&worker.call.common),
-        {"name", 0, TT_OPTION_STRING, &worker.name, "NAME",
-         "what a worker of that name left undone is done again [made up]"},
-        {"count", 0, TT_OPTION_U64, &worker.left, "N", "end after so many tasks [never]"},
-        {"heartbeat", 0, TT_OPTION_U64, &worker.beat_s, "SECONDS",
-         "say so often that a task is worked on [10]"},
-    };
-    while (own < argc && strcmp(argv[own], "--") != 0) {
+    while (own < args->argc && strcmp(args->argv[own], "--") != 0) {
         own++;
     }
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = CTL_COMMON_OPTION_COUNT + 3,
-                            .argc = own,
-                            .argv = argv};
-    (void)gethostname(host, sizeof host - 1); /* without one it is "" */
-    (void)snprintf(name, sizeof name, "%s.%d", host, (int)getpid());
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
+    int program_count = args->argc - own - 1;
+    if (program_count < 1 || args->word_count != (size_t)program_count + 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "expected one RESOURCE, then -- and a COMMAND");
     }
-    if (args.word_count != 1 || own + 1 >= argc || worker.beat_s == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give a resource and, behind --, a program");
+    if (worker->beat_s == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--heartbeat must be at least 1");
     }
-    worker.resource = args.words[0];
-    worker.program = argv + own + 1;
-    (void)sigemptyset(&ends);                  /* cannot fail */
-    (void)sigaddset(&ends, SIGCHLD);           /* likewise */
-    (void)sigprocmask(SIG_BLOCK, &ends, NULL); /* before there are threads: it counts for all */
-    r = ctl_session_open(&worker.call.common, &worker.call.session, err);
-    r = r == TT_OK ? work(&worker, err) : r;
-    ctl_call_end(&worker.call);
-    return r;
+    worker->resource = args->words[0];
+    worker->program = args->argv + own + 1;
+    /* Block SIGCHLD before the session starts its thread, which inherits the mask. These calls
+ * cannot fail with valid arguments. */
+    sigset_t ends;
+    (void)sigemptyset(&ends);
+    (void)sigaddset(&ends, SIGCHLD);
+    (void)sigprocmask(SIG_BLOCK, &ends, NULL);
+    return TT_OK;
 }
 
+static int run_worker(const struct ctl_args *args, struct tt_err *err)
+{
+    struct worker *worker = args->state;
+    char name[NAME_SIZE], host[HOST_NAME_MAX + 1] = "";
+    if (worker->name == NULL) {
+        (void)gethostname(host, sizeof host - 1); /* on failure, the host name stays empty */
+        (void)snprintf(name, sizeof name, "%s.%d", host, (int)getpid());
+        worker->name = name;
+    }
+    worker->call.session = args->session;
+    return work(worker, err);
+}
+
+static const struct ctl_option worker_options[] = {
+    CTL_OPTION(struct worker, name, "name", 0, "NAME",
+               "Worker name; unfinished tasks of a worker with this name run again (default: "
+               "HOSTNAME.PID)"),
+    CTL_OPTION(struct worker, left, "count", 0, "COUNT",
+               "Exit after this many tasks (default: unlimited)"),
+    CTL_OPTION(struct worker, beat_s, "heartbeat", 0, "SECONDS",
+               "Interval between task heartbeats (default: 10)"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_worker_commands[] = {
-    {"workflow work", "RESOURCE [OPTIONS] -- PROGRAM [ARGUMENTS…]",
-     "Has a program do the tasks of a resource.",
-     "For each task the program finds the input on its standard input, as JSON, and the task's\n"
-     "name in TUTTI_TASK. What it writes is the output. When it fails, it writes the name of the\n"
-     "error, a colon and the cause.\n\n"
-     "Examples:\n"
-     "  tuttictl workflow work payment -- ./charge --currency EUR",
-     run_work},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "workflow worker",
+        .alias = "workflow work",
+        .usage = "RESOURCE [OPTIONS] -- COMMAND [ARG…]",
+        .summary = "Run a command for each task of a resource.",
+        .help = "The command receives the task's input as JSON on standard input and the task's\n"
+                "name in TUTTI_TASK. Its standard output becomes the task's output. On failure,\n"
+                "the command prints the error name, a colon and the cause.\n\n"
+                "Examples:\n"
+                "  tuttictl workflow worker payment -- ./charge --currency EUR",
+        .options = worker_options,
+        .state = CTL_STATE(struct worker, .left = UINT64_MAX, .beat_s = BEAT_S_DEFAULT),
+        .args_min = 2,
+        .args_max = CTL_WORDS_MAX,
+        .needs_session = true,
+        .prepare = prepare_worker,
+        .run = run_worker,
+    },
+    {.name = NULL},
 };

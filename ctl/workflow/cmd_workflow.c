@@ -1,5 +1,5 @@
-/* tuttictl workflow check and test: definitions in the Amazon States Language, looked at and tried
- * out on this machine, without a cluster.
+/* tuttictl workflow validate and test: validate and run Amazon States Language definitions
+ * locally, without a cluster.
  *
  * test takes an execution step by step as a server would, with the answers of its tasks from the
  * command line and a clock that jumps to whatever comes next. */
@@ -35,24 +35,17 @@ static int read_definition(const char *path, struct tt_arena *arena, struct tt_a
                : TT_FAIL(err, TT_EINVALID, "%s: %zu fault%s", path, count, count == 1 ? "" : "s");
 }
 
-static int run_check(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+static int run_validate(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_args args = {.command = self, .argc = argc, .argv = argv};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give the file of a definition");
-    }
-    for (size_t i = 0; i < args.word_count; i++) {
+    int r = TT_OK;
+    for (size_t i = 0; i < args->word_count; i++) {
         TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_SIZE_MAX);
         TT_AUTO(tt_asl_machine) machine = NULL;
         struct tt_err why;
         tt_err_init(&why);
-        int one = read_definition(args.words[i], arena, &machine, &why);
+        int one = read_definition(args->words[i], arena, &machine, &why);
         if (one == TT_OK) {
-            ctl_print("%s: good\n", args.words[i]);
+            ctl_print("%s: good\n", args->words[i]);
         } else if (r == TT_OK) {
             *err = why;
             r = one;
@@ -157,7 +150,7 @@ static int go_on(struct trial *trial, struct tt_err *err)
     if (!next_signal(trial, &signal)) {
         struct tt_str state = trial->open_count > 0 ? trial->open[0].state : TT_STR("?");
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "the task \"%.*s\" has no answer: give --answer '%.*s=JSON'",
+                       "the task \"%.*s\" has no mocked result: use --mock '%.*s=JSON'",
                        TT_STR_ARG(state), TT_STR_ARG(state));
     }
     trial->run.moment.seed++;
@@ -229,41 +222,52 @@ static int try_out(const char *path, const char *input, const struct tt_option_v
     return r;
 }
 
-static int run_test(const struct ctl_command *self, int argc, char **argv, struct tt_err *err)
+struct test_options {
+    const char *input;
+    struct tt_option_values answers;
+};
+
+static int run_test(const struct ctl_args *args, struct tt_err *err)
 {
-    const char *input = "{}";
-    struct tt_option_values answers = {.count = 0};
-    const struct tt_option options[] = {
-        {"input", 'i', TT_OPTION_STRING, &input, "JSON", "the execution's input (default: {})"},
-        {"answer", 'a', TT_OPTION_LIST, &answers, "STATE=JSON",
-         "what the task of a state gives, or STATE!ERROR; again for the next time"},
-    };
-    struct ctl_args args = {.command = self,
-                            .options = options,
-                            .option_count = sizeof options / sizeof options[0],
-                            .argc = argc,
-                            .argv = argv};
-    int r = ctl_parse(&args, err);
-    if (r != TT_OK || args.help) {
-        return r;
-    }
-    if (args.word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give the file of one definition");
-    }
-    return try_out(args.words[0], input, &answers, err);
+    const struct test_options *options = args->state;
+    return try_out(args->words[0], options->input, &options->answers, err);
 }
 
+static const struct ctl_option test_options[] = {
+    CTL_OPTION(struct test_options, input, "input", 'i', "JSON",
+               "Input of the execution (default: {})"),
+    CTL_OPTION(struct test_options, answers, "mock", 0, "STATE=JSON",
+               "Result of a task state, or STATE!ERROR for a failure; repeat for later attempts"),
+    CTL_OPTION_ALIAS("answer", 'a', "mock"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_workflow_commands[] = {
-    {"workflow check", "FILE…", "Checks definitions in the Amazon States Language.",
-     "Each fault is told with its line. No cluster is asked.\n\n"
-     "Examples:\n"
-     "  tuttictl workflow check order.json",
-     run_check},
-    {"workflow test", "FILE [OPTIONS]", "Runs a definition here, with given answers of its tasks.",
-     "Waiting takes no time, and nothing outside is called.\n\n"
-     "Examples:\n"
-     "  tuttictl workflow test order.json --input '{\"total\": 40}' \\\n"
-     "    --answer 'Reserve={\"hold\": \"h1\"}' --answer 'Charge!Declined'",
-     run_test},
-    {NULL, NULL, NULL, NULL, NULL},
+    {
+        .name = "workflow validate",
+        .alias = "workflow check",
+        .usage = "FILE…",
+        .summary = "Validate Amazon States Language definitions.",
+        .help = "Each error is reported with its line number. No cluster is required.\n\n"
+                "Examples:\n"
+                "  tuttictl workflow validate order.json",
+        .args_min = 1,
+        .args_max = CTL_WORDS_MAX,
+        .run = run_validate,
+    },
+    {
+        .name = "workflow test",
+        .usage = "FILE [OPTIONS]",
+        .summary = "Run a definition locally with mocked task results.",
+        .help = "Waits complete immediately, and no external service is called.\n\n"
+                "Examples:\n"
+                "  tuttictl workflow test order.json --input '{\"total\": 40}' \\\n"
+                "    --mock 'Reserve={\"hold\": \"h1\"}' --mock 'Charge!Declined'",
+        .options = test_options,
+        .state = CTL_STATE(struct test_options, .input = "{}"),
+        .args_min = 1,
+        .args_max = 1,
+        .run = run_test,
+    },
+    {.name = NULL},
 };

@@ -1,6 +1,8 @@
 /* What the commands about executions share: one object of a namespace, and a line of its history.
  *
- * Ownership: a call owns its session until ctl_call_end. Thread: one. Errors: those of sessions. */
+ * Ownership: a call borrows its session.
+ * Thread: one.
+ * Errors: those of sessions. */
 #ifndef CTL_WORKFLOW_WORKFLOW_H
 #define CTL_WORKFLOW_WORKFLOW_H
 
@@ -9,14 +11,11 @@
 #define CTL_WORKFLOW_API "workflow.tutti.dev/v1"
 
 struct ctl_call {
-    struct ctl_common common;    /* options of the connection */
-    struct ctl_session *session; /* owned; open once the options are read */
+    struct ctl_session *session; /* borrowed */
     const char *name;            /* what it is about: the word behind the command */
 };
-/* Reads the options; one word has to follow, the name of a `word`. */
-int ctl_call_open(struct ctl_call *call, struct ctl_args *args, const char *word,
-                  struct tt_err *err) TT_MUST_USE;
-void ctl_call_end(struct ctl_call *call);
+/* Returns a call for the object that the first positional argument names. */
+struct ctl_call ctl_call_of(const struct ctl_args *args);
 /* The collection's path, into a buffer that it makes. */
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
 /* part: "/status" or "". */

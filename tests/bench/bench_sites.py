@@ -46,8 +46,8 @@ class Link:
         self.tool(self.cluster, "apply", "-f", f"{ROOT}/docs/examples/sites/rights.yaml")
         with open(f"{directory}/link.log", "wb") as log:
             self.process = subprocess.Popen(
-                [f"{ROOT}/build/tuttid", "site", "--name", self.name, "--home", server,
-                 "--home-pki", f"{directory}/home", "--server",
+                [f"{ROOT}/build/tuttid", "site", "--name", self.name, "--hub", server,
+                 "--hub-pki", f"{directory}/home", "--server",
                  f"https://{self.cluster.endpoints['s1']}", "--pki", f"{directory}/pki"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             )  # fmt: skip

@@ -184,7 +184,7 @@ class Server:
             "--data-dir", self.data_dir, *self.api_options(),
             "--peer-listen", f"127.0.0.1:{self.peer_port}", "--cert", f"{pki}/{self.name}.crt",
             "--key", f"{pki}/{self.name}.key", "--ca", f"{pki}/ca.crt",
-            "--ca-key", f"{pki}/ca.key", "--seal-key", f"{pki}/seal.key",
+            "--ca-key", f"{pki}/ca.key", "--encryption-key", f"{pki}/seal.key",
             "--log-level", self.cluster.log_level, *self.cluster.options, *self.options,
             *self.membership,
         ]  # fmt: skip

@@ -247,7 +247,7 @@ def check_cluster(ctl, cluster):
     assert status["leader"] in cluster.servers and status["revision"] > 0, status
     assert {"name", "id", "role", "state", "lastIndex"} <= set(status["members"][0]), status
     other = next(name for name in cluster.servers if name != status["leader"])
-    assert f"{other} leads now" in ctl.ok("cluster", "transfer", other)
+    assert f"{other} leads now" in ctl.ok("cluster", "transfer-leader", other)
     # Each server looks at itself ten times a second, and another one may be asked now.
     wait_for(f"{other} in the status", lambda: ctl.json("cluster", "status")["leader"] == other)
     ctl.ok("cluster", "snapshot")
@@ -255,13 +255,13 @@ def check_cluster(ctl, cluster):
 
 def check_help(ctl):
     """Every command that is listed has help, and so have the families of commands."""
-    names = [line[2:21].strip() for line in ctl.ok("--help").splitlines() if line[:2] == "  "]
+    names = [line[2:27].strip() for line in ctl.ok("--help").splitlines() if line[:2] == "  "]
     assert {"get", "pki init", "cluster status", "version"} <= set(names), names
     for name in names:
         assert ctl.ok(*name.split(), "--help").startswith("Usage: tuttictl" if name not in (
             "cluster restore", "cluster recover") else "Usage: tuttid"), name
     for name in ("pki", "cluster", "rollout"):
-        listed = [line[2:21].strip() for line in ctl.ok(name, "--help").splitlines()]
+        listed = [line[2:27].strip() for line in ctl.ok(name, "--help").splitlines()]
         mine = [other for other in names if other.startswith(f"{name} ")]
         assert mine and set(mine) <= set(listed), (name, listed)
         assert ctl.ok(name) == ctl.ok(name, "--help")
@@ -428,7 +428,7 @@ def check_recover(cluster):
     furthest = {}
     for server in cluster.first:
         done = subprocess.run(
-            [*base, server.data_dir, "--show"], capture_output=True, text=True, timeout=30
+            [*base, server.data_dir, "--dry-run"], capture_output=True, text=True, timeout=30
         )
         assert done.returncode == 0, done.stderr
         words = done.stdout.splitlines()[0].replace(",", "").split()
@@ -443,7 +443,7 @@ def check_recover(cluster):
     expired_after(survivor, before["revision"])
     began = time.monotonic()
     assert "the last voter" in alone.fails(6, "cluster", "remove", survivor.name)
-    assert "the only voter" in alone.fails(6, "cluster", "transfer")
+    assert "the only voter" in alone.fails(6, "cluster", "transfer-leader")
     assert time.monotonic() - began < AT_ONCE_S
     assert alone.json("get", "cm/one", "-n", "shop")["data"]["b"] == "last"
     lost[0].start()

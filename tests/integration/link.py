@@ -37,8 +37,8 @@ class Link:
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", *self.here.enter, f"{self.here.build}/tuttid",
-                 "site", "--name", self.name, "--home", self.home_url or url(self.home),
-                 "--home-pki", self.pki, "--server", url(self.here), "--user", self.user, "--pki",
+                 "site", "--name", self.name, "--hub", self.home_url or url(self.home),
+                 "--hub-pki", self.pki, "--server", url(self.here), "--user", self.user, "--pki",
                  self.here.pki],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             )  # fmt: skip

@@ -296,7 +296,7 @@ class Stacks(unittest.TestCase):
         shop_a["data"]["n"] = "3"
         self.call("PUT", f"{MAPS}/shop-a", shop_a)
         self.assertIn('"3" → "2"', self.ctl("drift", "shop", code=2))
-        self.ctl("undo", "shop")
+        self.ctl("rollback", "shop")
         wait_for("it is as before",
                  lambda: self.call("GET", f"{MAPS}/shop-a")["data"]["n"] == "1")  # fmt: skip
         self.call("DELETE", f"{STACKS}/shop")

@@ -289,7 +289,7 @@ class StatesTasksTest(StatesCase):
             good = {"metadata": {"name": "own"}, "spec": spec}
             self.assertEqual(admin.call("POST", path, good).code, 201)
         self.assertIn("/T", self.cluster.ctl("workflow", "graph", "-e", "own", "-o", "dot"))
-        program = ("workflow", "work", "people", "--count", "1", "--", "cat")
+        program = ("workflow", "worker", "people", "--count", "1", "--", "cat")
         self.assertIn("succeeded", self.cluster.ctl(*program))
         self.assertIn('{"a":1}', self.cluster.ctl("workflow", "show", "own", "--follow"))
         self.assertIn("StartAt", self.cluster.ctl("get", "execution", "own", "-o", "json"))

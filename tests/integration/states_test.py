@@ -319,7 +319,7 @@ class StatesTest(StatesCase):
         for name, number in (("good", 21), ("bad", 0)):
             self.cluster.ctl("workflow", "start", "doubles", "--name", name, "--input", str(number))
         program = 'read n; [ $n = 21 ] || { echo "Empty: nothing is there"; exit 1; }; echo 42'
-        words = ("workflow", "work", "arn:any:double", "--count", "2", "--", "sh", "-c", program)
+        words = ("workflow", "worker", "arn:any:double", "--count", "2", "--", "sh", "-c", program)
         self.assertIn("succeeded", self.cluster.ctl(*words))
         self.assertIn('"output":42', self.cluster.ctl("workflow", "show", "good", "--follow"))
         self.assertIn("nothing is there", self.cluster.ctl("workflow", "show", "bad", "--follow"))
@@ -329,7 +329,7 @@ class StatesTest(StatesCase):
         asked = {"token.$": "$$.Task.Token"}
         arn = self.machine("letters", task(resource, Parameters=asked))
         started = self.states.good("StartExecution", stateMachineArn=arn)["executionArn"]
-        program = ("workflow", "work", resource, "--name", "post", "--count", "1", "--", "cat")
+        program = ("workflow", "worker", resource, "--name", "post", "--count", "1", "--", "cat")
         self.assertIn("begun", self.cluster.ctl(*program))
         tasks = json.loads(self.cluster.ctl("get", "tasks", "-o", "json"))["items"]
         found = [one for one in tasks if one["spec"]["resource"] == resource]

@@ -121,7 +121,7 @@ class VersionsTest(unittest.TestCase):
         )
         self.assertEqual(self.end(self.start(alias))["output"], '"new"')
         tasks = self.cluster.call("GET", f"{API}/tasks")["items"]
-        self.cluster.ctl("workflow", "answer", tasks[0]["metadata"]["name"], "--output", "1")
+        self.cluster.ctl("workflow", "complete-task", tasks[0]["metadata"]["name"], "--output", "1")
         found = self.end(waits)
         self.assertEqual(found["output"], '"old"')
         self.assertEqual(found["stateMachineVersionArn"], f"{arn}:1")

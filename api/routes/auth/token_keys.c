@@ -66,8 +66,9 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
     uint64_t wall_ms = tt_clock_wall_ms(config->clock);
     const struct tt_item *item = tt_version_get(version, TT_STR(TT_TOKEN_KEYS_ROW));
     if (!config->sealer) {
-        return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "this server cannot seal the keys of tokens: start it with --seal-key");
+        return TT_FAIL(
+            err, TT_EUNAVAILABLE,
+            "this server cannot seal the keys of tokens: start it with --encryption-key");
     }
     int r = item ? api_token_keys_open(config->sealer, item, &present, err) : TT_OK;
     if (r && !change->distrust) {
@@ -108,8 +109,9 @@ static int present_keys(struct api_request *rq, struct tt_version *version,
 {
     int r = api_token_keys(rq->worker, version, ret_keys, err);
     if (r == TT_OK && !*ret_keys) {
-        return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "this cluster has no keys for tokens: start its servers with --seal-key");
+        return TT_FAIL(
+            err, TT_EUNAVAILABLE,
+            "this cluster has no keys for tokens: start its servers with --encryption-key");
     }
     return r;
 }

@@ -223,8 +223,9 @@ static int sign(struct api_request *rq, const struct tt_token_source *source,
     }
     int r = api_token_keys(rq->worker, source->version, &keys, err);
     if (r == TT_OK && !keys) {
-        return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "this cluster has no keys for tokens: start its servers with --seal-key");
+        return TT_FAIL(
+            err, TT_EUNAVAILABLE,
+            "this cluster has no keys for tokens: start its servers with --encryption-key");
     }
     if (r) {
         return r;

@@ -132,7 +132,7 @@ static void send_on(struct question *question)
         question->next++;
     }
     (void)TT_FAIL(&question->failure, TT_EUNAVAILABLE,
-                  "site %s has no link to this server: `tuttid site` runs there, and its --home "
+                  "site %s has no link to this server: `tuttid site` runs there, and its --hub "
                   "names every server",
                   question->site);
     send_back(question);

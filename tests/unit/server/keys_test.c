@@ -159,18 +159,43 @@ static void a_server_notices_that_its_key_is_another_one(void **state)
     server_keys_free(none);
 }
 
+static void former_option_names_are_accepted(void **state)
+{
+    (void)state;
+    struct server_options options;
+    char *argv[] = {(char[]){"--name=s1"},
+                    (char[]){"--data-dir=d"},
+                    (char[]){"--cert=c"},
+                    (char[]){"--key=k"},
+                    (char[]){"--ca=a"},
+                    (char[]){"--pod-range=10.1.0.0/16"},
+                    (char[]){"--seal-passphrase=p"},
+                    (char[]){"--seal-salt=s"}};
+    assert_int_equal(server_options_parse(8, argv, &options, NULL), TT_OK);
+    assert_string_equal(options.pod_range, "10.1.0.0/16");
+    assert_string_equal(options.seal_passphrase, "p");
+    assert_string_equal(options.seal_salt, "s");
+    argv[6] = (char[]){"--seal-key=r"};
+    assert_int_equal(server_options_parse(7, argv, &options, NULL), TT_OK);
+    assert_string_equal(options.seal_key, "r");
+}
+
 static void two_root_keys_are_refused(void **state)
 {
     (void)state;
     struct server_options options;
-    char *argv[] = {(char[]){"--name=s1"},     (char[]){"--data-dir=d"},
-                    (char[]){"--cert=c"},      (char[]){"--key=k"},
-                    (char[]){"--ca=a"},        (char[]){"--seal-key=r"},
-                    (char[]){"--seal-salt=s"}, (char[]){"--seal-passphrase=p"}};
+    char *argv[] = {(char[]){"--name=s1"},
+                    (char[]){"--data-dir=d"},
+                    (char[]){"--cert=c"},
+                    (char[]){"--key=k"},
+                    (char[]){"--ca=a"},
+                    (char[]){"--encryption-key=r"},
+                    (char[]){"--encryption-salt=s"},
+                    (char[]){"--encryption-passphrase=p"}};
     assert_int_equal(server_options_parse(6, argv, &options, NULL), TT_OK);
     assert_int_equal(server_options_parse(7, argv, &options, NULL), TT_EBADREQUEST);
     assert_int_equal(server_options_parse(8, argv, &options, NULL), TT_EBADREQUEST);
-    argv[5] = (char[]){"--seal-passphrase=p"};
+    argv[5] = (char[]){"--encryption-passphrase=p"};
     assert_int_equal(server_options_parse(7, argv, &options, NULL), TT_OK);
 }
 
@@ -185,6 +210,7 @@ int main(void)
         KEYS_TEST(a_lost_salt_is_not_made_anew),
         KEYS_TEST(the_plain_text_of_a_sealed_value_is_overwritten),
         KEYS_TEST(a_server_notices_that_its_key_is_another_one),
+        cmocka_unit_test(former_option_names_are_accepted),
         cmocka_unit_test(two_root_keys_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
       export KUBECONFIG=/etc/tutti/node.kubeconfig
       tuttictl pki issue --dir {{ tutti_pki }} --out "$d" user admin --groups tutti:admins \
         --hours {{ tutti_admin_hours | default(8760) }} >&2
+      # --embed is the former name of --embed-certs, which the previous release does not accept.
       tuttictl kubeconfig -s {{ tutti_server_urls | join(' -s ') }} --ca {{ tutti_pki }}/ca.crt \
         --cert "$d/admin.crt" --key "$d/admin.key" --embed -o "$d/kubeconfig" >&2
       cat "$d/kubeconfig"

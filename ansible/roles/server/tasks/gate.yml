@@ -10,5 +10,6 @@
 - name: Hand over the leadership
   ansible.builtin.include_tasks: admin.yml
   vars:
+    # The former name of transfer-leader: during an upgrade, the previous release runs this.
     tutti_words: [cluster, transfer]
   when: (inventory_hostname ~ ' leads') in tutti_gate.stdout | default('')

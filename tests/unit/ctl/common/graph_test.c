@@ -3,7 +3,7 @@
 
 #include "tests/support/golden.h"
 
-static const struct ctl_graph_words words = {"RESOURCE", "OBJECT", "NEEDS", NULL};
+static const struct ctl_graph_words words = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
 
 static int draw(const char *form, struct tt_buf *text)
 {

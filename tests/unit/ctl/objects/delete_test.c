@@ -1,5 +1,5 @@
 /* tuttictl delete refuses what it cannot do before it looks for a server. */
-#include "ctl/common/command.h"
+#include "ctl/commands.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,11 +12,12 @@ static void assert_refused(const char *format)
 {
     char copy[16];
     (void)snprintf(copy, sizeof copy, "%s", format);
-    char *argv[] = {(char[]){"pod"}, (char[]){"p"}, (char[]){"-o"}, copy, NULL};
-    const struct ctl_command *command = &ctl_delete_commands[0];
+    char *argv[] = {(char[]){"delete"}, (char[]){"pod"}, (char[]){"p"}, (char[]){"-o"}, copy, NULL};
+    int used = 0;
+    const struct ctl_command *command = ctl_commands_find(1, argv, &used);
     struct tt_err err;
     tt_err_init(&err);
-    assert_int_equal(command->run(command, 4, argv, &err), TT_EBADREQUEST);
+    assert_int_equal(ctl_command_run(command, 4, argv + used, &err), TT_EBADREQUEST);
     assert_non_null(strstr(tt_err_cause(&err), "give name"));
 }
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/file.h"
-#include "ctl/common/command.h"
+#include "ctl/commands.h"
 #include "ctl/pki/pki_files.h"
 
 enum { PATH_SIZE = 512, WORDS_MAX = 12 };
@@ -26,15 +26,14 @@ static int run(const struct pki *pki, const char *name, const char *const *words
         assert_true(argc < WORDS_MAX);
         argv[argc++] = (char *)(uintptr_t)*words;
     }
-    const struct ctl_command *command = ctl_pki_commands;
-    while (command->name != NULL && strcmp(command->name, name) != 0) {
-        command++;
-    }
-    assert_non_null(command->name);
-    return command->run(command, argc, argv, NULL);
+    char *path[] = {(char[]){"pki"}, (char *)(uintptr_t)name};
+    int used = 0;
+    const struct ctl_command *command = ctl_commands_find(2, path, &used);
+    assert_non_null(command);
+    return ctl_command_run(command, argc, argv, NULL);
 }
-#define INIT(pki, ...)  run(pki, "pki init", (const char *const[]){__VA_ARGS__ NULL})
-#define ISSUE(pki, ...) run(pki, "pki issue", (const char *const[]){__VA_ARGS__, NULL})
+#define INIT(pki, ...)  run(pki, "init", (const char *const[]){__VA_ARGS__ NULL})
+#define ISSUE(pki, ...) run(pki, "issue", (const char *const[]){__VA_ARGS__, NULL})
 
 static int up(void **state)
 {

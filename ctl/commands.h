@@ -1,0 +1,21 @@
+/* The registry of tuttictl commands: lookup by name and the listings that help prints.
+ *
+ * Ownership: commands are static.
+ * Thread: any.
+ * Errors: none. */
+#ifndef CTL_COMMANDS_H
+#define CTL_COMMANDS_H
+
+#include <stdio.h>
+
+#include "ctl/common/command.h"
+
+/* Returns the command whose name or alias is the first one or two arguments, or NULL. *ret_used
+ * receives the number of arguments that matched. */
+const struct ctl_command *ctl_commands_find(int argc, char **argv, int *ret_used);
+/* Prints all commands by section. */
+void ctl_commands_print(FILE *out);
+/* Counts the subcommands of `word`, such as "pki", and prints them unless `out` is NULL. */
+size_t ctl_commands_family(const char *word, FILE *out);
+
+#endif
