@@ -455,7 +455,7 @@ const struct ctl_command ctl_session_commands[] = {
         .help = "Exits with the command's exit code.\n\n"
                 "Examples:\n"
                 "  tuttictl exec web-1 -- ls /data\n"
-                "  tuttictl exec -it deploy/web -c app -- sh\n"
+                "  tuttictl exec -i -t deploy/web -c app -- sh\n"
                 "  tuttictl exec -i db-0 -- psql < dump.sql",
         .options = stream_options,
         .state = CTL_STATE(struct options, .wish.subresource = "exec"),
@@ -503,7 +503,7 @@ const struct ctl_command ctl_session_commands[] = {
         .help = "The container stays in the pod's spec for the lifetime of the pod. With -i, this\n"
                 "terminal is attached to it.\n\n"
                 "Examples:\n"
-                "  tuttictl debug -it web-1 --image busybox --target app -- sh\n"
+                "  tuttictl debug -i -t web-1 --image busybox --target app -- sh\n"
                 "  tuttictl debug web-1 --image tools -- tcpdump -w /tmp/packets",
         .options = debug_options,
         .state = CTL_STATE(struct options, .wish.subresource = "attach"),
