@@ -246,7 +246,7 @@ def check_layer_order(tree):
 def check_folder_sizes(tree):
     """Checks the number of files in each product folder other than base/."""
     for folder, count in collections.Counter(map(os.path.dirname, files_of(tree.root))).items():
-        is_product = folder_of(tree, f"{folder}/") not in (None, "base", "tests")
+        is_product = folder_of(tree, os.path.join(folder, "file")) not in (None, "base", "tests")
         if is_product and count > FOLDER_FILE_MAX:
             tree.report(folder, 1, "folder-size", f"{count} files, at most {FOLDER_FILE_MAX}")
 
