@@ -1,83 +1,93 @@
-# Tests against running processes; label integration, run by `./dev test integration`.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-if(TARGET api_testd)
-  add_test(NAME integration/api COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/api_test.py
-    --server $<TARGET_FILE:api_testd>)
-  add_test(NAME integration/api_refusals COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/api_refusals_test.py
-    --server $<TARGET_FILE:api_testd>)
-  add_test(NAME integration/kubectl COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/kubectl_test.py
-    --server $<TARGET_FILE:api_testd>)
-  add_test(NAME integration/ctl_api COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/ctl_api_test.py
-    --server $<TARGET_FILE:api_testd>)
-  add_test(NAME integration/token COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/token_test.py
-    --server $<TARGET_FILE:api_testd>)
-  add_test(NAME integration/access COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/access_test.py
-    --server $<TARGET_FILE:api_testd>)
-  set_tests_properties(integration/api integration/api_refusals integration/kubectl integration/ctl_api integration/token integration/access PROPERTIES
-    LABELS integration TIMEOUT 300 SKIP_RETURN_CODE 77)
-endif()
+# Tests against running processes. They wait most of the time, so they run in parallel.
+add_custom_target(integration_programs DEPENDS tuttid tuttictl api_testd)
 
-add_test(NAME integration/dev COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/dev_test.py)
-add_test(NAME integration/reference COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/reference_test.py)
-set_tests_properties(integration/dev integration/reference PROPERTIES LABELS integration TIMEOUT 120)
-
-# Tests of whole clusters start their own processes from build/ (or TUTTI_BUILD). Most of their time they wait, so that some
-# run side by side. ALONE: it measures time, floods servers, or has the machine's own daemons. EXAMPLE: it plays one of
-# docs/examples, which have ports of their own.
-function(tt_cluster_test name)
-  cmake_parse_arguments(T "ALONE;EXAMPLE" "" "" ${ARGN})
-  add_test(NAME integration/${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
-  set_tests_properties(integration/${name} PROPERTIES LABELS integration TIMEOUT 300 SKIP_RETURN_CODE 77)
-  if(T_ALONE)
-    set_tests_properties(integration/${name} PROPERTIES RUN_SERIAL TRUE)
-  elseif(T_EXAMPLE)
-    set_tests_properties(integration/${name} PROPERTIES RESOURCE_LOCK examples)
+# tt_integration_test(NAME SECONDS [options]) registers NAME_test.py. SECONDS is its typical duration:
+# the longest tests start first. The timeout only detects hangs.
+#   API_SERVER  passes api_testd, an API server without Raft, as --server
+#   ISOLATED    uses fixed ports, bridges or named network namespaces (tests/support/isolate.sh)
+#   FULL        runs only by name and in ./dev test --full
+#   NEEDS       programs to install first (install_peer in tools/test.sh)
+function(tt_integration_test name seconds)
+  cmake_parse_arguments(T "API_SERVER;ISOLATED;FULL" "" "NEEDS" ${ARGN})
+  set(command ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
+  list(TRANSFORM T_NEEDS PREPEND needs: OUTPUT_VARIABLE labels)
+  if(T_API_SERVER)
+    list(APPEND command --server $<TARGET_FILE:api_testd>)
   endif()
+  if(T_ISOLATED)
+    list(PREPEND command ${CMAKE_SOURCE_DIR}/tests/support/isolate.sh)
+  endif()
+  if(T_FULL)
+    list(APPEND labels full)
+  endif()
+  add_test(NAME integration/${name} COMMAND ${command})
+  set_tests_properties(integration/${name} PROPERTIES LABELS "integration;${labels}" COST ${seconds}
+    TIMEOUT 1500 SKIP_RETURN_CODE 77 ENVIRONMENT TUTTI_BUILD=${CMAKE_BINARY_DIR})
 endfunction()
 
-add_test(NAME integration/lincheck COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lincheck_test.py)
-set_tests_properties(integration/lincheck PROPERTIES LABELS integration TIMEOUT 60)
-tt_cluster_test(faults ALONE)
-tt_cluster_test(failover ALONE)
-tt_cluster_test(security)
-tt_cluster_test(peers)
-tt_cluster_test(abuse ALONE)
-tt_cluster_test(identity)
-tt_cluster_test(rotation)
-tt_cluster_test(nemesis ALONE)
-tt_cluster_test(membership ALONE)
-tt_cluster_test(ctl)
-tt_cluster_test(containers ALONE)
-tt_cluster_test(sessions)
-tt_cluster_test(volumes)
-tt_cluster_test(network)
-tt_cluster_test(shop ALONE)
-tt_cluster_test(dns EXAMPLE)
-tt_cluster_test(effects)
-tt_cluster_test(servers ALONE)
-tt_cluster_test(servers_example ALONE)
-tt_cluster_test(libvirt ALONE)
-tt_cluster_test(aws)
-tt_cluster_test(aws_services)
-tt_cluster_test(sites)
-tt_cluster_test(cuts ALONE)
-tt_cluster_test(sites_example ALONE)
-tt_cluster_test(balancer)
-tt_cluster_test(pool ALONE)
-tt_cluster_test(stack)
-tt_cluster_test(infrastructure_examples ALONE)
-tt_cluster_test(terraform_state EXAMPLE)
-tt_cluster_test(custom_kinds EXAMPLE)
-tt_cluster_test(webhooks)
-tt_cluster_test(states)
-tt_cluster_test(states_tasks)
-tt_cluster_test(versions)
-tt_cluster_test(finished)
-tt_cluster_test(states_cases)
-tt_cluster_test(orders ALONE)
-tt_cluster_test(order_example EXAMPLE)
-tt_cluster_test(releases)
-tt_cluster_test(terraform EXAMPLE)
-tt_cluster_test(terraform_plans)
-tt_cluster_test(clouds EXAMPLE)
-tt_cluster_test(openstack)
+# The API and the command line
+tt_integration_test(access 20 API_SERVER)
+tt_integration_test(api 30 API_SERVER)
+tt_integration_test(api_refusals 5 API_SERVER)
+tt_integration_test(ctl 20)
+tt_integration_test(ctl_api 30 API_SERVER)
+tt_integration_test(custom_kinds 10 ISOLATED)
+tt_integration_test(kubectl 30 API_SERVER)
+tt_integration_test(token 10 API_SERVER)
+tt_integration_test(webhooks 30)
+
+# Replication, security and upgrades
+tt_integration_test(abuse 40)
+tt_integration_test(failover 5)
+tt_integration_test(faults 100)
+tt_integration_test(identity 20)
+tt_integration_test(lincheck 1)
+tt_integration_test(membership 60)
+tt_integration_test(nemesis 40)
+tt_integration_test(peers 20)
+tt_integration_test(releases 10)
+tt_integration_test(rotation 20)
+tt_integration_test(security 30)
+
+# Containers
+tt_integration_test(containers 100)
+tt_integration_test(network 60)
+tt_integration_test(sessions 40)
+tt_integration_test(shop 60)
+tt_integration_test(volumes 40)
+
+# Infrastructure
+tt_integration_test(aws 60 NEEDS moto)
+tt_integration_test(aws_services 60 NEEDS moto)
+tt_integration_test(balancer 15 NEEDS haproxy)
+tt_integration_test(clouds 30 ISOLATED NEEDS moto sshd terraform)
+tt_integration_test(dns 25 ISOLATED NEEDS bind)
+tt_integration_test(effects 40 NEEDS bind)
+tt_integration_test(infrastructure_examples 60 ISOLATED NEEDS bind haproxy redis sshd)
+tt_integration_test(libvirt 60 NEEDS libvirt)
+tt_integration_test(openstack 30 FULL NEEDS terraform openstack) # its provider builds for minutes
+tt_integration_test(pool 70 ISOLATED NEEDS bind haproxy sshd)
+tt_integration_test(servers 60 ISOLATED NEEDS sshd)
+tt_integration_test(servers_example 20 ISOLATED NEEDS sshd)
+tt_integration_test(stack 20)
+tt_integration_test(terraform 70 ISOLATED NEEDS terraform)
+tt_integration_test(terraform_plans 30 NEEDS terraform)
+tt_integration_test(terraform_state 30 ISOLATED NEEDS terraform)
+
+# Workflows
+tt_integration_test(finished 30)
+tt_integration_test(order_example 20 ISOLATED)
+tt_integration_test(orders 30)
+tt_integration_test(states 40)
+tt_integration_test(states_cases 30)
+tt_integration_test(states_tasks 30)
+tt_integration_test(versions 10)
+
+# Sites
+tt_integration_test(cuts 130)
+tt_integration_test(sites 60)
+tt_integration_test(sites_example 60)
+
+# Development tools
+tt_integration_test(dev 5)
+tt_integration_test(reference 5)

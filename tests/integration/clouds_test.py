@@ -13,7 +13,6 @@ import unittest
 from cluster import ROOT, SKIP
 from example import play
 
-LIMIT_S = 240
 SETS_UP = "source tools/lib.sh && source tools/packages.sh && source tools/moto.sh && moto_install"
 
 
@@ -32,7 +31,7 @@ def why_not():
 
 class Clouds(unittest.TestCase):
     def test_all_three_come_back_and_a_project_is_taken_over(self):
-        said = play("clouds", LIMIT_S)  # BASE_PORT moves its ports
+        said = play("clouds")  # BASE_PORT moves its ports
         self.assertRegex(said, r"\d\.\d{3} s  page +hall 10\.[\d.]+, cloud 1[\d.]+\n")
         if shutil.which("terraform"):
             self.assertRegex(said, r"\d\.\d{3} s  notes +written by terraform\n")

@@ -25,6 +25,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PORTS = (18440, 20400)
 READY_S = 30
+SLOWDOWN_MAX = 4  # how much slower a busy machine may be
 SKIP = 77
 
 
@@ -66,8 +67,13 @@ def free_ports(count):
     raise RuntimeError("no free ports")
 
 
-def wait_for(what, condition, timeout_s=READY_S, step_s=0.02):
-    """Waits until condition() is true and returns its value; AssertionError after timeout_s."""
+def wait_for(what, condition, timeout_s=READY_S, step_s=0.02, strict=False):
+    """Waits until condition() is true and returns its value, or raises AssertionError.
+
+    timeout_s is the limit on an idle machine. It is multiplied by SLOWDOWN_MAX, so that only a hang
+    fails the test, unless `strict` states that the limit itself is the behaviour under test.
+    """
+    timeout_s *= 1 if strict else SLOWDOWN_MAX
     deadline = time.monotonic() + timeout_s
     while True:
         value = condition()
@@ -455,5 +461,5 @@ def run_tests(description):
     Settings.seed = seed_from(arguments)
     Settings.rounds = arguments.long
     faulthandler.register(signal.SIGUSR1, all_threads=True)
-    faulthandler.dump_traceback_later(280 * arguments.long, exit=True)
+    faulthandler.dump_traceback_later(1400 * arguments.long, exit=True)
     unittest.main(module="__main__", argv=[sys.argv[0], *rest], verbosity=2)

@@ -14,7 +14,6 @@ from example import play
 from nodes import why_not
 from servers_test import can_make_namespaces
 
-LIMIT_S = 140
 PROGRAMS = ("ansible-playbook", "redis-server", "haproxy", "named")
 # Of the stack, each with the next one's need; the others lie beside.
 PARTS = ("network", "machine", "database", "web", "balancer", "backend", "record")
@@ -33,7 +32,7 @@ def times_of(lines, pattern):
 
 class InfrastructureExamples(unittest.TestCase):
     def play(self, name):
-        said = play(name, LIMIT_S)
+        said = play(name)
         print(said, file=sys.stderr)
         return said
 
@@ -41,7 +40,10 @@ class InfrastructureExamples(unittest.TestCase):
         up, _, rest = self.play("stack").partition("down, in reverse")
         down, _, end = rest.partition("nothing is left of it")
         ready = times_of(told(up), r"(\w+) Ready *")
-        self.assertEqual(sorted(PARTS, key=ready.get), [*PARTS])
+        # The firewall rule is ready at once and progresses again when the machine appears, so the
+        # example's polling can miss the first time that it is ready.
+        self.assertIn("network", ready)
+        self.assertEqual(sorted(PARTS[1:], key=ready.get), [*PARTS[1:]])
         self.assertIn("The shop is open", up)
         waiting = times_of(told(down), r"(\w+) Deleting waits for .*")
         going = times_of(told(down), r"(\w+) Deleting *")

@@ -6,12 +6,10 @@ import unittest
 
 from example import play
 
-LIMIT_S = 240
-
 
 class OrderExample(unittest.TestCase):
     def test_each_order_is_paid_once(self):
-        said = play("order", LIMIT_S)
+        said = play("order")
         self.assertRegex(said, r"payments made: 3\b")
         for name, phase in (
             ("first", "Succeeded"), ("second", "Failed"), ("third", "Succeeded"),

@@ -138,7 +138,7 @@ class Onlooker(threading.Thread):
 def reach(what, condition, timeout_s=STEP_S):
     """Waits for a step, and tells how long that took."""
     begun = time.monotonic()
-    wait_for(what, condition, timeout_s, 0.05)
+    wait_for(what, condition, timeout_s, 0.05, strict=timeout_s == STEP_S)
     print(f"{time.monotonic() - begun:5.1f} s  {what}", flush=True)
 
 

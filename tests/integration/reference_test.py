@@ -44,6 +44,20 @@ class ReferenceTest(unittest.TestCase):
                                   check=True, timeout=30)  # fmt: skip
             self.assertEqual((done.stdout.split(), done.stderr), ([word], ""), line)
 
+    def test_markdown_describes_kinds_and_commands(self):
+        out = f"{self.dir.name}/markdown"
+        command = [f"{ROOT}/tools/markdown_reference.py", programs(), out]
+        subprocess.run([sys.executable, *command], check=True)
+        for page, text in (("README.md", "[Stack](kinds/stack.md)"),
+                           ("kinds/stack.md", "| `driftPolicy` | `string` |"),
+                           ("tuttictl.md", "## tuttictl cluster finalize-upgrade"),
+                           ("tuttid.md", "--encryption-key")):  # fmt: skip
+            with open(f"{out}/{page}", encoding="utf-8") as handle:
+                self.assertIn(text, handle.read())
+        for page in os.listdir(f"{out}/kinds"):
+            with open(f"{out}/kinds/{page}", encoding="utf-8") as handle:
+                self.assertNotRegex(handle.read(), r"\| (\*\*Required.\*\* )? \|", page)
+
     def test_bash_completes(self):
         self.offers("bash", "-c", BASH, "-")
 

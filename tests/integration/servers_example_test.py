@@ -12,12 +12,10 @@ from cluster import SKIP
 from example import play
 from servers_test import can_make_namespaces
 
-LIMIT_S = 150
-
 
 class ServersExample(unittest.TestCase):
     def test_a_machine_that_is_killed_comes_back_and_goes_with_its_object(self):
-        said = play("servers", LIMIT_S)
+        said = play("servers")
         before, _, after = said.partition("somebody kills the machine")
         for part in (before, after):
             self.assertRegex(part, r"(?m)^\$ log_in hostname\nweb-1$")

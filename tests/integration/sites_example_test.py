@@ -13,7 +13,6 @@ from cluster import SKIP
 from example import play
 from nodes import why_not
 
-LIMIT_S = 240
 AFTER_S = 30  # of the Placement, since the site was heard last
 BEAT_S = 12  # so long may that have been
 START_S = 30  # more than the others' new pods take
@@ -33,7 +32,7 @@ PROMISES = (
 
 class SitesExample(unittest.TestCase):
     def test_each_promise_is_kept(self):
-        said = play("sites", LIMIT_S)
+        said = play("sites")
         print(said, file=sys.stderr)
         times = {what: float(at) for at, what in re.findall(r"(?m)^ *(\d+\.\d) s  (.+)$", said)}
         self.assertEqual([what for what in times if what in PROMISES], [*PROMISES], said)
