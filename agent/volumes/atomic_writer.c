@@ -12,6 +12,7 @@
 
 #include "base/buf.h"
 #include "base/file.h"
+#include "base/hash.h"
 #include "base/mem.h"
 
 enum { PATH_SIZE = 1024, LINK_SIZE = 64, DIR_MODE = 0755 };
@@ -32,25 +33,16 @@ bool project_path_valid(const char *path)
     return true;
 }
 
-static uint64_t hash_add(uint64_t hash, const void *bytes, size_t size)
-{
-    const uint8_t *p = bytes; /* FNV-1a: a name for content, nothing that an attacker gains from */
-    for (size_t i = 0; i < size; i++) {
-        hash = (hash ^ p[i]) * UINT64_C(0x100000001b3);
-    }
-    return hash;
-}
-
 static void content_name(const struct project_file *files, size_t count, char out[LINK_SIZE])
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    uint64_t hash = TT_FNV_OFFSET_BASIS;
     for (size_t i = 0; i < count; i++) {
         uint64_t size = files[i].bytes.len;
-        hash = hash_add(hash, files[i].path, strlen(files[i].path) + 1);
-        hash = hash_add(hash, &size, sizeof size);
-        hash = hash_add(hash, files[i].bytes.ptr, files[i].bytes.len);
-        hash = hash_add(hash, &files[i].mode, sizeof files[i].mode);
-        hash = hash_add(hash, &files[i].group, sizeof files[i].group);
+        hash = tt_fnv1a(hash, files[i].path, strlen(files[i].path) + 1);
+        hash = tt_fnv1a(hash, &size, sizeof size);
+        hash = tt_fnv1a(hash, files[i].bytes.ptr, files[i].bytes.len);
+        hash = tt_fnv1a(hash, &files[i].mode, sizeof files[i].mode);
+        hash = tt_fnv1a(hash, &files[i].group, sizeof files[i].group);
     }
     (void)snprintf(out, LINK_SIZE, "..%016llx", (unsigned long long)hash);
 }

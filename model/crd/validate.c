@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "lib/regex/regex.h"
 #include "model/crd/format.h"
 #include "model/schema/validation.h"
@@ -276,12 +277,7 @@ struct fingerprint {
 
 static uint64_t hash_value(yyjson_mut_val *val)
 {
-    uint64_t hash = 14695981039346656037u ^ yyjson_mut_get_type(val);
-    struct tt_str text = tt_json_mut_str_of(val);
-    for (size_t i = 0; i < text.len; i++) {
-        hash = (hash ^ (uint8_t)text.ptr[i]) * 1099511628211u;
-    }
-    return hash;
+    return tt_fnv1a_str(TT_FNV_OFFSET_BASIS ^ yyjson_mut_get_type(val), tt_json_mut_str_of(val));
 }
 
 static int by_hash(const void *left, const void *right)

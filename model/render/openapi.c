@@ -5,6 +5,7 @@
  * Reachable types are gathered breadth-first; each is written once. */
 #include "model/render/openapi.h"
 
+#include "base/hash.h"
 #include "base/intmath.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -570,7 +571,7 @@ bool tt_openapi_hash(const struct tt_kinds *kinds, struct tt_str path,
                      char out[TT_OPENAPI_HASH_SIZE])
 {
     struct tt_str group, version;
-    uint64_t hash[2] = {FORMAT, 1099511628211u * 31};
+    uint64_t hash[2] = {FORMAT, TT_FNV_PRIME * 31};
     bool known = false;
     if (!parse_path(path, &group, &version)) {
         return false;
@@ -579,7 +580,7 @@ bool tt_openapi_hash(const struct tt_kinds *kinds, struct tt_str path,
         const struct tt_kind *kind = tt_kinds_at(kinds, i);
         if (tt_str_eq(kind->group, group) && tt_str_eq(kind->version, version)) {
             known = true;
-            hash[0] = (hash[0] ^ kind->fingerprint) * 1099511628211u;
+            hash[0] = (hash[0] ^ kind->fingerprint) * TT_FNV_PRIME;
             hash[1] = (hash[1] + kind->fingerprint) * 31;
         }
     }

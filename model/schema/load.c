@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "lib/json/json.h"
@@ -129,11 +130,7 @@ static int keep_value(struct loader *l, yyjson_val *val, yyjson_val **ret)
 
 uint64_t kinds_fingerprint(uint64_t before, struct tt_str text)
 {
-    uint64_t hash = before ^ 14695981039346656037u; /* FNV-1a */
-    for (size_t i = 0; i < text.len; i++) {
-        hash = (hash ^ (uint8_t)text.ptr[i]) * 1099511628211u;
-    }
-    return hash;
+    return tt_fnv1a_str(before ^ TT_FNV_OFFSET_BASIS, text);
 }
 
 static int cmp_type(const void *a, const void *b)

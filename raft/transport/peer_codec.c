@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 
+#include "base/hash.h"
 #include "base/intmath.h"
 #include "base/mem.h"
 #include "raft/node/node.h"
@@ -41,11 +42,7 @@ static ProtobufCAllocator allocator(void)
 /* FNV-1a, 64 bits: short, stable, and nobody gains anything by a collision. */
 uint64_t peer_cluster_hash(const char *cluster_id)
 {
-    uint64_t hash = UINT64_C(14695981039346656037);
-    for (const char *p = cluster_id; *p; p++) {
-        hash = (hash ^ (uint8_t)*p) * UINT64_C(1099511628211);
-    }
-    return hash;
+    return tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_str_c(cluster_id));
 }
 
 struct tt_bytes *peer_encode(uint64_t cluster, Tt__Peer__Message *message)

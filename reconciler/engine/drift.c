@@ -7,6 +7,7 @@
  * time read the same row and write it, so one of them commits, and the others count anew. */
 #include "reconciler/engine/drift.h"
 
+#include "base/hash.h"
 #include "base/intmath.h"
 #include "base/json.h"
 #include "lib/json/build.h"
@@ -62,15 +63,6 @@ enum tt_drift_action tt_drift_decide(const struct tt_drift_situation *is)
 
 /* ---- what is asked for ---- */
 
-/* FNV-1a, 64 bits: it stands in objects, and nobody gains anything by a collision. */
-static uint64_t hash_text(uint64_t hash, struct tt_str text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        hash = (hash ^ (uint8_t)text.ptr[i]) * UINT64_C(1099511628211);
-    }
-    return hash;
-}
-
 /* Members are added up, as their order says nothing: then what two of them have in common must not
  * cancel out where they swap their values. */
 static uint64_t mix(uint64_t hash)
@@ -89,25 +81,25 @@ static uint64_t hash_value(struct tt_pass *pass, uint64_t hash, yyjson_val *valu
     if (yyjson_is_obj(value)) {
         yyjson_obj_foreach(value, i, count, name, item)
         {
-            sum += mix(hash_value(pass, hash_text(hash, tt_json_str_of(name)), item));
+            sum += mix(hash_value(pass, tt_fnv1a_str(hash, tt_json_str_of(name)), item));
         }
-        return hash_text(hash, TT_STR("{}")) + sum;
+        return tt_fnv1a_str(hash, TT_STR("{}")) + sum;
     }
     if (!yyjson_is_arr(value)) {
-        hash = yyjson_is_str(value) ? hash_text(hash, TT_STR("\"")) : hash;
-        return hash_text(hash, tt_drift_text(pass, value));
+        hash = yyjson_is_str(value) ? tt_fnv1a_str(hash, TT_STR("\"")) : hash;
+        return tt_fnv1a_str(hash, tt_drift_text(pass, value));
     }
-    hash = hash_text(hash, TT_STR("["));
+    hash = tt_fnv1a_str(hash, TT_STR("["));
     yyjson_arr_foreach(value, i, count, item)
     {
-        hash = hash_text(hash_value(pass, hash, item), TT_STR(","));
+        hash = tt_fnv1a_str(hash_value(pass, hash, item), TT_STR(","));
     }
     return hash;
 }
 
 struct tt_str tt_drift_wish(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with)
 {
-    const uint64_t begin = UINT64_C(14695981039346656037);
+    const uint64_t begin = TT_FNV_OFFSET_BASIS;
     uint64_t hash = hash_value(pass, begin, with);
     size_t i, count;
     yyjson_val *name, *item;
@@ -115,7 +107,7 @@ struct tt_str tt_drift_wish(struct tt_pass *pass, const struct tt_view *view, yy
     {
         struct tt_str text = tt_json_str_of(name);
         if (!tt_str_eq_c(text, "driftPolicy") && !tt_str_eq_c(text, "deletionPolicy")) {
-            hash += mix(hash_value(pass, hash_text(begin, text), item));
+            hash += mix(hash_value(pass, tt_fnv1a_str(begin, text), item));
         }
     }
     const char *text = tt_arena_printf(pass->arena, "%016llx", (unsigned long long)hash);

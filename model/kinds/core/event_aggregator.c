@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/json.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -54,15 +55,6 @@ struct tt_event_book {
     size_t waiting_count;          /* of waiting */
     struct tt_event_stats stats;   /* since new */
 };
-
-static uint64_t hash_add(uint64_t hash, const void *bytes, size_t size)
-{
-    const uint8_t *p = bytes;
-    for (size_t i = 0; i < size; i++) {
-        hash = (hash ^ p[i]) * UINT64_C(0x100000001b3);
-    }
-    return hash;
-}
 
 /* ---- allowances ---- */
 
@@ -147,9 +139,9 @@ static void cut_parts(struct entry *entry)
 static void begin(struct tt_event_book *book, struct entry *entry, uint64_t now_ms)
 {
     struct tt_event *event = &entry->event;
-    uint64_t hash = hash_add(UINT64_C(0xcbf29ce484222325), entry->key, entry->key_size);
-    hash = hash_add(hash, &book->seed, sizeof book->seed);
-    hash = hash_add(hash, &now_ms, sizeof now_ms);
+    uint64_t hash = tt_fnv1a(TT_FNV_OFFSET_BASIS, entry->key, entry->key_size);
+    hash = tt_fnv1a(hash, &book->seed, sizeof book->seed);
+    hash = tt_fnv1a(hash, &now_ms, sizeof now_ms);
     struct tt_str prefix = tt_str_head(event->object_name, NAME_PREFIX_MAX);
     (void)snprintf(event->name, sizeof event->name, "%.*s.%016llx", TT_STR_ARG(prefix),
                    (unsigned long long)hash);

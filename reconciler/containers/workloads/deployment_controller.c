@@ -8,6 +8,7 @@
  */
 #include "reconciler/containers/containers.h"
 
+#include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
@@ -154,10 +155,7 @@ static void template_hash(struct deployment_plan *plan, char out[HASH_SIZE])
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_json_mut_write(&text, yyjson_mut_doc_get_root(plan->template_doc));
     tt_buf_u64(&text, (uint64_t)tt_view_i64(&plan->deployment, "status.collisionCount", 0));
-    uint64_t hash = UINT64_C(14695981039346656037);
-    for (size_t i = 0; i < text.len; i++) {
-        hash = (hash ^ (uint8_t)text.ptr[i]) * UINT64_C(1099511628211);
-    }
+    uint64_t hash = tt_fnv1a(TT_FNV_OFFSET_BASIS, text.ptr, text.len);
     for (size_t i = 0; i + 1 < HASH_SIZE; i++) {
         out[i] = alphabet[hash % (sizeof alphabet - 1)];
         hash /= sizeof alphabet - 1;

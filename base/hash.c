@@ -1,0 +1,15 @@
+#include "base/hash.h"
+
+uint64_t tt_fnv1a(uint64_t hash, const void *bytes, size_t size)
+{
+    const uint8_t *p = bytes;
+    for (size_t i = 0; i < size; i++) {
+        hash = (hash ^ p[i]) * TT_FNV_PRIME;
+    }
+    return hash;
+}
+
+uint64_t tt_fnv1a_str(uint64_t hash, struct tt_str text)
+{
+    return tt_fnv1a(hash, text.ptr, text.len);
+}
