@@ -42,30 +42,26 @@ const struct tt_clock *tt_clock_real(void)
     return &real;
 }
 
-struct civil {
-    uint64_t year;  /* four digits where it came from text */
-    unsigned month; /* 1 to 12 */
-    unsigned day;   /* 1 to 31 */
-};
-
-/* z: days since 0000-03-01. Years run from March here, so that the leap day is the last of its
- * year. */
-static struct civil civil_of_days(uint64_t z)
+/* Years start in March here, so that the leap day is the last day of its year (Howard Hinnant,
+ * "chrono-Compatible Low-Level Date Algorithms"). */
+struct tt_date tt_date_of_days(int64_t days)
 {
+    TT_ASSERT(days >= -days_before_1970);
+    uint64_t z = (uint64_t)(days + days_before_1970);
     uint64_t era = z / 146097;
     uint64_t day_of_era = z % 146097;
     uint64_t year_of_era =
         (day_of_era - day_of_era / 1460 + day_of_era / 36524 - day_of_era / 146096) / 365;
     uint64_t day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     uint64_t march_month = (5 * day_of_year + 2) / 153;
-    struct civil civil;
+    struct tt_date civil;
     civil.day = (unsigned)(day_of_year - (153 * march_month + 2) / 5 + 1);
     civil.month = (unsigned)(march_month < 10 ? march_month + 3 : march_month - 9);
     civil.year = year_of_era + era * 400 + (civil.month <= 2 ? 1 : 0);
     return civil;
 }
 
-static int64_t days_of_civil(struct civil civil)
+static int64_t days_of_civil(struct tt_date civil)
 {
     uint64_t year = civil.month <= 2 ? civil.year - 1 : civil.year;
     uint64_t era = year / 400;
@@ -90,7 +86,7 @@ static size_t format_seconds(int64_t wall_s, char out[TT_TIME_TEXT_SIZE])
 {
     int64_t since_s = wall_s + days_before_1970 * day_s;
     TT_ASSERT(since_s >= 0);
-    struct civil civil = civil_of_days((uint64_t)(since_s / day_s));
+    struct tt_date civil = tt_date_of_days(since_s / day_s - days_before_1970);
     unsigned second = (unsigned)(since_s % day_s);
     unsigned year = (unsigned)(civil.year % 10000);
     memcpy(out, "yyyy-mm-ddThh:mm:ss", SECONDS_TEXT_SIZE);
@@ -197,11 +193,11 @@ static bool take_offset(struct tt_str *s, int64_t *ret_s)
     return true;
 }
 
-static bool take_date(struct tt_str *s, struct civil *ret)
+static bool take_date(struct tt_str *s, struct tt_date *ret)
 {
     static const uint8_t month_days[] = {31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
     unsigned year;
-    struct civil civil = {0};
+    struct tt_date civil = {0};
     if (!take_number(s, 4, '-', 9999, &year) || !take_number(s, 2, '-', 12, &civil.month) ||
         !take_number(s, 2, 't', 31, &civil.day)) {
         return false;
@@ -220,7 +216,7 @@ static bool take_date(struct tt_str *s, struct civil *ret)
 
 bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time)
 {
-    struct civil civil;
+    struct tt_date civil;
     unsigned hour;
     unsigned minute;
     unsigned second;

@@ -31,6 +31,15 @@ static inline uint64_t tt_clock_wall_ms(const struct tt_clock *c)
 /* Time for which the calling thread has had a core: neither waiting for one nor sleeping counts. */
 uint64_t tt_clock_thread_ns(void);
 
+/* A date in the proleptic Gregorian calendar. */
+struct tt_date {
+    uint64_t year;
+    unsigned month; /* 1 to 12 */
+    unsigned day;   /* 1 to 31 */
+};
+/* Converts days since 1970-01-01 to a date, which must not be earlier than 0000-03-01. */
+struct tt_date tt_date_of_days(int64_t days);
+
 enum { TT_TIME_TEXT_SIZE = 40 };
 size_t tt_time_format(uint64_t wall_ms,
                       char out[TT_TIME_TEXT_SIZE]); /* "2026-01-02T03:04:05Z" (metav1.Time) */

@@ -2,6 +2,8 @@
  * first that fits. */
 #include "base/cron.h"
 
+#include "base/clock.h"
+
 enum { MINUTES_A_DAY = 1440, DAYS_MAX = 8 * 366 };
 
 struct range {
@@ -128,29 +130,13 @@ bool tt_cron_parse(struct tt_str text, struct tt_cron *ret)
     return true;
 }
 
-/* Day of the month and month of a day since 1970 (Howard Hinnant, "chrono-Compatible Low-Level Date
- * Algorithms"). */
-static void civil(int64_t days, unsigned *ret_day, unsigned *ret_month)
-{
-    int64_t shifted = days + 719468;
-    int64_t era = (shifted >= 0 ? shifted : shifted - 146096) / 146097;
-    unsigned of_era = (unsigned)(shifted - era * 146097);
-    unsigned year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
-    unsigned of_year = of_era - (365 * year + year / 4 - year / 100);
-    unsigned from_march = (5 * of_year + 2) / 153;
-    *ret_day = of_year - (153 * from_march + 2) / 5 + 1;
-    *ret_month = from_march < 10 ? from_march + 3 : from_march - 9;
-}
-
 static bool is_day(const struct tt_cron *cron, int64_t days)
 {
-    unsigned day;
-    unsigned month;
+    const struct tt_date date = tt_date_of_days(days);
     unsigned weekday = (unsigned)(((days + 4) % 7 + 7) % 7); /* 1970 began with a Thursday */
-    civil(days, &day, &month);
-    bool has_day = (cron->days >> day & 1) != 0;
+    bool has_day = (cron->days >> date.day & 1) != 0;
     bool has_weekday = (cron->weekdays >> weekday & 1) != 0;
-    return (cron->months >> month & 1) != 0 &&
+    return (cron->months >> date.month & 1) != 0 &&
            (cron->is_any_day || cron->is_any_weekday ? has_day && has_weekday
                                                      : has_day || has_weekday);
 }
