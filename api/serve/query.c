@@ -3,9 +3,10 @@
 #include "api/serve/query.h"
 
 #include "lib/http/uri.h"
+#include "model/schema/quantity.h"
 
 enum param_type { PARAM_STR, PARAM_U64, PARAM_BOOL, PARAM_DURATION };
-enum { QUERY_PARAMS_MAX = 64, NO_MEMBER = UINT16_MAX };
+enum { QUERY_PARAMS_MAX = 64, NO_MEMBER = UINT16_MAX, NS_PER_MS = 1000000 };
 
 struct param {
     struct tt_str name;   /* as in the URL; static */
@@ -82,42 +83,15 @@ int api_percent_decode(struct tt_arena *arena, struct tt_str text, bool is_query
     return TT_OK;
 }
 
-/* Go's durations, as far as clients send them: "32s", "1m30s", "500ms", "0". */
-static bool parse_duration(struct tt_str text, uint64_t *ret_ms)
+/* Parses a non-negative Go duration; an empty value means no timeout. Rounds up to milliseconds,
+ * because 0 also means no timeout. */
+static bool parse_timeout(struct tt_str text, uint64_t *ret_ms)
 {
-    uint64_t total = 0;
-    if (tt_str_eq_c(text, "0")) {
-        *ret_ms = 0;
-        return true;
+    int64_t ns = 0;
+    if (text.len > 0 && (!tt_duration_parse(text, &ns) || ns < 0)) {
+        return false;
     }
-    while (text.len > 0) {
-        size_t digits = 0;
-        while (digits < text.len && text.ptr[digits] >= '0' && text.ptr[digits] <= '9') {
-            digits++;
-        }
-        uint64_t value;
-        if (digits > 9 || !tt_str_to_u64(tt_str_head(text, digits), &value)) {
-            return false;
-        }
-        text = tt_str_skip(text, digits);
-        uint64_t unit = 0;
-        size_t unit_size = 1;
-        if (tt_str_starts(text, TT_STR("ms"))) {
-            unit = 1;
-            unit_size = 2;
-        } else if (tt_str_starts(text, TT_STR("s"))) {
-            unit = 1000;
-        } else if (tt_str_starts(text, TT_STR("m"))) {
-            unit = 60000;
-        } else if (tt_str_starts(text, TT_STR("h"))) {
-            unit = 3600000;
-        } else {
-            return false;
-        }
-        total += value * unit;
-        text = tt_str_skip(text, unit_size);
-    }
-    *ret_ms = total;
+    *ret_ms = ((uint64_t)ns + NS_PER_MS - 1) / NS_PER_MS;
     return true;
 }
 
@@ -147,7 +121,7 @@ static int store(const struct param *param, struct tt_str value, struct api_quer
         memcpy(target, &number, sizeof number);
         break;
     case PARAM_DURATION:
-        good = parse_duration(value, &number);
+        good = parse_timeout(value, &number);
         memcpy(target, &number, sizeof number);
         break;
     case PARAM_BOOL:

@@ -215,6 +215,10 @@ class Objects(KubectlTest):
         run("create", "configmap", "dry", "--dry-run=server")
         self.fails("NotFound", "get", "cm", "dry")
 
+    def test_request_timeout_with_a_fraction_of_a_second(self):
+        # kubectl sends this value as ?timeout=10.5s.
+        self.assertIn(NAMESPACE, run("--request-timeout=10500ms", "get", "ns"))
+
     def test_paging_sorting_and_output_forms(self):
         items = [
             {"apiVersion": "v1", "kind": "ConfigMap",

@@ -62,6 +62,12 @@ static void durations_are_gos(void **state)
     assert_int_equal(parse(state, "timeout=32s").timeout_ms, 32000);
     assert_int_equal(parse(state, "timeout=1m30s").timeout_ms, 90000);
     assert_int_equal(parse(state, "timeout=500ms").timeout_ms, 500);
+    assert_int_equal(parse(state, "timeout=10.5s").timeout_ms, 10500);
+    assert_int_equal(parse(state, "timeout=1us").timeout_ms, 1);
+    assert_int_equal(parse(state, "timeout=0").timeout_ms, 0);
+    assert_int_equal(parse(state, "timeout=").timeout_ms, 0);
+    assert_int_equal(parse_error(state, "timeout=-1s"), TT_EBADREQUEST);
+    assert_int_equal(parse_error(state, "timeout=10"), TT_EBADREQUEST);
     assert_int_equal(parse_error(state, "timeout=fast"), TT_EBADREQUEST);
 }
 
