@@ -1,16 +1,21 @@
 /* Tables: head with column definitions, one row per object, end.
  *
- * A row parses its object once (no mutable copy), renders the cells and adds what includeObject
- * asks for: PartialObjectMetadata, the whole object (its stored bytes, spliced) or nothing. Failure
+ * A row parses its object once, renders the cells and adds what includeObject
+ * asks for: PartialObjectMetadata, the whole object (its stored bytes, spliced) or nothing. Only a
+ * custom resource is copied, because lib/json/path evaluates mutable documents. Failure
  * modes: stored bytes that do not parse, arena full. */
 #include "model/render/table.h"
 
 #include "base/json.h"
-#include "model/crd/json_path.h"
+#include "lib/json/path.h"
 #include "model/object/object.h"
 #include "model/render/table_cells.h"
 
-enum { CELL_SIZE_MAX = 64 << 10 };
+enum {
+    CELL_SIZE_MAX = 64 << 10,
+    PATH_VALUES_MAX = 1 << 16,  /* values that the JSONPath of one cell may visit */
+    PATH_MEMORY_MAX = 64 << 20, /* for the JSONPaths of one row, including the copy of the object */
+};
 
 static const struct tt_column plain_columns[] = {
     {.name = {"Name", 4},
@@ -86,16 +91,31 @@ void tt_table_begin(struct tt_buf *buf, const struct tt_kind *kind,
     tt_buf_c(buf, ",\"rows\":[");
 }
 
-static void render(struct cell *cell, const struct tt_kind *kind, const struct tt_column *column)
+/* Renders the first value that the JSONPath of a custom resource's column selects. The cell stays
+ * empty if the path is invalid, selects nothing or exceeds its budget. */
+static void render_json_path(struct cell *cell, struct tt_arena *arena, yyjson_mut_val *root,
+                             const struct tt_column *column)
 {
-    if (column->value.len > 0 && column->value.ptr[0] == '#') {
-        (void)table_cell_render(cell, column->value); /* an unknown name leaves the cell empty */
-        return;
+    const struct tt_json_path *path = NULL;
+    struct tt_json_found found = {.count = 0};
+    size_t budget = PATH_VALUES_MAX;
+    bool ok = column->value.len <= TT_CRD_PATH_SIZE_MAX &&
+              tt_json_path_parse(arena, column->value, &path, NULL) == TT_OK &&
+              tt_json_path_find(arena, path, root, &budget, &found, NULL) == TT_OK;
+    yyjson_mut_val *val = ok && found.count > 0 ? found.items[0] : NULL;
+    if (tt_str_eq(column->type, TT_STR("date"))) {
+        table_cell_age(cell, tt_json_mut_str_of(val));
+    } else if (yyjson_mut_is_str(val)) {
+        tt_buf_str(cell->buf, tt_json_mut_str_of(val));
+    } else if (val != NULL) {
+        tt_json_mut_write(cell->buf, val);
     }
-    /* Our own schemas keep their strings NUL-terminated. */
-    yyjson_val *val = kind->schema != NULL    ? json_path_find(cell->root, column->value)
-                      : column->value.len > 1 ? tt_json_get(cell->root, column->value.ptr + 1)
-                                              : NULL;
+}
+
+/* Renders a column of a built-in kind, whose value is a NUL-terminated dotted path. */
+static void render_field(struct cell *cell, const struct tt_column *column)
+{
+    yyjson_val *val = column->value.len > 1 ? tt_json_get(cell->root, column->value.ptr + 1) : NULL;
     if (tt_str_eq(column->type, TT_STR("date"))) {
         table_cell_age(cell, tt_json_str_of(val));
     } else if (yyjson_is_str(val)) {
@@ -113,10 +133,25 @@ int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_va
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, CELL_SIZE_MAX);
     struct cell cell = {.buf = &buf, .root = root, .now_ms = now_ms};
+    TT_AUTO(tt_arena) scratch = NULL;
+    yyjson_mut_doc *custom = NULL;
+    if (kind->schema != NULL) {
+        scratch = tt_arena_new(8 << 10, PATH_MEMORY_MAX);
+        int r = tt_json_mutable(scratch, root, &custom, err);
+        if (r != TT_OK) {
+            return TT_WRAP(err, r, "copy a custom resource for its table row");
+        }
+    }
     for (size_t i = 0; i < count; i++) {
         bool number = tt_str_eq(columns[i].type, TT_STR("integer"));
         tt_buf_reset(&buf);
-        render(&cell, kind, &columns[i]);
+        if (tt_str_starts(columns[i].value, TT_STR("#"))) {
+            (void)table_cell_render(&cell, columns[i].value); /* unknown name: empty cell */
+        } else if (custom != NULL) {
+            render_json_path(&cell, scratch, yyjson_mut_doc_get_root(custom), &columns[i]);
+        } else {
+            render_field(&cell, &columns[i]);
+        }
         if (buf.len == 0 && kind->schema == NULL) {
             tt_buf_c(&buf, number ? "0" : "<none>");
         }

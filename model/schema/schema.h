@@ -77,6 +77,9 @@ struct tt_type {
     bool by_schema;
 };
 
+/* Maximum size of a JSONPath in a CustomResourceDefinition. It bounds the cost of a filter. */
+enum { TT_CRD_PATH_SIZE_MAX = 1024 };
+
 /* A printer column. */
 struct tt_column {
     struct tt_str name, type, format, doc; /* type: string, integer, date, boolean, number */
@@ -90,7 +93,7 @@ struct tt_subresource {
     struct tt_str verbs;          /* "get,patch,update" */
 };
 
-/* Where the size of an object stands, as paths (json_path.h); "": as in a Deployment. */
+/* Where the size of an object stands, as JSONPaths; "": as in a Deployment. */
 struct tt_scale_paths {
     struct tt_str spec, status, selector; /* wanted, present, and of what, as text */
 };

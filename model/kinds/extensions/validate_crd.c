@@ -2,9 +2,9 @@
  * can be served (schema_check.h). What passes here can be turned into kinds (definition.h). */
 #include <stdio.h>
 
+#include "lib/json/path.h"
 #include "model/crd/cel_rules.h"
 #include "model/crd/format.h"
-#include "model/crd/json_path.h"
 #include "model/crd/structural.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
@@ -89,11 +89,18 @@ static void check_names(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_
     }
 }
 
+static bool is_json_path(struct rule_check *ctx, struct tt_str text)
+{
+    const struct tt_json_path *path = NULL;
+    return text.len <= TT_CRD_PATH_SIZE_MAX &&
+           tt_json_path_parse(ctx->arena, text, &path, NULL) == TT_OK;
+}
+
 static void check_path(struct rule_check *ctx, yyjson_mut_val *val, const char *name,
                        const struct tt_field_path *path, const char *below)
 {
     struct tt_str text = str_of(val, name);
-    if (text.len > 0 && (!json_path_is_valid(text) || !tt_str_starts(text, tt_str_c(below)))) {
+    if (text.len > 0 && (!is_json_path(ctx, text) || !tt_str_starts(text, tt_str_c(below)))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name,
                    "Invalid value: %s: should be a simple json path starting with %s",
                    rule_show(ctx, yyjson_mut_obj_get(val, name)), below);
