@@ -26,4 +26,24 @@ bool tt_kind_is_work(struct tt_str group, struct tt_str kind);
 /* It is such work, and has ended without success: waiting longer is no use. */
 bool tt_object_has_failed(struct tt_str group, struct tt_str kind, yyjson_val *root);
 
+/* The readiness hooks of a kind (model/kinds/area.h). */
+struct tt_readiness {
+    /* Implements tt_object_is_ready. NULL: the Ready condition decides. */
+    bool (*is_ready)(yyjson_val *root, char missing[TT_MISSING_SIZE]);
+    /* Returns the condition that reports a permanent failure, or NULL. Set only for kinds that run
+     * to completion. */
+    yyjson_val *(*find_failure)(yyjson_val *root);
+    /* For kinds in *.tutti.dev: no controller writes a Ready condition, so none is awaited. */
+    bool has_no_condition;
+};
+
+/* Returns the condition of this type, or NULL. */
+yyjson_val *ready_condition(yyjson_val *root, const char *type);
+/* Returns whether the status of a condition is True. Accepts NULL. */
+bool ready_is_true(yyjson_val *condition);
+/* Returns whether the controller has observed the latest generation, and sets missing. */
+bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE]);
+/* Returns whether failure is NULL and the Complete condition is True, and sets missing. */
+bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MISSING_SIZE]);
+
 #endif

@@ -14,13 +14,12 @@ struct tt_home_word {
     const char *here, *stored; /* names of the same member */
 };
 struct tt_home {
-    struct tt_str group, version, kind; /* of the dialect; kind and plural are the same */
-    struct tt_str stored_version;       /* apiVersion of what is stored */
-    const struct tt_home_word *words;   /* members of the object; the last is {NULL, NULL} */
+    struct tt_str version;        /* of the alias; the stored kind has the same kind and plural */
+    struct tt_str stored_version; /* apiVersion of what is stored */
+    const struct tt_home_word *words; /* members of the object; the last is {NULL, NULL} */
     bool (*enter)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* what else differs; NULL: nothing */
     bool (*leave)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* likewise */
 };
-const struct tt_home *tt_home_find(struct tt_str group, struct tt_str version, struct tt_str kind);
 bool tt_home_enter(const struct tt_home *home, yyjson_mut_doc *doc,
                    yyjson_mut_val *root) TT_MUST_USE;
 bool tt_home_leave(const struct tt_home *home, yyjson_mut_doc *doc,

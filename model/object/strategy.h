@@ -1,6 +1,6 @@
-/* What is special about a kind: the one table that admission, authorisation, deletion and sealing
- * ask, so that none of them knows a kind by its name. Most kinds, and all that are defined by
- * users, have no row: their schema says everything.
+/* The strategy of a kind: the properties that admission, authorization, deletion and encryption at
+ * rest read instead of comparing kind names. It is a member of the kind's row in
+ * model/kinds/AREA/hooks.c. Most kinds, and all custom resources, use the zero value.
  *
  * Layers above this one name their part of a row by a value of an enum and keep one function for
  * each (api/auth/agent.c, api/auth/site.c).
@@ -35,9 +35,8 @@ enum tt_site_right {
 #define TT_SITE_NAMESPACE "site-"
 
 struct tt_behaviour {
-    const char *group, *resource; /* "" for the core group; plural */
-    enum tt_agent_right agents;   /* of node agents */
-    enum tt_site_right sites;     /* of other clusters */
+    enum tt_agent_right agents; /* of node agents */
+    enum tt_site_right sites;   /* of other clusters */
     /* Stored encrypted, shown to no server, and deleted last with its namespace: whoever cleans up
      * outside may need it. */
     bool is_sealed;

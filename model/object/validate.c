@@ -5,6 +5,7 @@
  * Recursion is bounded by the tree's depth. */
 #include <stdio.h>
 
+#include "model/kinds/area.h"
 #include "model/object/decode.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
@@ -14,41 +15,25 @@ enum { SHOW_SIZE_MAX = 128 };
 static void validate_value(struct rule_check *ctx, const struct tt_type *type, yyjson_mut_val *val,
                            const struct tt_field_path *path);
 
-static const struct {
-    const struct tt_rule *rules; /* one of the tables of rules.h */
-    const size_t *count;         /* of rules; that file knows it */
-} rule_sets[] = {
-    {kinds_rules_core, &kinds_rules_core_count},
-    {kinds_rules_pod, &kinds_rules_pod_count},
-    {kinds_rules_container, &kinds_rules_container_count},
-    {kinds_rules_volume, &kinds_rules_volume_count},
-    {kinds_rules_resources, &kinds_rules_resources_count},
-    {kinds_rules_scheduling, &kinds_rules_scheduling_count},
-    {kinds_rules_workload, &kinds_rules_workload_count},
-    {kinds_rules_dns, &kinds_rules_dns_count},
-    {kinds_rules_cloud, &kinds_rules_cloud_count},
-    {kinds_rules_site, &kinds_rules_site_count},
-    {kinds_rules_workflow, &kinds_rules_workflow_count},
-    {kinds_rules_ingress, &kinds_rules_ingress_count},
-    {kinds_rules_storage, &kinds_rules_storage_count},
-    {kinds_rules_webhook, &kinds_rules_webhook_count},
-    {kinds_rules_network, &kinds_rules_network_count},
-    {kinds_rules_quota, &kinds_rules_quota_count},
-    {kinds_rules_batch, &kinds_rules_batch_count},
-    {kinds_rules_rbac, &kinds_rules_rbac_count},
-    {kinds_rules_definition, &kinds_rules_definition_count},
-};
-
-const struct tt_rule *kinds_rule(struct tt_str name)
+static const struct tt_rule *find_rule(const struct tt_area *area, struct tt_str name)
 {
-    for (size_t s = 0; s < sizeof rule_sets / sizeof rule_sets[0]; s++) {
-        for (size_t i = 0; i < *rule_sets[s].count; i++) {
-            if (tt_str_eq_c(name, rule_sets[s].rules[i].name)) {
-                return &rule_sets[s].rules[i];
+    for (const struct tt_rule *const *table = area->rules; *table != NULL; table++) {
+        for (const struct tt_rule *rule = *table; rule->name != NULL; rule++) {
+            if (tt_str_eq_c(name, rule->name)) {
+                return rule;
             }
         }
     }
     return NULL;
+}
+
+const struct tt_rule *kinds_rule(struct tt_str name)
+{
+    const struct tt_rule *rule = NULL;
+    for (size_t i = 0; rule == NULL && kinds_areas[i] != NULL; i++) {
+        rule = find_rule(kinds_areas[i], name);
+    }
+    return rule;
 }
 
 void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt_field_path *path,

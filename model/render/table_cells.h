@@ -21,12 +21,13 @@ struct cell_rendering {
     const char *name;                  /* as the `value` of a column says it */
     void (*render)(struct cell *cell); /* appends the text; nothing: an empty cell */
 };
-extern const struct cell_rendering table_workload_cells[]; /* of what makes pods */
-extern const size_t table_workload_cells_count;
-extern const struct cell_rendering table_ingress_cells[]; /* of Ingresses and their classes */
-extern const size_t table_ingress_cells_count;
-extern const struct cell_rendering table_storage_cells[]; /* of volumes, claims and classes */
-extern const size_t table_storage_cells_count;
+/* Appends value, or fallback if value is empty. */
+void table_cell_text(struct cell *cell, struct tt_str value, const char *fallback);
+/* Appends the label selector at a dotted path, or "<none>". */
+void table_cell_selector(struct cell *cell, const char *path);
+/* Starts the next item of an abbreviated list and increments *shown. Returns false after three
+ * items, and appends " + more..." the first time. */
+bool table_cell_next_item(struct cell *cell, size_t *shown);
 /* "5m" since an RFC 3339 time, "<unknown>" without one. */
 void table_cell_age(struct cell *cell, struct tt_str time);
 

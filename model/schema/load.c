@@ -13,7 +13,7 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "lib/json/json.h"
-#include "model/object/storage_alias.h"
+#include "model/kinds/area.h"
 #include "model/schema/schema_hash.h"
 #include "model/schema/validation.h"
 
@@ -450,6 +450,7 @@ static int load_kind(struct loader *l, yyjson_val *root, uint64_t fingerprint)
     if (list_kind == NULL || api_version == NULL) {
         return full(l);
     }
+    kind->hooks = tt_hooks_by_kind(kind->group, kind->kind);
     kind->list_kind = tt_str_c(list_kind);
     kind->api_version = tt_str_c(api_version);
     /* The first type of a kind's file is the kind's own. */
@@ -578,8 +579,11 @@ static void settle_homes(struct kinds_unit *unit)
 {
     for (size_t i = 0; i < unit->kind_count; i++) {
         struct tt_kind *kind = unit->kinds[i];
-        const struct tt_home *home = tt_home_find(kind->group, kind->version, kind->kind);
-        for (size_t k = 0; home != NULL && k < unit->kind_count; k++) {
+        const struct tt_home *home = kind->hooks->storage_alias;
+        if (home == NULL || !tt_str_eq(home->version, kind->version)) {
+            continue;
+        }
+        for (size_t k = 0; k < unit->kind_count; k++) {
             const struct tt_kind *stored = unit->kinds[k];
             if (tt_str_eq(stored->api_version, home->stored_version) &&
                 tt_str_eq(stored->kind, kind->kind)) {

@@ -36,6 +36,7 @@ enum tt_patch_strategy { /* flags */
 };
 enum tt_list_type { TT_LIST_ATOMIC = 0, TT_LIST_SET, TT_LIST_MAP };
 
+struct tt_kind_hooks;
 struct tt_rule;
 struct tt_type;
 struct tt_field {
@@ -83,7 +84,7 @@ enum { TT_CRD_PATH_SIZE_MAX = 1024 };
 /* A printer column. */
 struct tt_column {
     struct tt_str name, type, format, doc; /* type: string, integer, date, boolean, number */
-    struct tt_str value; /* ".status.phase", or "#name" for a rendering in table_cells.c */
+    struct tt_str value; /* ".status.phase", or "#name" for a computed cell (table_cells.h) */
     int32_t priority;    /* > 0: only with -o wide */
 };
 struct tt_subresource {
@@ -131,6 +132,8 @@ struct tt_kind {
     yyjson_mut_val *conversion;
     const struct tt_kind *const *siblings; /* itself among them */
     size_t sibling_count;                  /* of siblings */
+    /* Read with tt_kind_hooks (model/kinds/area.h). NULL for a custom resource. */
+    const struct tt_kind_hooks *hooks;
     /* A dialect: its objects are stored as those of another kind (home.h). NULL: as they are. */
     const struct tt_home *home;
     const struct tt_kind *stored; /* that kind; NULL with home */

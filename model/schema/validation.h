@@ -50,49 +50,8 @@ void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
 /* What may be added to a running pod: containers of new names that only look. Those that are there
  * stay as they are. */
 void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
-/* Warns of what a CustomResourceDefinition asks for and does not get. */
-void kinds_advise_definition(struct tt_issues *issues, yyjson_mut_val *root);
 /* Warns of fractions of a byte in a container's resources; path: of these. */
 void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
                           const struct tt_field_path *path);
-
-extern const struct tt_rule kinds_rules_core[];
-extern const size_t kinds_rules_core_count;
-extern const struct tt_rule kinds_rules_pod[];
-extern const size_t kinds_rules_pod_count;
-extern const struct tt_rule kinds_rules_container[];
-extern const size_t kinds_rules_container_count;
-extern const struct tt_rule kinds_rules_volume[];
-extern const size_t kinds_rules_volume_count;
-extern const struct tt_rule kinds_rules_resources[];
-extern const size_t kinds_rules_resources_count;
-extern const struct tt_rule kinds_rules_scheduling[];
-extern const size_t kinds_rules_scheduling_count;
-extern const struct tt_rule kinds_rules_dns[];
-extern const size_t kinds_rules_dns_count;
-extern const struct tt_rule kinds_rules_cloud[];
-extern const size_t kinds_rules_cloud_count;
-extern const struct tt_rule kinds_rules_site[];
-extern const size_t kinds_rules_site_count;
-extern const struct tt_rule kinds_rules_workflow[];
-extern const size_t kinds_rules_workflow_count;
-extern const struct tt_rule kinds_rules_workload[];
-extern const size_t kinds_rules_workload_count;
-extern const struct tt_rule kinds_rules_ingress[];
-extern const size_t kinds_rules_ingress_count;
-extern const struct tt_rule kinds_rules_storage[];
-extern const size_t kinds_rules_storage_count;
-extern const struct tt_rule kinds_rules_network[];
-extern const size_t kinds_rules_network_count;
-extern const struct tt_rule kinds_rules_quota[];
-extern const size_t kinds_rules_quota_count;
-extern const struct tt_rule kinds_rules_batch[];
-extern const size_t kinds_rules_batch_count;
-extern const struct tt_rule kinds_rules_rbac[];
-extern const size_t kinds_rules_rbac_count;
-extern const struct tt_rule kinds_rules_definition[];
-extern const size_t kinds_rules_definition_count;
-extern const struct tt_rule kinds_rules_webhook[];
-extern const size_t kinds_rules_webhook_count;
 
 #endif

@@ -4,6 +4,8 @@
  * told. */
 #include "model/stack/graph.h"
 
+#include "model/kinds/area.h"
+
 enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
 
 struct reader {
@@ -171,29 +173,14 @@ const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str 
 
 /* ---- parts ---- */
 
-/* What the API does to these beyond storing them nobody would do for a stack. */
-static const struct {
-    const char *group, *plural; /* of the kind */
-    const char *instead;        /* what there is in its place */
-} refused[] = {
-    {"", "pods", "a Deployment makes them"},
-    {"", "namespaces", "a stack lies in one that is there"},
-    {"", "nodes", "agents write them"},
-    {"", "events", "they say what happened"},
-    {"events.k8s.io", "events", "they say what happened"},
-    {"certificates.k8s.io", "certificatesigningrequests", "who wants a certificate asks himself"},
-};
-
 static const char *refusal_of(const struct tt_kind *kind)
 {
     if (kind == NULL) {
         return "there is no such kind";
     }
-    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
-        if (tt_str_eq_c(kind->group, refused[i].group) &&
-            tt_str_eq_c(kind->plural, refused[i].plural)) {
-            return refused[i].instead;
-        }
+    const char *rejection = tt_kind_hooks(kind)->stack_rejection;
+    if (rejection != NULL) {
+        return rejection;
     }
     return tt_kind_has_verb(kind, TT_STR("create")) && tt_kind_has_verb(kind, TT_STR("delete"))
                ? NULL

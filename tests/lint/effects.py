@@ -2,8 +2,9 @@
 """No field of a kind is accepted, ignored and not mentioned.
 
 For each field of the schemas (model/*.json) that users write there is one of: code that reads
-it, a row in the table of model/object/warnings.c that makes a Warning of it, or a reason below why there
-is nothing to do. Code reads a field when a source that may act on it has both the field's name and
+it, a row in a warnings table (model/kinds/AREA/hooks.c; for pod specs model/object/warnings.c), or
+a reason below why there is nothing to do.
+Code reads a field when a source that may act on it has both the field's name and
 that of the field it stands in among its strings; of an enumeration all values but one (what happens
 otherwise) must stand there as well. docs/guides/containers/containers.md names each row, and nothing that works.
 
@@ -136,7 +137,9 @@ PAGE, PAGE_FROM = "docs/guides/containers/containers.md", "## What is stored wit
 KINDS_PAGE = "docs/reference/api.md"
 NOTHING_TO_DO = SAME_AS | FOR_OTHERS.keys() | HOLDS_ANYWAY.keys()
 OF_ALL_KINDS = {"kind", "apiVersion", "metadata", "status"}
-ADVICE = re.compile(r'\{"([A-Z]\w+)",\s*"([\w.-]+)",\s*(NULL|"[^"]*"),')
+WARNINGS_TABLE = re.compile(r"struct tt_field_warning (\w+)(?:\[\])? = (\{.*?\});", re.S)
+WARNINGS_ROW = re.compile(r'\{"([\w.-]+)",\s*(NULL|"[^"]*"),')
+KIND_ROW = re.compile(r'TT_KIND\("[^"]*",\s*"(\w+)",(?:(?!TT_KIND).)*?\.warnings =\s*(\w+)', re.S)
 PATH = re.compile(r"""(?<!\\)"([\w.$'/\[\]-]+)(?<!\\)\"""")
 
 
@@ -157,6 +160,21 @@ def sources_of(root, folder):
     return below + glob.glob(f"{root}/{folder}.c")
 
 
+def warnings_of(root):
+    """Returns {"Kind.path": value} for the rows of all warnings tables."""
+    found = {}
+    hooks = sorted(glob.glob(f"{root}/model/kinds/*/hooks.c"))
+    for path in [f"{root}/model/object/warnings.c", *hooks]:
+        with open(path, encoding="utf-8") as handle:
+            text = handle.read()
+        tables = dict(WARNINGS_TABLE.findall(text))
+        users = KIND_ROW.findall(text) if path in hooks else [("PodSpec", name) for name in tables]
+        for kind, name in users:
+            for field, value in WARNINGS_ROW.findall(tables[name]):
+                found[f"{kind}.{field}"] = value.strip('"')
+    return found
+
+
 class Effects:
     """The schemas, the sources and the advice below a root."""
 
@@ -170,15 +188,12 @@ class Effects:
                 self.types[name.rpartition(".")[2]] = fields["fields"]
             if "kind" in schema:
                 self.kinds[schema["kind"]] = next(iter(schema["types"])).rpartition(".")[2]
-        with open(f"{root}/model/object/warnings.c", encoding="utf-8") as handle:
-            self.advice = {f"{kind}.{path}": value.strip('"') for kind, path, value in
-                           ADVICE.findall(handle.read())}  # fmt: skip
+        self.advice = warnings_of(root)
         with open(f"{root}/{PAGE}", encoding="utf-8") as handle:
             self.page = handle.read().partition(PAGE_FROM)[2]
         self.words = {
             who: [words_of(path) for folder in folders
-                  for path in sources_of(root, folder)
-                  if not path.endswith("/warnings.c")]
+                  for path in sources_of(root, folder)]
             for who, folders in READERS.items()
         }  # fmt: skip
 
@@ -244,7 +259,7 @@ def main():
     missing = Effects(root).all()
     for line in missing:
         print(line)
-    print(f"effects: {len(missing)} findings; model/object/warnings.c lists the fields without effect")
+    print(f"effects: {len(missing)} findings; the warnings tables list the fields without effect")
     sys.exit(1 if missing else 0)
 
 

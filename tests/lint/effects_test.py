@@ -46,7 +46,7 @@ class EffectsTest(unittest.TestCase):
         self.assertEqual(self.found(), wanted)
 
     def test_a_row_that_is_missing(self):
-        row = '{"PodSpec", "schedulingGates", NULL, NO_EFFECT},'
+        row = '{"schedulingGates", NULL, TT_WARN_NO_EFFECT},'
         self.change("model/object/warnings.c", row, "")
         wanted = ["PodSpec.schedulingGates: nothing reads it",
                   f"schedulingGates: {effects.PAGE} names it"]  # fmt: skip

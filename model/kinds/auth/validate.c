@@ -1,6 +1,7 @@
 /* Rules of roles and bindings, as Kubernetes checks them. */
 #include "model/schema/validation.h"
 
+#include "model/kinds/auth/hooks.h"
 #include "model/schema/format.h"
 
 #define RBAC_GROUP "rbac.authorization.k8s.io"
@@ -191,5 +192,5 @@ const struct tt_rule kinds_rules_rbac[] = {
     {"clusterRole", NULL, cluster_role_check, NULL},
     {"roleBinding", binding_fill, role_binding_check, binding_update},
     {"clusterRoleBinding", binding_fill, cluster_role_binding_check, binding_update},
+    {.name = NULL},
 };
-const size_t kinds_rules_rbac_count = sizeof kinds_rules_rbac / sizeof kinds_rules_rbac[0];

@@ -1,6 +1,7 @@
 /* Rules of the small kinds: ConfigMap, Secret, Namespace, Service, Event, Node. */
 #include "base/cidr.h"
 #include "base/intmath.h"
+#include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
 #include "model/schema/validation.h"
 
@@ -290,5 +291,5 @@ const struct tt_rule kinds_rules_core[] = {
     {"endpoint", NULL, endpoint_check, NULL},
     {"event", NULL, event_check, NULL},
     {"node", NULL, NULL, node_update},
+    {.name = NULL},
 };
-const size_t kinds_rules_core_count = sizeof kinds_rules_core / sizeof kinds_rules_core[0];

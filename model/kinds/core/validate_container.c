@@ -3,6 +3,7 @@
  *
  * The list a container stands in (containers, initContainers) is read from its path. Lists are gone
  * through once, whatever their length. Source of the rules and their wording: Kubernetes 1.32. */
+#include "model/kinds/core/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
@@ -304,6 +305,5 @@ const struct tt_rule kinds_rules_container[] = {
     {"reference", NULL, reference_check, NULL},
     {"securityContext", NULL, security_check, NULL},
     {"profile", NULL, profile_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_container_count =
-    sizeof kinds_rules_container / sizeof kinds_rules_container[0];

@@ -1,6 +1,7 @@
 /* Rules of pods and their templates as a whole: how their parts fit together, and what of a pod may
  * change after it was created. Of the parts: rules_container.c, rules_volume.c, rules_resources.c,
  * rules_scheduling.c. Source: Kubernetes 1.32. */
+#include "model/kinds/core/hooks.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
@@ -431,5 +432,5 @@ static bool pod_fill(struct rule_default *ctx, yyjson_mut_val *val)
 const struct tt_rule kinds_rules_pod[] = {
     {"podSpec", pod_spec_fill, pod_spec_check, NULL},
     {"pod", pod_fill, NULL, pod_update},
+    {.name = NULL},
 };
-const size_t kinds_rules_pod_count = sizeof kinds_rules_pod / sizeof kinds_rules_pod[0];

@@ -1,4 +1,5 @@
 /* Rules of LimitRanges and ResourceQuotas. Source: Kubernetes 1.32. */
+#include "model/kinds/core/hooks.h"
 #include "model/schema/quantity.h"
 #include "model/schema/validation.h"
 
@@ -163,5 +164,5 @@ static void quota_check(struct rule_check *ctx, yyjson_mut_val *val,
 const struct tt_rule kinds_rules_quota[] = {
     {"limitRangeItem", limit_fill, limit_check, NULL},
     {"resourceQuotaSpec", NULL, quota_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_quota_count = sizeof kinds_rules_quota / sizeof kinds_rules_quota[0];

@@ -1,6 +1,7 @@
 /* Rules of resources: which names there are, how much may be asked for, and what of it a container
  * may be told. A name that no node can ever have is a typing mistake, not a wish. Source:
  * Kubernetes 1.32. */
+#include "model/kinds/core/hooks.h"
 #include "model/schema/quantity.h"
 #include "model/schema/validation.h"
 
@@ -252,6 +253,5 @@ void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
 const struct tt_rule kinds_rules_resources[] = {
     {"resources", resources_fill, resources_check, NULL},
     {"resourceField", NULL, resource_field_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_resources_count =
-    sizeof kinds_rules_resources / sizeof kinds_rules_resources[0];

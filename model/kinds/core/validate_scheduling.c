@@ -1,5 +1,6 @@
 /* Rules of what decides where a pod runs: tolerations, labels of nodes, spreading. Source:
  * Kubernetes 1.32. */
+#include "model/kinds/core/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
@@ -129,6 +130,5 @@ const struct tt_rule kinds_rules_scheduling[] = {
     {"toleration", NULL, toleration_check, NULL},
     {"nodeSelectorRequirement", NULL, node_requirement_check, NULL},
     {"spread", NULL, spread_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_scheduling_count =
-    sizeof kinds_rules_scheduling / sizeof kinds_rules_scheduling[0];

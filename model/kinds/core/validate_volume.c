@@ -1,5 +1,6 @@
 /* Rules of volumes: one source each, complete, and no path that leads out of it. Source: Kubernetes
  * 1.32. */
+#include "model/kinds/core/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
@@ -237,5 +238,5 @@ const struct tt_rule kinds_rules_volume[] = {
     {"projected", NULL, projected_check, NULL},
     {"downwardFile", NULL, downward_file_check, NULL},
     {"field", NULL, field_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_volume_count = sizeof kinds_rules_volume / sizeof kinds_rules_volume[0];

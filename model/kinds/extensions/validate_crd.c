@@ -6,6 +6,7 @@
 #include "model/crd/cel_rules.h"
 #include "model/crd/format.h"
 #include "model/crd/structural.h"
+#include "model/kinds/extensions/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
@@ -292,6 +293,5 @@ void kinds_advise_definition(struct tt_issues *issues, yyjson_mut_val *root)
 
 const struct tt_rule kinds_rules_definition[] = {
     {"definition", definition_fill, definition_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_definition_count =
-    sizeof kinds_rules_definition / sizeof kinds_rules_definition[0];

@@ -1,5 +1,6 @@
 /* Rules of the configurations that register webhooks, and of policies. Source: Kubernetes 1.32. */
 #include "model/kinds/extensions/expression.h"
+#include "model/kinds/extensions/hooks.h"
 #include "model/schema/validation.h"
 
 enum {
@@ -228,5 +229,5 @@ const struct tt_rule kinds_rules_webhook[] = {
     {"policyValidation", NULL, validation_check, NULL},
     {"policyVariable", NULL, variable_check, NULL},
     {"policyBinding", NULL, binding_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_webhook_count = sizeof kinds_rules_webhook / sizeof kinds_rules_webhook[0];

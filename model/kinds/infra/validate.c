@@ -1,6 +1,8 @@
 /* Rules of what may be in more than one place. */
 #include "model/schema/validation.h"
 
+#include "model/kinds/infra/hooks.h"
+
 static bool has(yyjson_mut_val *val, const char *name)
 {
     yyjson_mut_val *member = yyjson_mut_obj_get(val, name);
@@ -57,5 +59,5 @@ const struct tt_rule kinds_rules_cloud[] = {
     {"healthCheck", NULL, health_check, NULL},
     {"server", NULL, server_check, NULL},
     {"loadBalancer", NULL, balancer_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_cloud_count = sizeof kinds_rules_cloud / sizeof kinds_rules_cloud[0];

@@ -2,6 +2,7 @@
  * has the last word; this catches what is certainly wrong where it was written. */
 #include <arpa/inet.h>
 
+#include "model/kinds/infra/hooks.h"
 #include "model/schema/validation.h"
 
 enum { NAME_MAX_SIZE = 254, LABEL_MAX_SIZE = 63, VALUE_MAX_SIZE = 4096, IP_TEXT_MAX = 46 };
@@ -231,5 +232,5 @@ static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 const struct tt_rule kinds_rules_dns[] = {
     {"recordSet", NULL, record_set_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_dns_count = sizeof kinds_rules_dns / sizeof kinds_rules_dns[0];

@@ -1,5 +1,5 @@
-/* Cells of Ingresses and IngressClasses. */
-#include "model/render/table_cells.h"
+/* Computed table cells of the network kinds. */
+#include "model/kinds/network/hooks.h"
 
 enum { HOSTS_SHOWN = 3 };
 
@@ -54,10 +54,45 @@ static void parameters(struct cell *cell)
                   TT_STR_ARG(tt_json_get_str(of, "name")));
 }
 
-const struct cell_rendering table_ingress_cells[] = {
-    {"#ingressHosts", hosts},
-    {"#ingressAddress", address},
-    {"#ingressPorts", ports},
-    {"#classParameters", parameters},
+static void slice_ports(struct cell *cell)
+{
+    yyjson_val *port;
+    size_t i, n, shown = 0;
+    yyjson_arr_foreach(tt_json_get(cell->root, "ports"), i, n, port)
+    {
+        if (table_cell_next_item(cell, &shown)) {
+            tt_buf_printf(cell->buf, "%lld", (long long)tt_json_get_i64(port, "port", 0));
+        }
+    }
+    if (shown == 0) {
+        tt_buf_c(cell->buf, "<unset>");
+    }
+}
+
+static void slice_endpoints(struct cell *cell)
+{
+    yyjson_val *endpoint;
+    size_t i, n, shown = 0;
+    yyjson_arr_foreach(tt_json_get(cell->root, "endpoints"), i, n, endpoint)
+    {
+        if (table_cell_next_item(cell, &shown)) {
+            yyjson_val *addresses = yyjson_obj_get(endpoint, "addresses");
+            tt_buf_str(cell->buf, tt_json_str_of(yyjson_arr_get_first(addresses)));
+        }
+    }
+    if (shown == 0) {
+        tt_buf_c(cell->buf, "<unset>");
+    }
+}
+
+static void policy_pods(struct cell *cell)
+{
+    table_cell_selector(cell, "spec.podSelector");
+}
+
+const struct cell_rendering kinds_cells_network[] = {
+    {"#ingressHosts", hosts},     {"#ingressAddress", address},
+    {"#ingressPorts", ports},     {"#classParameters", parameters},
+    {"#slicePorts", slice_ports}, {"#sliceEndpoints", slice_endpoints},
+    {"#policyPods", policy_pods}, {.name = NULL},
 };
-const size_t table_ingress_cells_count = sizeof table_ingress_cells / sizeof table_ingress_cells[0];

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 
 #include "base/cidr.h"
+#include "model/kinds/network/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
@@ -168,5 +169,5 @@ const struct tt_rule kinds_rules_network[] = {
     {"networkPolicyPort", NULL, port_check, NULL},
     {"networkPolicyPeer", NULL, peer_check, NULL},
     {"networkPolicyBlock", NULL, block_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_network_count = sizeof kinds_rules_network / sizeof kinds_rules_network[0];

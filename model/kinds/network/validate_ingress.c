@@ -1,6 +1,8 @@
 /* Rules of Ingresses: each request that one is about leads somewhere. Source: Kubernetes 1.32. */
 #include "model/schema/validation.h"
 
+#include "model/kinds/network/hooks.h"
+
 static void spec_check(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
@@ -55,5 +57,5 @@ const struct tt_rule kinds_rules_ingress[] = {
     {"ingressSpec", NULL, spec_check, NULL},
     {"ingressPath", NULL, path_check, NULL},
     {"ingressBackend", NULL, backend_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_ingress_count = sizeof kinds_rules_ingress / sizeof kinds_rules_ingress[0];

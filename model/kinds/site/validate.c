@@ -1,4 +1,5 @@
 /* Rules of the kinds that connect clusters. */
+#include "model/kinds/site/hooks.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
 #include "model/schema/validation.h"
@@ -94,5 +95,5 @@ static void placement_check(struct rule_check *ctx, yyjson_mut_val *val,
 const struct tt_rule kinds_rules_site[] = {
     {"placement", NULL, placement_check, NULL},
     {"site", NULL, site_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_site_count = sizeof kinds_rules_site / sizeof kinds_rules_site[0];

@@ -1,5 +1,5 @@
 /* Cells of PersistentVolumes, their claims and StorageClasses. */
-#include "model/render/table_cells.h"
+#include "model/kinds/storage/hooks.h"
 
 static void text(struct cell *cell, const char *path, const char *without)
 {
@@ -82,7 +82,7 @@ static void allows_expansion(struct cell *cell)
     tt_buf_c(cell->buf, allows ? "true" : "false");
 }
 
-const struct cell_rendering table_storage_cells[] = {
+const struct cell_rendering kinds_cells_storage[] = {
     {"#volumePhase", phase},
     {"#claimModes", claim_modes},
     {"#volumeModes", volume_modes},
@@ -91,5 +91,5 @@ const struct cell_rendering table_storage_cells[] = {
     {"#volumeMode", volume_mode},
     {"#classOfStorage", class_name},
     {"#allowsExpansion", allows_expansion},
+    {.name = NULL},
 };
-const size_t table_storage_cells_count = sizeof table_storage_cells / sizeof table_storage_cells[0];

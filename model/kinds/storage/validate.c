@@ -1,5 +1,6 @@
 /* Rules of PersistentVolumes and their claims. Source: Kubernetes 1.32; that a volume is on one
  * node, or on any, is our own. */
+#include "model/kinds/storage/hooks.h"
 #include "model/kinds/storage/volume.h"
 #include "model/schema/validation.h"
 
@@ -107,5 +108,5 @@ const struct tt_rule kinds_rules_storage[] = {
     {"claimSpec", NULL, claim_spec_check, NULL},
     {"claim", NULL, claim_check, claim_check_update},
     {"volumeSpec", NULL, volume_spec_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_storage_count = sizeof kinds_rules_storage / sizeof kinds_rules_storage[0];

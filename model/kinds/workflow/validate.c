@@ -1,6 +1,7 @@
 /* The rules of state machines: a definition with faults is never stored, and each fault is told
  * with its line; what is logged has limits. */
 #include "lib/asl/asl.h"
+#include "model/kinds/workflow/hooks.h"
 #include "model/schema/validation.h"
 
 enum { DESTINATION_MAX = 256 /* bytes, as Step Functions has it */ };
@@ -45,6 +46,5 @@ static void logging_check(struct rule_check *ctx, yyjson_mut_val *val,
 const struct tt_rule kinds_rules_workflow[] = {
     {"logging", NULL, logging_check, NULL},
     {"stateMachine", NULL, state_machine_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_workflow_count =
-    sizeof kinds_rules_workflow / sizeof kinds_rules_workflow[0];

@@ -1,7 +1,5 @@
 /* Cells of what makes pods, whatever depth their template lies at, and of what bounds them. */
-#include "model/render/table_cells.h"
-
-#include <stdlib.h>
+#include "model/kinds/workloads/hooks.h"
 
 #include "base/clock.h"
 #include "model/schema/quantity.h"
@@ -180,56 +178,12 @@ static void budget_most(struct cell *cell)
     amount(cell, "spec.maxUnavailable");
 }
 
-enum { NAMES_MAX = 64 };
-
-static int by_name(const void *left, const void *right)
-{
-    return tt_str_cmp(*(const struct tt_str *)left, *(const struct tt_str *)right);
-}
-
-/* "cpu: 1/2, pods: 3/5" of a ResourceQuota, by name. */
-static void quota(struct cell *cell, bool of_limits)
-{
-    struct tt_str names[NAMES_MAX] = {{0}};
-    yyjson_val *hard = tt_json_get(cell->root, "status.hard");
-    yyjson_val *used = tt_json_get(cell->root, "status.used");
-    yyjson_val *key;
-    yyjson_val *value;
-    size_t i, n, count = 0;
-    yyjson_obj_foreach(hard, i, n, key, value)
-    {
-        struct tt_str name = tt_json_str_of(key);
-        if (count < NAMES_MAX && tt_str_starts(name, TT_STR("limits.")) == of_limits) {
-            names[count++] = name;
-        }
-    }
-    qsort(names, count, sizeof names[0], by_name);
-    for (i = 0; i < count; i++) {
-        struct tt_str is = tt_json_str_of(yyjson_obj_getn(used, names[i].ptr, names[i].len));
-        struct tt_str most = tt_json_str_of(yyjson_obj_getn(hard, names[i].ptr, names[i].len));
-        tt_buf_printf(cell->buf, "%s%.*s: %.*s/%.*s", i > 0 ? ", " : "", TT_STR_ARG(names[i]),
-                      TT_STR_ARG(is.len > 0 ? is : TT_STR("0")), TT_STR_ARG(most));
-    }
-}
-
-static void quota_requests(struct cell *cell)
-{
-    quota(cell, false);
-}
-
-static void quota_limits(struct cell *cell)
-{
-    quota(cell, true);
-}
-
-const struct cell_rendering table_workload_cells[] = {
+const struct cell_rendering kinds_cells_workloads[] = {
     {"#containerNames", container_names},
     {"#containerImages", container_images},
     {"#templateLabels", template_labels},
     {"#replicasReady", replicas_ready},
     {"#controller", controller},
-    {"#quotaRequests", quota_requests},
-    {"#quotaLimits", quota_limits},
     {"#jobStatus", job_status},
     {"#jobCompletions", job_completions},
     {"#jobDuration", job_duration},
@@ -239,6 +193,5 @@ const struct cell_rendering table_workload_cells[] = {
     {"#templateNodes", template_nodes},
     {"#budgetLeast", budget_least},
     {"#budgetMost", budget_most},
+    {.name = NULL},
 };
-const size_t table_workload_cells_count =
-    sizeof table_workload_cells / sizeof table_workload_cells[0];

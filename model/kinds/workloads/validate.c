@@ -1,6 +1,7 @@
 /* Rules of what makes pods: the selector fits the template, the strategy fits itself. */
 #include <stdio.h>
 
+#include "model/kinds/workloads/hooks.h"
 #include "model/object/selector.h"
 #include "model/schema/validation.h"
 
@@ -237,6 +238,5 @@ const struct tt_rule kinds_rules_workload[] = {
     {"daemonRolling", NULL, daemon_check, NULL},
     {"disruptionBudget", NULL, budget_check, NULL},
     {"selectorRequirement", NULL, selector_requirement_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_workload_count =
-    sizeof kinds_rules_workload / sizeof kinds_rules_workload[0];

@@ -1,5 +1,6 @@
 /* Rules of Jobs and CronJobs. Source: Kubernetes 1.32. */
 #include "base/cron.h"
+#include "model/kinds/workloads/hooks.h"
 #include "model/schema/validation.h"
 
 enum { BACKOFF_DEFAULT = 6, INDEXES_MAX = 100000 };
@@ -146,5 +147,5 @@ static void cron_check(struct rule_check *ctx, yyjson_mut_val *val,
 const struct tt_rule kinds_rules_batch[] = {
     {"job", job_fill, job_check, job_update},
     {"cronJobSpec", NULL, cron_check, NULL},
+    {.name = NULL},
 };
-const size_t kinds_rules_batch_count = sizeof kinds_rules_batch / sizeof kinds_rules_batch[0];

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "model/crd/conversion.h"
+#include "model/kinds/area.h"
 #include "model/object/selector.h"
 #include "model/object/storage_alias.h"
 
@@ -135,7 +136,7 @@ static void selectors_use_the_words_of_their_dialect(void **state)
 {
     struct fixture *f = *state;
     const struct tt_home *home =
-        tt_home_find(TT_STR("events.k8s.io"), TT_STR("v1"), TT_STR("Event"));
+        tt_hooks_by_kind(TT_STR("events.k8s.io"), TT_STR("Event"))->storage_alias;
     static const char event[] =
         "{\"involvedObject\":{\"name\":\"web\"},\"reportingComponent\":\"me\"}";
     const struct tt_field_selector *selector = NULL;

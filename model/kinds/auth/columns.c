@@ -1,0 +1,50 @@
+/* Computed table cells of the auth kinds. */
+#include "model/kinds/auth/hooks.h"
+
+static void role_ref(struct cell *cell)
+{
+    yyjson_val *ref = yyjson_obj_get(cell->root, "roleRef");
+    tt_buf_str(cell->buf, tt_json_get_str(ref, "kind"));
+    tt_buf_char(cell->buf, '/');
+    tt_buf_str(cell->buf, tt_json_get_str(ref, "name"));
+}
+
+static void bound(struct cell *cell, const char *kind)
+{
+    size_t i, n, shown = 0;
+    yyjson_val *subject;
+    yyjson_arr_foreach(yyjson_obj_get(cell->root, "subjects"), i, n, subject)
+    {
+        if (!tt_str_eq_c(tt_json_get_str(subject, "kind"), kind)) {
+            continue;
+        }
+        struct tt_str ns = tt_json_get_str(subject, "namespace");
+        tt_buf_c(cell->buf, shown++ > 0 ? ", " : "");
+        tt_buf_str(cell->buf, ns);
+        tt_buf_c(cell->buf, ns.len > 0 ? "/" : "");
+        tt_buf_str(cell->buf, tt_json_get_str(subject, "name"));
+    }
+}
+
+static void bound_users(struct cell *cell)
+{
+    bound(cell, "User");
+}
+
+static void bound_groups(struct cell *cell)
+{
+    bound(cell, "Group");
+}
+
+static void bound_accounts(struct cell *cell)
+{
+    bound(cell, "ServiceAccount");
+}
+
+const struct cell_rendering kinds_cells_auth[] = {
+    {"#roleRef", role_ref},
+    {"#boundUsers", bound_users},
+    {"#boundGroups", bound_groups},
+    {"#boundAccounts", bound_accounts},
+    {.name = NULL},
+};

@@ -1,0 +1,26 @@
+/* The hooks of the auth kinds; see model/kinds/area.h. */
+#include "model/kinds/auth/hooks.h"
+
+#define NO_SIGNER "tutti signs no requests itself: it waits for a signer of yours"
+
+static const struct tt_field_warning certificate_signing_request_warnings[] = {
+    {"spec.signerName", "kubernetes.io/kube-apiserver-client", NO_SIGNER},
+    {"spec.signerName", "kubernetes.io/kube-apiserver-client-kubelet", NO_SIGNER},
+    {"spec.signerName", "kubernetes.io/kubelet-serving", NO_SIGNER},
+    {.path = NULL},
+};
+
+static const struct tt_kind_hooks kinds[] = {
+    {TT_KIND("certificates.k8s.io", "CertificateSigningRequest", "certificatesigningrequests"),
+     .warnings = certificate_signing_request_warnings,
+     .stack_rejection = "who wants a certificate asks himself"},
+};
+
+static const struct tt_rule *const rules[] = {kinds_rules_rbac, NULL};
+
+const struct tt_area kinds_area_auth = {
+    .kinds = kinds,
+    .kind_count = sizeof kinds / sizeof kinds[0],
+    .rules = rules,
+    .cells = kinds_cells_auth,
+};

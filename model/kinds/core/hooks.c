@@ -1,0 +1,123 @@
+/* The hooks of the core kinds; see model/kinds/area.h. */
+#include "model/kinds/core/hooks.h"
+
+#include "model/kinds/core/normalize.h"
+
+#define NO_BALANCER "there is no load balancer: the service is reached by its ports of nodes"
+
+static const struct tt_field_warning node_warnings[] = {
+    {"spec.configSource", NULL, TT_WARN_NO_EFFECT},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning service_warnings[] = {
+    {"spec.allocateLoadBalancerNodePorts", "false", TT_WARN_NO_EFFECT},
+    {"spec.externalIPs", NULL, TT_WARN_NO_EFFECT},
+    {"spec.externalTrafficPolicy", "Local", TT_WARN_NO_EFFECT},
+    {"spec.healthCheckNodePort", NULL, TT_WARN_NO_EFFECT},
+    {"spec.internalTrafficPolicy", "Local", TT_WARN_NO_EFFECT},
+    {"spec.ipFamilyPolicy", "RequireDualStack", TT_WARN_NO_EFFECT},
+    {"spec.loadBalancerClass", NULL, TT_WARN_NO_EFFECT},
+    {"spec.loadBalancerIP", NULL, TT_WARN_NO_EFFECT},
+    {"spec.loadBalancerSourceRanges", NULL, TT_WARN_NO_EFFECT},
+    {"spec.trafficDistribution", NULL, TT_WARN_NO_EFFECT},
+    {"spec.type", "LoadBalancer", NO_BALANCER},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning service_account_warnings[] = {
+    {"secrets", NULL, TT_WARN_NO_EFFECT},
+    {.path = NULL},
+};
+
+static const struct tt_home_word event_words[] = {
+    {"regarding", "involvedObject"},
+    {"note", "message"},
+    {"reportingController", "reportingComponent"},
+    {"deprecatedSource", "source"},
+    {"deprecatedFirstTimestamp", "firstTimestamp"},
+    {"deprecatedLastTimestamp", "lastTimestamp"},
+    {"deprecatedCount", "count"},
+    {NULL, NULL},
+};
+
+static const struct tt_home event_alias = {
+    .version = {"v1", 2},
+    .stored_version = {"v1", 2},
+    .words = event_words,
+};
+
+enum { DEFAULT_POD_GRACE_SECONDS = 30, GRACE_SECONDS_MAX = 10 * 365 * 86400 };
+
+/* Bounded, as the time it ends at is written down. */
+static int64_t pod_grace_seconds(const struct tt_object *pod, int64_t asked)
+{
+    struct tt_str phase = tt_json_mut_get_str(pod->root, "status.phase");
+    if (tt_json_mut_get_str(pod->root, "spec.nodeName").len == 0 ||
+        tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
+        return 0; /* no node runs it */
+    }
+    int64_t grace = asked >= 0
+                        ? asked
+                        : tt_json_mut_get_i64(pod->root, "spec.terminationGracePeriodSeconds",
+                                              DEFAULT_POD_GRACE_SECONDS);
+    return grace < GRACE_SECONDS_MAX ? grace : GRACE_SECONDS_MAX;
+}
+
+/* Until its content is gone. */
+static bool namespace_is_held(const struct tt_object *ns)
+{
+    return yyjson_mut_arr_size(tt_json_mut_get(ns->root, "spec.finalizers")) > 0;
+}
+
+static bool namespace_set_ending(struct tt_object *ns)
+{
+    return tt_json_set_str(ns->doc, ns->root, "status.phase", TT_STR("Terminating"));
+}
+
+static const char *const lasting_namespaces[] = {"default", "kube-system", "kube-public", NULL};
+
+static const char *const lasting_priorities[] = {"system-cluster-critical", "system-node-critical",
+                                                 NULL};
+
+static const struct tt_kind_hooks kinds[] = {
+    {TT_KIND("", "Pod", "pods"),
+     .strategy = {.agents = TT_AGENT_PODS,
+                  .grace_seconds = pod_grace_seconds,
+                  .fold = kinds_fold_pod},
+     .stack_rejection = "a Deployment makes them"},
+    {TT_KIND("coordination.k8s.io", "Lease", "leases"), .strategy.agents = TT_AGENT_LEASE},
+    {TT_KIND("", "Node", "nodes"), .strategy.agents = TT_AGENT_NODE, .warnings = node_warnings,
+     .stack_rejection = "agents write them"},
+    {TT_KIND("", "Secret", "secrets"),
+     .strategy = {.agents = TT_AGENT_NEEDED, .is_sealed = true, .fold = kinds_fold_secret}},
+    {TT_KIND("", "ConfigMap", "configmaps"), .strategy.agents = TT_AGENT_NEEDED},
+    {TT_KIND("", "Event", "events"), .strategy.agents = TT_AGENT_EVENTS,
+     .stack_rejection = "they say what happened"},
+    {TT_KIND("events.k8s.io", "Event", "events"), .storage_alias = &event_alias,
+     .stack_rejection = "they say what happened"},
+    {TT_KIND("", "Namespace", "namespaces"),
+     .strategy = {.lasting = lasting_namespaces,
+                  .is_held = namespace_is_held,
+                  .set_ending = namespace_set_ending},
+     .stack_rejection = "a stack lies in one that is there"},
+    {TT_KIND("scheduling.k8s.io", "PriorityClass", "priorityclasses"),
+     .strategy.lasting = lasting_priorities},
+    {TT_KIND("node.k8s.io", "RuntimeClass", "runtimeclasses"), .strategy.agents = TT_AGENT_READER},
+    {TT_KIND("", "Service", "services"), .strategy.agents = TT_AGENT_READER,
+     .warnings = service_warnings},
+    {TT_KIND("", "ServiceAccount", "serviceaccounts"), .strategy.agents = TT_AGENT_TOKENS,
+     .warnings = service_account_warnings},
+};
+
+static const struct tt_rule *const rules[] = {
+    kinds_rules_core,      kinds_rules_container,  kinds_rules_pod,    kinds_rules_quota,
+    kinds_rules_resources, kinds_rules_scheduling, kinds_rules_volume, NULL,
+};
+
+const struct tt_area kinds_area_core = {
+    .kinds = kinds,
+    .kind_count = sizeof kinds / sizeof kinds[0],
+    .rules = rules,
+    .cells = kinds_cells_core,
+};

@@ -1,0 +1,74 @@
+/* The hooks of the extensions kinds; see model/kinds/area.h. */
+#include "model/kinds/extensions/hooks.h"
+
+#define NO_AUDIT   "there is no audit log yet: it has no effect"
+#define NO_PASSING "not supported yet: requests for this part of the API stay here"
+#define BY_EGRESS  "called only when the servers' operator allows its host (--egress)"
+
+static const struct tt_field_warning flow_schema_warnings[] = {
+    {"spec", NULL, TT_WARN_NO_EFFECT},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning api_service_warnings[] = {
+    {"spec.service", NULL, NO_PASSING},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning mutating_webhook_configuration_warnings[] = {
+    {"webhooks.clientConfig.url", NULL, BY_EGRESS},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning validating_admission_policy_warnings[] = {
+    {"spec.auditAnnotations", NULL, NO_AUDIT},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning validating_admission_policy_binding_warnings[] = {
+    {"spec.validationActions", "Audit", NO_AUDIT},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning validating_webhook_configuration_warnings[] = {
+    {"webhooks.clientConfig.url", NULL, BY_EGRESS},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning priority_level_configuration_warnings[] = {
+    {"spec", NULL, TT_WARN_NO_EFFECT},
+    {.path = NULL},
+};
+
+static const struct tt_kind_hooks kinds[] = {
+    {TT_KIND("apiregistration.k8s.io", "APIService", "apiservices"),
+     .warnings = api_service_warnings},
+    {TT_KIND("apiextensions.k8s.io", "CustomResourceDefinition", "customresourcedefinitions"),
+     .warn = kinds_advise_definition},
+    {TT_KIND("flowcontrol.apiserver.k8s.io", "FlowSchema", "flowschemas"),
+     .warnings = flow_schema_warnings},
+    {TT_KIND("admissionregistration.k8s.io", "MutatingWebhookConfiguration",
+             "mutatingwebhookconfigurations"),
+     .warnings = mutating_webhook_configuration_warnings},
+    {TT_KIND("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration",
+             "prioritylevelconfigurations"),
+     .warnings = priority_level_configuration_warnings},
+    {TT_KIND("admissionregistration.k8s.io", "ValidatingAdmissionPolicy",
+             "validatingadmissionpolicies"),
+     .warnings = validating_admission_policy_warnings},
+    {TT_KIND("admissionregistration.k8s.io", "ValidatingAdmissionPolicyBinding",
+             "validatingadmissionpolicybindings"),
+     .warnings = validating_admission_policy_binding_warnings},
+    {TT_KIND("admissionregistration.k8s.io", "ValidatingWebhookConfiguration",
+             "validatingwebhookconfigurations"),
+     .warnings = validating_webhook_configuration_warnings},
+};
+
+static const struct tt_rule *const rules[] = {kinds_rules_definition, kinds_rules_webhook, NULL};
+
+const struct tt_area kinds_area_extensions = {
+    .kinds = kinds,
+    .kind_count = sizeof kinds / sizeof kinds[0],
+    .rules = rules,
+    .cells = kinds_cells_extensions,
+};

@@ -1,0 +1,18 @@
+/* Declares what the files of this folder contribute to the table in hooks.c.
+ *
+ * Ownership: all tables are static and immutable.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_EXTENSIONS_HOOKS_H
+#define MODEL_KINDS_EXTENSIONS_HOOKS_H
+
+#include "model/kinds/area.h"
+
+extern const struct tt_rule kinds_rules_definition[];
+extern const struct tt_rule kinds_rules_webhook[];
+extern const struct cell_rendering kinds_cells_extensions[];
+
+/* Warns about the features of a CustomResourceDefinition that are not supported. */
+void kinds_advise_definition(struct tt_issues *issues, yyjson_mut_val *root);
+
+#endif

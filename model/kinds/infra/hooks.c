@@ -1,0 +1,45 @@
+/* The hooks of the infra kinds; see model/kinds/area.h. */
+#include "model/kinds/infra/hooks.h"
+
+/* Who deletes it forgets what there is: nobody would find it again to take it down. */
+static int check_terraform_state(const struct tt_object *state, struct tt_err *err)
+{
+    struct tt_str name = tt_object_name(state);
+    struct tt_str who = tt_json_mut_get_str(state->root, "status.lock.who");
+    int64_t count = tt_json_mut_get_i64(state->root, "status.resources", 0);
+    if (tt_json_mut_get_str(state->root, "status.lock.id").len > 0) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "terraformstates \"%.*s\" is locked by %.*s: wait, or take the lock away "
+                       "(tuttictl terraform unlock)",
+                       TT_STR_ARG(name), TT_STR_ARG(who));
+    }
+    if (count < 0) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "terraformstates \"%.*s\" is encrypted and may still manage something: let "
+                       "OpenTofu write it without encryption first, with nothing left in it",
+                       TT_STR_ARG(name));
+    }
+    return count == 0 ? TT_OK
+                      : TT_FAIL(err, TT_ECONFLICT,
+                                "terraformstates \"%.*s\" still manages %lld resources: take them "
+                                "down (terraform destroy) or out of it (terraform state rm) first",
+                                TT_STR_ARG(name), (long long)count);
+}
+
+static const struct tt_kind_hooks kinds[] = {
+    {TT_KIND("infra.tutti.dev", "Stack", "stacks"), .strategy.is_sealed = true},
+    {TT_KIND("infra.tutti.dev", "StackRevision", "stackrevisions"), .strategy.is_sealed = true,
+     .readiness.has_no_condition = true},
+    {TT_KIND("infra.tutti.dev", "TerraformState", "terraformstates"),
+     .strategy.check_delete = check_terraform_state, .readiness.has_no_condition = true},
+    {TT_KIND("infra.tutti.dev", "TerraformStateRevision", "terraformstaterevisions"),
+     .strategy.is_sealed = true, .readiness.has_no_condition = true},
+};
+
+static const struct tt_rule *const rules[] = {kinds_rules_cloud, kinds_rules_dns, NULL};
+
+const struct tt_area kinds_area_infra = {
+    .kinds = kinds,
+    .kind_count = sizeof kinds / sizeof kinds[0],
+    .rules = rules,
+};

@@ -1,0 +1,15 @@
+/* Declares what the files of this folder contribute to the table in hooks.c.
+ *
+ * Ownership: all tables are static and immutable.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_NETWORK_HOOKS_H
+#define MODEL_KINDS_NETWORK_HOOKS_H
+
+#include "model/kinds/area.h"
+
+extern const struct tt_rule kinds_rules_network[];
+extern const struct tt_rule kinds_rules_ingress[];
+extern const struct cell_rendering kinds_cells_network[];
+
+#endif

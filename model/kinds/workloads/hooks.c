@@ -1,0 +1,50 @@
+/* The hooks of the workloads kinds; see model/kinds/area.h. */
+#include "model/kinds/workloads/hooks.h"
+
+#define NO_CHOICE  "a DaemonSet has a pod on each node that it is meant for, whoever else is there"
+#define NO_SCALING "not supported yet: nothing is measured, and replicas stay as they are"
+
+static const struct tt_field_warning daemon_set_warnings[] = {
+    {"spec.template.spec.affinity.podAffinity", NULL, NO_CHOICE},
+    {"spec.template.spec.affinity.podAntiAffinity", NULL, NO_CHOICE},
+    {"spec.template.spec.topologySpreadConstraints", NULL, NO_CHOICE},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning stateful_set_warnings[] = {
+    {"spec.volumeClaimTemplates.spec.accessModes", "ReadWriteOncePod", TT_WARN_NO_SINGLE},
+    {"spec.volumeClaimTemplates.spec.dataSource", NULL, TT_WARN_NO_EFFECT},
+    {"spec.volumeClaimTemplates.spec.dataSourceRef", NULL, TT_WARN_NO_EFFECT},
+    {"spec.volumeClaimTemplates.spec.volumeAttributesClassName", NULL, TT_WARN_NO_EFFECT},
+    {"spec.volumeClaimTemplates.spec.volumeMode", "Block", TT_WARN_NO_START},
+    {"spec.volumeClaimTemplates.spec.resources.limits", NULL, TT_WARN_NO_LIMIT},
+    {"spec.volumeClaimTemplates.spec.resources.requests.storage", NULL, TT_WARN_NO_BOUND},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning horizontal_pod_autoscaler_warnings[] = {
+    {"spec.scaleTargetRef", NULL, NO_SCALING},
+    {.path = NULL},
+};
+
+static const struct tt_kind_hooks kinds[] = {
+    {TT_KIND("apps", "DaemonSet", "daemonsets"), .readiness.is_ready = kinds_daemonset_is_ready,
+     .warnings = daemon_set_warnings},
+    {TT_KIND("apps", "Deployment", "deployments"), .readiness.is_ready = kinds_deployment_is_ready},
+    {TT_KIND("autoscaling", "HorizontalPodAutoscaler", "horizontalpodautoscalers"),
+     .warnings = horizontal_pod_autoscaler_warnings, .storage_alias = &kinds_autoscaler_v1},
+    {TT_KIND("batch", "Job", "jobs"),
+     .readiness = {.is_ready = kinds_job_is_ready, .find_failure = kinds_job_failure}},
+    {TT_KIND("apps", "ReplicaSet", "replicasets"), .readiness.is_ready = kinds_replicaset_is_ready},
+    {TT_KIND("apps", "StatefulSet", "statefulsets"),
+     .readiness.is_ready = kinds_statefulset_is_ready, .warnings = stateful_set_warnings},
+};
+
+static const struct tt_rule *const rules[] = {kinds_rules_workload, kinds_rules_batch, NULL};
+
+const struct tt_area kinds_area_workloads = {
+    .kinds = kinds,
+    .kind_count = sizeof kinds / sizeof kinds[0],
+    .rules = rules,
+    .cells = kinds_cells_workloads,
+};

@@ -1,0 +1,85 @@
+/* Readiness of the workload kinds. */
+#include "model/kinds/workloads/hooks.h"
+
+#include <stdio.h>
+
+/* "1 of 3 pods are ready", unless they are all, or something else is missing already. */
+static void count(char missing[TT_MISSING_SIZE], int64_t there, int64_t wanted, const char *what)
+{
+    if (missing[0] == '\0' && there < wanted) {
+        (void)snprintf(missing, TT_MISSING_SIZE, "%lld of %lld pods are %s", (long long)there,
+                       (long long)wanted, what);
+    }
+}
+
+bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_SIZE])
+{
+    int64_t wanted = tt_json_get_i64(deployment, "spec.replicas", 1);
+    int64_t updated = tt_json_get_i64(deployment, "status.updatedReplicas", 0);
+    int64_t present = tt_json_get_i64(deployment, "status.replicas", 0);
+    if (!ready_is_observed(deployment, missing)) {
+        return false;
+    }
+    count(missing, updated, wanted, "of the new template");
+    if (missing[0] == '\0' && present > updated) {
+        (void)snprintf(missing, TT_MISSING_SIZE, "%lld old pods have not ended yet",
+                       (long long)(present - updated));
+    }
+    count(missing, tt_json_get_i64(deployment, "status.availableReplicas", 0), updated,
+          "available");
+    return missing[0] == '\0';
+}
+
+bool kinds_replicaset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
+{
+    if (ready_is_observed(set, missing)) {
+        count(missing, tt_json_get_i64(set, "status.readyReplicas", 0),
+              tt_json_get_i64(set, "spec.replicas", 1), "ready");
+    }
+    return missing[0] == '\0';
+}
+
+/* With OnDelete pods get the new template when somebody deletes them: nothing waits for that. */
+static bool is_rolling(yyjson_val *set)
+{
+    return !tt_str_eq_c(tt_json_get_str(set, "spec.updateStrategy.type"), "OnDelete");
+}
+
+bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
+{
+    int64_t wanted = tt_json_get_i64(set, "spec.replicas", 1);
+    int64_t kept = tt_json_get_i64(set, "spec.updateStrategy.rollingUpdate.partition", 0);
+    if (ready_is_observed(set, missing) && is_rolling(set)) {
+        count(missing, tt_json_get_i64(set, "status.updatedReplicas", 0), wanted - kept,
+              "of the new template");
+    }
+    return missing[0] == '\0' && kinds_replicaset_is_ready(set, missing);
+}
+
+bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
+{
+    int64_t wanted = tt_json_get_i64(set, "status.desiredNumberScheduled", 0);
+    if (ready_is_observed(set, missing)) {
+        count(missing, tt_json_get_i64(set, "status.updatedNumberScheduled", 0),
+              is_rolling(set) ? wanted : 0, "of the new template");
+        count(missing, tt_json_get_i64(set, "status.numberAvailable", 0), wanted, "available");
+    }
+    return missing[0] == '\0';
+}
+
+yyjson_val *kinds_job_failure(yyjson_val *job)
+{
+    yyjson_val *failed = ready_condition(job, "Failed");
+    return ready_is_true(failed) ? failed : NULL;
+}
+
+/* A suspended Job is not expected to run, so it is ready unless it has failed. */
+bool kinds_job_is_ready(yyjson_val *job, char missing[TT_MISSING_SIZE])
+{
+    yyjson_val *failure = kinds_job_failure(job);
+    if (failure == NULL && yyjson_is_true(tt_json_get(job, "spec.suspend"))) {
+        missing[0] = '\0';
+        return true;
+    }
+    return ready_is_complete(job, failure, missing);
+}
