@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "lib/json/json.h"
+#include "model/object/condition.h"
 
 enum {
     LEASE_SECONDS = 10,
@@ -382,16 +383,7 @@ static void renewed(void *ctx, int status, struct tt_str answer, const struct tt
 
 static bool says_ready(yyjson_val *object, bool wanted)
 {
-    size_t index;
-    size_t count;
-    yyjson_val *condition;
-    yyjson_arr_foreach(tt_json_get(object, "status.conditions"), index, count, condition)
-    {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready")) {
-            return tt_str_eq_c(tt_json_get_str(condition, "status"), wanted ? "True" : "False");
-        }
-    }
-    return false;
+    return tt_condition_with_status(object, "Ready", wanted ? "True" : "False") != NULL;
 }
 
 /* Servers find the agent by what stands there, and others may write to it, too: a patch made from

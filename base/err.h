@@ -62,6 +62,8 @@ int tt_err_wrap(struct tt_err *err, const char *file, int line, int code, const 
 #define TT_FAIL(err, code, ...) tt_err_fail((err), __FILE__, __LINE__, (code), __VA_ARGS__)
 #define TT_WRAP(err, code, ...) tt_err_wrap((err), __FILE__, __LINE__, (code), __VA_ARGS__)
 #endif
+/* Fails with TT_ETOOLARGE because `subject`, such as "the plan", does not fit its arena or buffer. */
+#define TT_TOO_LARGE(err, subject) TT_FAIL(err, TT_ETOOLARGE, "%s is too large", subject)
 
 /* Converts errno_value (positive) to a code and reports "<fmt>: <strerror>". ENOSPC → TT_ENOSPACE,
  * ENOENT → TT_ENOTFOUND … */

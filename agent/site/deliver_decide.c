@@ -15,11 +15,6 @@
 static const char *const data_fields[] = {"data", "binaryData"};
 enum { DATA_FIELDS = sizeof data_fields / sizeof data_fields[0] };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
-}
-
 static bool is_data(const struct tt_kind *kind)
 {
     return tt_type_field(kind->type, tt_str_c(data_fields[0])) != NULL;
@@ -75,7 +70,7 @@ static int prepare(const struct deliver_situation *is, yyjson_mut_doc **ret_doc,
     yyjson_mut_val *object = yyjson_mut_doc_get_root(*ret_doc);
     if (!mark(*ret_doc, object, "metadata.annotations", TT_PLACED_BY, is->owner) ||
         !mark(*ret_doc, object, "metadata.labels", DELIVER_LABEL, TT_STR("true"))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the object");
     }
     hand_over(is, object);
     return is_data(is->kind) ? TT_OK : tt_applied_set(*ret_doc, object, err);
@@ -84,7 +79,7 @@ static int prepare(const struct deliver_situation *is, yyjson_mut_doc **ret_doc,
 static int make(const struct deliver_situation *is, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
     int r = prepare(is, ret_doc, err);
-    return r == TT_OK && !put_back(is, *ret_doc) ? no_room(err) : r;
+    return r == TT_OK && !put_back(is, *ret_doc) ? TT_TOO_LARGE(err, "the object") : r;
 }
 
 static int merge(const struct deliver_situation *is, yyjson_mut_doc *live_doc,
@@ -100,7 +95,7 @@ static int merge(const struct deliver_situation *is, yyjson_mut_doc *live_doc,
     yyjson_mut_doc *doc = tt_json_new(is->arena);
     yyjson_mut_val *merged = doc != NULL && ok ? tt_json_copy(doc, live) : NULL;
     if (merged == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the object");
     }
     for (size_t i = 0; i < DATA_FIELDS && is_data(is->kind); i++) {
         (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* it may have none */

@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/condition.h"
 
 enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 1024 };
 
@@ -288,20 +289,6 @@ static bool are_pods_new(yyjson_val *root, const struct run *run)
            run->replicas == wanted && run->ready == wanted;
 }
 
-/* The condition of this type, if it is true; else NULL. */
-static yyjson_val *true_condition(yyjson_val *root, const char *type)
-{
-    yyjson_val *condition;
-    size_t index, count;
-    yyjson_arr_foreach(tt_json_get(root, "status.conditions"), index, count, condition)
-    {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), type)) {
-            return tt_str_eq_c(tt_json_get_str(condition, "status"), "True") ? condition : NULL;
-        }
-    }
-    return NULL;
-}
-
 static void see_state(struct run *run, struct tt_str live)
 {
     yyjson_doc *doc = NULL;
@@ -315,10 +302,12 @@ static void see_state(struct run *run, struct tt_str live)
     run->replicas = tt_json_get_i64(root, "status.replicas", 0);
     run->ready = tt_json_get_i64(root, "status.readyReplicas", 0);
     run->is_settled = end == TT_PLACED_AT_ONCE ||
-                      (is_seen && (end == TT_PLACED_PODS ? are_pods_new(root, run)
-                                                         : true_condition(root, "Ready") != NULL));
+                      (is_seen && (end == TT_PLACED_PODS
+                                       ? are_pods_new(root, run)
+                                       : tt_condition_with_status(root, "Ready", "True") != NULL));
     /* A quota here, say: home would only see that pods are missing. */
-    struct tt_str failure = tt_json_get_str(true_condition(root, "ReplicaFailure"), "message");
+    struct tt_str failure =
+        tt_json_get_str(tt_condition_with_status(root, "ReplicaFailure", "True"), "message");
     (void)snprintf(run->message, sizeof run->message, "%.*s",
                    TT_STR_ARG(tt_utf8_head(failure, sizeof run->message - 1)));
 }

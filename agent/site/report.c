@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "lib/json/json.h"
 #include "model/kinds/core/quota_usage.h"
+#include "model/object/condition.h"
 
 enum {
     BEAT_MS = 12000, /* home misses the site after 30 s: one report may be lost */
@@ -69,19 +70,6 @@ static bool ask(struct report *report, struct tt_api_client *client, const struc
 
 /* ---- what is ---- */
 
-static bool is_ready(yyjson_val *node)
-{
-    yyjson_val *condition;
-    size_t index, count;
-    yyjson_arr_foreach(tt_json_get(node, "status.conditions"), index, count, condition)
-    {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready")) {
-            return tt_str_eq_c(tt_json_get_str(condition, "status"), "True");
-        }
-    }
-    return false;
-}
-
 static void add_node(struct sums *sums, yyjson_val *node)
 {
     yyjson_val *allocatable = tt_json_get(node, "status.allocatable");
@@ -108,7 +96,7 @@ static int sum_up(struct tt_str list, struct sums *ret_sums, struct tt_err *err)
     sums.amounts[1].format = TT_QUANTITY_BINARY; /* memory */
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, node)
     {
-        if (is_ready(node)) {
+        if (tt_condition_is_true(node, "Ready")) {
             add_node(&sums, node);
         }
     }

@@ -108,16 +108,11 @@ int volumes_path(const char *root, const struct pod *pod, struct tt_str name,
 
 /* ---- planning: on the loop ---- */
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the pod's volumes are too large");
-}
-
 static int copy_text(struct tt_arena *arena, struct tt_str text, const char **ret,
                      struct tt_err *err)
 {
     *ret = tt_arena_strndup(arena, text.ptr ? text.ptr : "", text.len);
-    return *ret != NULL ? TT_OK : no_room(err);
+    return *ret != NULL ? TT_OK : TT_TOO_LARGE(err, "the volume data of the pod");
 }
 
 /* The servers are away, or slow: what was there serves on, if it was. */
@@ -126,7 +121,7 @@ static int put_off(struct volumes *plan, struct item *item, const struct tt_err 
 {
     item->unknown = tt_arena_alloc(plan->arena, sizeof *item->unknown);
     if (item->unknown == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the volume data of the pod");
     }
     *item->unknown = *cause;
     return TT_OK;
@@ -230,7 +225,7 @@ static int plan_logs(struct volumes *plan, const char *root, const struct pod *p
     for (size_t i = 0; r == TT_OK && i < pod->container_count; i++) {
         const char *logs = tt_arena_printf(plan->arena, "%s/%s", path, pod->containers[i].name);
         if (logs == NULL) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the volume data of the pod");
         }
         plan->log_directories[plan->log_count++] = logs;
     }
@@ -248,7 +243,7 @@ static int plan_all(const char *root, const struct env_context *context, struct 
     plan->log_directories =
         tt_arena_alloc(plan->arena, (pod->container_count + 1) * sizeof(const char *));
     if (plan->items == NULL || plan->log_directories == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the volume data of the pod");
     }
     int r = volumes_pod_path(root, pod->uid, plan->directory, err);
     size_t index;

@@ -8,6 +8,7 @@
 #include "api/admission/context.h"
 #include "base/clock.h"
 #include "lib/json/build.h"
+#include "model/object/condition.h"
 #include "model/object/selector.h"
 
 struct search {
@@ -37,16 +38,7 @@ static int see_budget(void *ctx, const struct tt_item *item, struct tt_err *err)
 
 static bool is_ready(const struct tt_object *pod)
 {
-    yyjson_mut_val *condition;
-    size_t i;
-    size_t n;
-    yyjson_mut_arr_foreach(tt_json_mut_get(pod->root, "status.conditions"), i, n, condition)
-    {
-        if (tt_str_eq_c(tt_json_mut_get_str(condition, "type"), "Ready")) {
-            return tt_str_eq_c(tt_json_mut_get_str(condition, "status"), "True");
-        }
-    }
-    return false;
+    return tt_str_eq_c(tt_json_mut_get_str(tt_object_condition(pod, "Ready"), "status"), "True");
 }
 
 static bool has_nothing_to_lose(const struct tt_object *pod)

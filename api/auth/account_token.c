@@ -75,16 +75,11 @@ static int refuse(struct tt_err *err, const char *why)
     return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token does not count: %s", why);
 }
 
-static struct tt_str text_of(yyjson_mut_val *object, const char *dotted)
-{
-    struct tt_str text = tt_json_mut_get_str(object, dotted);
-    return text.ptr ? text : TT_STR("");
-}
-
 static struct tt_token_object object_of(yyjson_mut_val *claim, const char *member)
 {
     yyjson_mut_val *object = yyjson_mut_obj_get(claim, member);
-    return (struct tt_token_object){text_of(object, "name"), text_of(object, "uid")};
+    return (struct tt_token_object){tt_json_mut_get_text(object, "name"),
+                                    tt_json_mut_get_text(object, "uid")};
 }
 
 /* One text or a list of them. */
@@ -122,9 +117,9 @@ static int read_claims(yyjson_mut_val *claims, const struct tt_token_key *key,
     yyjson_mut_val *own = yyjson_mut_obj_get(claims, PRIVATE_CLAIM);
     int64_t issued_s = tt_json_mut_get_i64(claims, "nbf", -1);
     int64_t expires_s = tt_json_mut_get_i64(claims, "exp", -1);
-    token->issuer = text_of(claims, "iss");
-    token->id = text_of(claims, "jti");
-    token->ns = text_of(own, "namespace");
+    token->issuer = tt_json_mut_get_text(claims, "iss");
+    token->id = tt_json_mut_get_text(claims, "jti");
+    token->ns = tt_json_mut_get_text(own, "namespace");
     token->account = object_of(own, "serviceaccount");
     token->pod = object_of(own, "pod");
     token->secret = object_of(own, "secret");
@@ -134,7 +129,7 @@ static int read_claims(yyjson_mut_val *claims, const struct tt_token_key *key,
     }
     if (issued_s < 0 || expires_s <= issued_s || token->ns.len == 0 ||
         token->account.name.len == 0 || token->account.uid.len == 0 ||
-        !is_subject(text_of(claims, "sub"), token) ||
+        !is_subject(tt_json_mut_get_text(claims, "sub"), token) ||
         !read_audiences(yyjson_mut_obj_get(claims, "aud"), token)) {
         return refuse(err, "it is none of a ServiceAccount");
     }

@@ -14,11 +14,6 @@ struct ctl_resources {
     size_t count;                 /* of items in use; further ones are dropped */
 };
 
-static struct tt_str str_of(yyjson_val *obj, const char *name)
-{
-    return tt_json_str_of(yyjson_obj_get(obj, name));
-}
-
 static void read_resource(struct ctl_resources *resources, struct tt_str group,
                           struct tt_str version, yyjson_val *from)
 {
@@ -29,10 +24,10 @@ static void read_resource(struct ctl_resources *resources, struct tt_str group,
     *resource = (struct ctl_resource){
         .group = group,
         .version = version,
-        .plural = str_of(from, "resource"),
-        .singular = str_of(from, "singularResource"),
+        .plural = tt_json_get_str(from, "resource"),
+        .singular = tt_json_get_str(from, "singularResource"),
         .kind = tt_json_get_str(from, "responseKind.kind"),
-        .namespaced = tt_str_eq_c(str_of(from, "scope"), "Namespaced"),
+        .namespaced = tt_str_eq_c(tt_json_get_str(from, "scope"), "Namespaced"),
     };
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(from, "shortNames"));
     yyjson_val *name;
@@ -67,7 +62,7 @@ static void read_groups(struct ctl_resources *resources, yyjson_val *root)
             yyjson_val *resource;
             while ((resource = yyjson_arr_iter_next(&iter)) != NULL) {
                 read_resource(resources, name.len > 0 ? name : TT_STR(""),
-                              str_of(version, "version"), resource);
+                              tt_json_get_str(version, "version"), resource);
             }
         }
     }

@@ -4,6 +4,7 @@
 #include "ctl/objects/cause.h"
 
 #include "lib/json/json.h"
+#include "model/object/condition.h"
 #include "model/object/ready.h"
 #include "model/schema/format.h"
 
@@ -25,20 +26,6 @@ static struct tt_str group_of(yyjson_val *object)
     struct tt_str version = tt_json_get_str(object, "apiVersion"), group;
     bool has_group = tt_str_find(version, '/') >= 0 && tt_str_cut(&version, '/', &group);
     return has_group ? group : TT_STR("");
-}
-
-static yyjson_val *condition_that_is(yyjson_val *object, const char *type, const char *status)
-{
-    yyjson_val *condition;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(object, "status.conditions"), i, n, condition)
-    {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), type) &&
-            tt_str_eq_c(tt_json_get_str(condition, "status"), status)) {
-            return condition;
-        }
-    }
-    return NULL;
 }
 
 /* "REASON: message", as far as there are any. */
@@ -107,8 +94,8 @@ static void find_in_pod(yyjson_val *pod, yyjson_val *related, struct ctl_cause *
 {
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
     struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
-    yyjson_val *unplaced = condition_that_is(pod, "PodScheduled", "False");
-    yyjson_val *unready = condition_that_is(pod, "Ready", "False");
+    yyjson_val *unplaced = tt_condition_with_status(pod, "PodScheduled", "False");
+    yyjson_val *unready = tt_condition_with_status(pod, "Ready", "False");
     (void)related;
     if (tt_str_eq_c(phase, "Failed")) {
         tt_buf_c(&cause->text, "has failed: ");
@@ -216,13 +203,13 @@ static void find_in_job(yyjson_val *job, yyjson_val *related, struct ctl_cause *
 {
     int64_t wanted = tt_json_get_i64(job, "spec.completions", 1);
     int64_t done = tt_json_get_i64(job, "status.succeeded", 0);
-    yyjson_val *failed = condition_that_is(job, "Failed", "True");
+    yyjson_val *failed = tt_condition_with_status(job, "Failed", "True");
     if (failed != NULL) {
         tt_buf_c(&cause->text, "has failed: ");
         write_reason(&cause->text, failed);
     } else if (yyjson_is_true(tt_json_get(job, "spec.suspend"))) {
         tt_buf_c(&cause->text, "is suspended");
-    } else if (condition_that_is(job, "Complete", "True") == NULL) {
+    } else if (tt_condition_with_status(job, "Complete", "True") == NULL) {
         tt_buf_printf(&cause->text, "%lld of %lld pods have succeeded", (long long)done,
                       (long long)wanted);
     }

@@ -9,6 +9,7 @@
 #include "ctl/common/watch.h"
 #include "ctl/common/workload.h"
 #include "lib/json/json.h"
+#include "model/object/condition.h"
 #include "model/object/ready.h"
 
 enum { TIMEOUT_S_DEFAULT = 600, BODY_SIZE_MAX = 1024 };
@@ -135,15 +136,8 @@ static void tell(struct rollout *rollout, const char *step)
 
 static bool has_failed(yyjson_val *object)
 {
-    yyjson_arr_iter iter = yyjson_arr_iter_with(tt_json_get(object, "status.conditions"));
-    yyjson_val *condition;
-    while ((condition = yyjson_arr_iter_next(&iter)) != NULL) {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), "Progressing") &&
-            tt_str_eq_c(tt_json_get_str(condition, "reason"), "ProgressDeadlineExceeded")) {
-            return true;
-        }
-    }
-    return false;
+    yyjson_val *condition = tt_condition_find(object, "Progressing");
+    return tt_str_eq_c(tt_json_get_str(condition, "reason"), "ProgressDeadlineExceeded");
 }
 
 static bool check_rollout(void *ctx, yyjson_val *object)

@@ -30,7 +30,7 @@ struct search {
     const struct ctl_resource *resource; /* that is listed; borrowed */
 };
 
-static int no_room(struct tt_err *err)
+static int too_large(struct tt_err *err)
 {
     return TT_FAIL(err, TT_ETOOLARGE, "there are too many objects: look at one stack at a time");
 }
@@ -83,7 +83,7 @@ static int note_stack(struct search *search, yyjson_val *object, struct seen *se
                                 TT_STR_ARG(tt_json_get_str(object, "metadata.namespace")),
                                 TT_STR_ARG(name));
     if (key == NULL || (is_asked && drift->stack_count == CTL_DRIFT_STACKS_MAX)) {
-        return no_room(err);
+        return too_large(err);
     }
     if (is_asked) {
         drift->stacks[drift->stack_count++] = name;
@@ -96,7 +96,7 @@ static int see(struct search *search, yyjson_val *object, struct tt_err *err)
     struct seen *seen = tt_arena_alloc(search->drift->arena, sizeof *seen);
     yyjson_val *marks = tt_json_get(object, "metadata.annotations");
     if (seen == NULL) {
-        return no_room(err);
+        return too_large(err);
     }
     *seen =
         (struct seen){.next = search->seen,
@@ -236,7 +236,7 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
     int r = ctl_resources_load(session, &resources, err);
     drift->list = yyjson_mut_arr(drift->doc);
     drift->stacks = tt_arena_alloc(drift->arena, CTL_DRIFT_STACKS_MAX * sizeof drift->stacks[0]);
-    r = r == TT_OK && drift->stacks == NULL ? no_room(err) : r;
+    r = r == TT_OK && drift->stacks == NULL ? too_large(err) : r;
     int first = r;
     for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
         struct tt_err cause;

@@ -75,6 +75,9 @@ yyjson_mut_val *tt_json_mut_get(yyjson_mut_val *root, const char *dotted);
 yyjson_val *tt_json_get(yyjson_val *root, const char *dotted);
 struct tt_str tt_json_mut_get_str(yyjson_mut_val *root, const char *dotted);
 struct tt_str tt_json_get_str(yyjson_val *root, const char *dotted);
+/* Returns the string at `dotted`, or an empty string (never a NULL pointer) if there is none. */
+struct tt_str tt_json_mut_get_text(yyjson_mut_val *root, const char *dotted);
+/* Returns the integer at `dotted`, or `fallback` if there is none. */
 int64_t tt_json_mut_get_i64(yyjson_mut_val *root, const char *dotted, int64_t fallback);
 int64_t tt_json_get_i64(yyjson_val *root, const char *dotted, int64_t fallback);
 

@@ -15,12 +15,6 @@ static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
     return yyjson_mut_obj_get(schema, name);
 }
 
-static struct tt_str text_of(yyjson_mut_val *obj, const char *name)
-{
-    struct tt_str text = tt_json_mut_str_of(word(obj, name));
-    return text.ptr != NULL ? text : TT_STR("");
-}
-
 static int compile(struct tt_arena *arena, struct tt_str text, struct tt_cel **ret_cel,
                    struct tt_err *err)
 {
@@ -119,9 +113,9 @@ struct reading {
 /* One that does not compile was stored before rules were checked, or needs what is not there. */
 static void read_rule(struct tt_arena *arena, yyjson_mut_val *says, struct schema_rule *ret_rule)
 {
-    struct tt_str message = text_of(says, "messageExpression");
+    struct tt_str message = tt_json_mut_get_text(says, "messageExpression");
     *ret_rule = (struct schema_rule){.says = says};
-    if (compile(arena, text_of(says, "rule"), &ret_rule->rule, NULL) != TT_OK) {
+    if (compile(arena, tt_json_mut_get_text(says, "rule"), &ret_rule->rule, NULL) != TT_OK) {
         ret_rule->rule = NULL;
         return;
     }
@@ -204,7 +198,7 @@ static struct tt_str message_of(const struct judging *ctx, const struct schema_r
                                 const struct tt_cel_value *values)
 {
     struct tt_cel_value value;
-    struct tt_str message = tt_str_trim(text_of(rule->says, "message"));
+    struct tt_str message = tt_str_trim(tt_json_mut_get_text(rule->says, "message"));
     if (rule->message != NULL && evaluate(ctx, rule->message, values, &value, NULL) == TT_OK &&
         value.type == TT_CEL_STRING && tt_str_trim(value.text).len > 0 &&
         tt_str_find(value.text, '\n') < 0) {
@@ -213,8 +207,9 @@ static struct tt_str message_of(const struct judging *ctx, const struct schema_r
     if (message.len > 0) {
         return message;
     }
-    const char *text = tt_arena_printf(ctx->causes->arena, "failed rule: %.*s",
-                                       TT_STR_ARG(tt_str_trim(text_of(rule->says, "rule"))));
+    const char *text =
+        tt_arena_printf(ctx->causes->arena, "failed rule: %.*s",
+                        TT_STR_ARG(tt_str_trim(tt_json_mut_get_text(rule->says, "rule"))));
     return tt_str_c(text != NULL ? text : "failed rule");
 }
 
@@ -223,7 +218,7 @@ static struct tt_str field_of(const struct judging *ctx, const struct schema_rul
                               yyjson_mut_val *schema, const struct tt_field_path *path)
 {
     struct tt_arena *arena = ctx->causes->arena;
-    struct tt_str below = text_of(rule->says, "fieldPath"), name;
+    struct tt_str below = tt_json_mut_get_text(rule->says, "fieldPath"), name;
     struct tt_field_path *here;
     while (cut_step(&below, &name) && (here = tt_arena_alloc(arena, sizeof *here)) != NULL) {
         bool is_field = tt_json_member(word(schema, "properties"), name) != NULL;
@@ -248,10 +243,10 @@ static void refuse(const struct judging *ctx, const struct schema_rule *rule,
                    {"FieldValueForbidden", TT_ISSUE_FORBIDDEN, "Forbidden: ", false},
                    {"FieldValueRequired", TT_ISSUE_REQUIRED, "Required value: ", false},
                    {"FieldValueDuplicate", TT_ISSUE_DUPLICATE, "Duplicate value: ", true}};
-    struct tt_str type = text_of(schema, "type");
+    struct tt_str type = tt_json_mut_get_text(schema, "type");
     size_t at = 0;
     for (size_t i = 1; i < sizeof reasons / sizeof reasons[0]; i++) {
-        at = tt_str_eq_c(text_of(rule->says, "reason"), reasons[i].reason) ? i : at;
+        at = tt_str_eq_c(tt_json_mut_get_text(rule->says, "reason"), reasons[i].reason) ? i : at;
     }
     bool shows_type = reasons[at].shows_type;
     tt_issues_add(ctx->causes, reasons[at].kind, field_of(ctx, rule, schema, path),
@@ -273,10 +268,10 @@ static void judge_rule(struct judging *ctx, const struct schema_rule *rule, yyjs
                TT_STR("validation failed due to running out of cost budget, no further validation "
                       "rules will be run"));
     } else if (r != TT_OK || value.type != TT_CEL_BOOL) {
-        const char *text =
-            tt_arena_printf(ctx->causes->arena, "%s evaluating rule: %.*s",
-                            r != TT_OK ? tt_err_cause(&err) : "neither true nor false",
-                            TT_STR_ARG(tt_str_head(text_of(rule->says, "rule"), SHOWN_SIZE_MAX)));
+        const char *text = tt_arena_printf(
+            ctx->causes->arena, "%s evaluating rule: %.*s",
+            r != TT_OK ? tt_err_cause(&err) : "neither true nor false",
+            TT_STR_ARG(tt_str_head(tt_json_mut_get_text(rule->says, "rule"), SHOWN_SIZE_MAX)));
         refuse(ctx, rule, schema, path, tt_str_c(text != NULL ? text : "failed rule"));
     } else if (!value.truth) {
         refuse(ctx, rule, schema, path, message_of(ctx, rule, values));
@@ -378,7 +373,7 @@ static yyjson_mut_val *find_old(struct judging *ctx, yyjson_mut_arr_iter *at, yy
 static void judge_items(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                         yyjson_mut_val *old, const struct tt_field_path *path)
 {
-    bool is_map = tt_str_eq_c(text_of(schema, "x-kubernetes-list-type"), "map");
+    bool is_map = tt_str_eq_c(tt_json_mut_get_text(schema, "x-kubernetes-list-type"), "map");
     yyjson_mut_val *keys = word(schema, "x-kubernetes-list-map-keys"), *item;
     yyjson_mut_val *items = word(schema, "items");
     struct tt_field_path here = {.parent = path};
@@ -491,13 +486,14 @@ static bool is_field_path(yyjson_mut_val *schema, struct tt_str path)
 static void check_words(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *says,
                         const struct tt_field_path *path)
 {
-    struct tt_str message = tt_str_trim(text_of(says, "message"));
-    struct tt_str field = text_of(says, "fieldPath");
+    struct tt_str message = tt_str_trim(tt_json_mut_get_text(says, "message"));
+    struct tt_str field = tt_json_mut_get_text(says, "fieldPath");
     if (tt_str_find(message, '\n') >= 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "message",
                    "Invalid value: %s: message must not contain line breaks",
                    rule_show(ctx, word(says, "message")));
-    } else if (message.len == 0 && tt_str_find(tt_str_trim(text_of(says, "rule")), '\n') >= 0) {
+    } else if (message.len == 0 &&
+               tt_str_find(tt_str_trim(tt_json_mut_get_text(says, "rule")), '\n') >= 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "message",
                    "Required value: message must be specified if rule contains line breaks");
     }
@@ -515,9 +511,10 @@ static void check_rule(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mu
     const struct tt_field_path *at = path->parent->parent; /* of the schema */
     struct looking looking = {.schema = schema,
                               .is_root = at != NULL && tt_str_eq_c(at->name, "openAPIV3Schema")};
-    struct tt_str message = text_of(says, "messageExpression");
+    struct tt_str message = tt_json_mut_get_text(says, "messageExpression");
     struct tt_cel *rule, *unused;
-    const char *fault = find_fault(arena, &looking, text_of(says, "rule"), TT_CEL_BOOL, &rule);
+    const char *fault =
+        find_fault(arena, &looking, tt_json_mut_get_text(says, "rule"), TT_CEL_BOOL, &rule);
     bool is_transition = rule != NULL && uses_old(rule);
     if (fault[0] != '\0') {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "rule", "Invalid value: %s: %s",
@@ -562,8 +559,9 @@ struct tt_str schema_rules_unchecked(yyjson_mut_val *val)
     {
         TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
         struct tt_cel *unused;
-        bool is_unchecked = compile(arena, text_of(item, "rule"), &unused, NULL) != TT_OK;
-        found = is_unchecked && found.len == 0 ? text_of(item, "rule") : found;
+        bool is_unchecked =
+            compile(arena, tt_json_mut_get_text(item, "rule"), &unused, NULL) != TT_OK;
+        found = is_unchecked && found.len == 0 ? tt_json_mut_get_text(item, "rule") : found;
     }
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {

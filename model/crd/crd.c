@@ -48,12 +48,6 @@ static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
     return yyjson_mut_obj_get(schema, name);
 }
 
-static struct tt_str text_of(yyjson_mut_val *obj, const char *name)
-{
-    struct tt_str text = tt_json_mut_str_of(word(obj, name));
-    return text.ptr != NULL ? text : TT_STR("");
-}
-
 static bool is_on(yyjson_mut_val *schema, const char *name)
 {
     return yyjson_mut_get_bool(word(schema, name));
@@ -102,12 +96,12 @@ static int define_default(struct definer *d, yyjson_mut_val *fallback, struct tt
 static int define_field(struct definer *d, struct tt_str name, yyjson_mut_val *schema,
                         struct tt_field *field)
 {
-    struct tt_str list = text_of(schema, "x-kubernetes-list-type");
+    struct tt_str list = tt_json_mut_get_text(schema, "x-kubernetes-list-type");
     *field = (struct tt_field){
         .name = name,
         .pointer = true, /* a zero is a value like any other */
         .nullable = is_on(schema, "nullable"),
-        .atomic_map = tt_str_eq_c(text_of(schema, "x-kubernetes-map-type"), "atomic"),
+        .atomic_map = tt_str_eq_c(tt_json_mut_get_text(schema, "x-kubernetes-map-type"), "atomic"),
         .list_type = tt_str_eq_c(list, "map")   ? TT_LIST_MAP
                      : tt_str_eq_c(list, "set") ? TT_LIST_SET
                                                 : TT_LIST_ATOMIC,
@@ -199,7 +193,7 @@ static int define_container(struct definer *d, yyjson_mut_val *schema, struct tt
 
 static int define_type(struct definer *d, yyjson_mut_val *schema, const struct tt_type **ret)
 {
-    struct tt_str name = text_of(schema, "type");
+    struct tt_str name = tt_json_mut_get_text(schema, "type");
     if (is_on(schema, "x-kubernetes-int-or-string")) {
         *ret = &int_or_string;
         return TT_OK;
@@ -271,11 +265,11 @@ static int define_columns(struct definer *d, struct tt_kind *kind, yyjson_mut_va
     yyjson_mut_arr_foreach(list, i, n, item)
     {
         columns[i + 1] =
-            (struct tt_column){.name = text_of(item, "name"),
-                               .type = text_of(item, "type"),
-                               .format = text_of(item, "format"),
-                               .doc = text_of(item, "description"),
-                               .value = text_of(item, "jsonPath"),
+            (struct tt_column){.name = tt_json_mut_get_text(item, "name"),
+                               .type = tt_json_mut_get_text(item, "type"),
+                               .format = tt_json_mut_get_text(item, "format"),
+                               .doc = tt_json_mut_get_text(item, "description"),
+                               .value = tt_json_mut_get_text(item, "jsonPath"),
                                .priority = (int32_t)tt_json_mut_get_i64(item, "priority", 0)};
     }
     kind->columns = columns;
@@ -303,9 +297,9 @@ static int define_subresources(struct definer *d, struct tt_kind *kind, yyjson_m
                                     .group = TT_STR("autoscaling"),
                                     .version = TT_STR("v1"),
                                     .verbs = TT_STR("get,patch,update")};
-        kind->scale = (struct tt_scale_paths){text_of(scale, "specReplicasPath"),
-                                              text_of(scale, "statusReplicasPath"),
-                                              text_of(scale, "labelSelectorPath")};
+        kind->scale = (struct tt_scale_paths){tt_json_mut_get_text(scale, "specReplicasPath"),
+                                              tt_json_mut_get_text(scale, "statusReplicasPath"),
+                                              tt_json_mut_get_text(scale, "labelSelectorPath")};
     }
     return TT_OK;
 }
@@ -323,7 +317,7 @@ static int define_selectors(struct definer *d, struct tt_kind *kind, yyjson_mut_
     paths[1] = TT_STR("metadata.namespace");
     yyjson_mut_arr_foreach(list, i, n, item)
     {
-        struct tt_str path = text_of(item, "jsonPath");
+        struct tt_str path = tt_json_mut_get_text(item, "jsonPath");
         paths[i + 2] = tt_str_skip(path, tt_str_starts(path, TT_STR(".")) ? 1 : 0);
     }
     kind->field_selectors = paths;
@@ -344,11 +338,11 @@ static void define_names(struct definer *d, struct tt_kind *kind)
 {
     yyjson_mut_val *names = word(d->spec, "names");
     struct tt_arena *arena = d->unit->arena;
-    kind->group = text_of(d->spec, "group");
-    kind->kind = text_of(names, "kind");
-    kind->plural = text_of(names, "plural");
-    kind->singular = text_of(names, "singular");
-    kind->list_kind = text_of(names, "listKind");
+    kind->group = tt_json_mut_get_text(d->spec, "group");
+    kind->kind = tt_json_mut_get_text(names, "kind");
+    kind->plural = tt_json_mut_get_text(names, "plural");
+    kind->singular = tt_json_mut_get_text(names, "singular");
+    kind->list_kind = tt_json_mut_get_text(names, "listKind");
     if (kind->singular.len == 0) {
         kind->singular = lower(d, kind->kind);
     }
@@ -372,12 +366,12 @@ static int define_kind(struct definer *d, yyjson_mut_val *version, struct tt_kin
     }
     *type = (struct tt_type){.kind = TT_TYPE_OBJECT, .by_schema = true};
     *kind = (struct tt_kind){
-        .version = text_of(version, "name"),
+        .version = tt_json_mut_get_text(version, "name"),
         .verbs = TT_STR("create,delete,deletecollection,get,list,patch,update,watch"),
-        .doc = text_of(schema, "description"),
+        .doc = tt_json_mut_get_text(schema, "description"),
         .type = type,
         .schema = schema,
-        .namespaced = tt_str_eq_c(text_of(d->spec, "scope"), "Namespaced"),
+        .namespaced = tt_str_eq_c(tt_json_mut_get_text(d->spec, "scope"), "Namespaced"),
         .has_generation = true,
         .defined_at = d->revision,
         .fingerprint = d->fingerprint,
@@ -410,7 +404,7 @@ static void settle_conversion(struct definer *d, struct tt_kind *kind)
     memcpy(siblings, d->unit->kinds, size);
     kind->siblings = (const struct tt_kind *const *)siblings;
     kind->sibling_count = d->unit->kind_count;
-    kind->conversion = tt_str_eq_c(text_of(conversion, "strategy"), "Webhook")
+    kind->conversion = tt_str_eq_c(tt_json_mut_get_text(conversion, "strategy"), "Webhook")
                            ? word(conversion, "webhook")
                            : NULL;
 }

@@ -4,6 +4,31 @@
 
 #include "base/clock.h"
 
+yyjson_val *tt_condition_find(yyjson_val *root, const char *type)
+{
+    yyjson_val *conditions = tt_json_get(root, "status.conditions");
+    yyjson_val *condition;
+    size_t index, count;
+    yyjson_arr_foreach(conditions, index, count, condition)
+    {
+        if (tt_str_eq_c(tt_json_str_of(yyjson_obj_get(condition, "type")), type)) {
+            return condition;
+        }
+    }
+    return NULL;
+}
+
+yyjson_val *tt_condition_with_status(yyjson_val *root, const char *type, const char *status)
+{
+    yyjson_val *condition = tt_condition_find(root, type);
+    return tt_str_eq_c(tt_json_get_str(condition, "status"), status) ? condition : NULL;
+}
+
+bool tt_condition_is_true(yyjson_val *root, const char *type)
+{
+    return tt_condition_with_status(root, type, "True") != NULL;
+}
+
 yyjson_mut_val *tt_object_condition(const struct tt_object *object, const char *type)
 {
     yyjson_mut_val *list = tt_json_mut_get(object->root, "status.conditions");

@@ -7,6 +7,13 @@
 
 #include "model/object/object.h"
 
+/* Returns the entry of status.conditions with this type in a parsed object, or NULL. */
+yyjson_val *tt_condition_find(yyjson_val *root, const char *type);
+/* Returns the entry of status.conditions with this type if it has this status, otherwise NULL. */
+yyjson_val *tt_condition_with_status(yyjson_val *root, const char *type, const char *status);
+/* Reports whether a parsed object has a condition of this type with the status "True". */
+bool tt_condition_is_true(yyjson_val *root, const char *type);
+
 /* The entry of status.conditions with this type, NULL when there is none. */
 yyjson_mut_val *tt_object_condition(const struct tt_object *object, const char *type);
 /* A condition to write into status.conditions. */

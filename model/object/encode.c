@@ -73,11 +73,6 @@ static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint
     return TT_OK;
 }
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the object needs more memory than one request may use");
-}
-
 /* A dialect has words for what its own checks do not look at: they are made again. */
 static int enter_home(const struct tt_object *object, struct tt_object *ret_stored,
                       struct tt_err *err)
@@ -88,7 +83,7 @@ static int enter_home(const struct tt_object *object, struct tt_object *ret_stor
     tt_issues_init(&issues, object->arena);
     stored.root = tt_json_copy(object->doc, object->root);
     if (stored.root == NULL || !tt_home_enter(object->kind->home, stored.doc, stored.root)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the object");
     }
     int r = tt_object_adopt(&stored, TT_FIELDS_IGNORE, &issues, err);
     r = r ? r : tt_object_validate(&stored, &issues, err);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "model/kinds/area.h"
+#include "model/object/condition.h"
 
 bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE])
 {
@@ -11,19 +12,6 @@ bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE])
     (void)snprintf(missing, TT_MISSING_SIZE, "%s", /* it fits */
                    is_seen ? "" : "the change has not been seen yet");
     return is_seen;
-}
-
-yyjson_val *ready_condition(yyjson_val *root, const char *type)
-{
-    yyjson_val *condition;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(root, "status.conditions"), i, n, condition)
-    {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), type)) {
-            return condition;
-        }
-    }
-    return NULL;
 }
 
 bool ready_is_true(yyjson_val *condition)
@@ -38,7 +26,7 @@ bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MI
         struct tt_str message = tt_json_get_str(failure, "message");
         (void)snprintf(missing, TT_MISSING_SIZE, "has failed: %.*s", /* may be cut */
                        TT_STR_ARG(message.len > 0 ? message : tt_json_get_str(failure, "reason")));
-    } else if (!ready_is_true(ready_condition(root, "Complete"))) {
+    } else if (!ready_is_true(tt_condition_find(root, "Complete"))) {
         (void)snprintf(missing, TT_MISSING_SIZE, "has not completed");
     }
     return missing[0] == '\0';
@@ -46,7 +34,7 @@ bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MI
 
 static bool is_condition_true(bool is_ours, yyjson_val *root, char missing[TT_MISSING_SIZE])
 {
-    yyjson_val *condition = ready_condition(root, "Ready");
+    yyjson_val *condition = tt_condition_find(root, "Ready");
     struct tt_str message = tt_json_get_str(condition, "message");
     missing[0] = '\0';
     if (condition == NULL) {

@@ -37,8 +37,6 @@ struct tt_readiness {
     bool has_no_condition;
 };
 
-/* Returns the condition of this type, or NULL. */
-yyjson_val *ready_condition(yyjson_val *root, const char *type);
 /* Returns whether the status of a condition is True. Accepts NULL. */
 bool ready_is_true(yyjson_val *condition);
 /* Returns whether the controller has observed the latest generation, and sets missing. */

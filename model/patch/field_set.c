@@ -15,11 +15,6 @@ struct items {
     size_t next;     /* where the next look-up begins: lists are mostly in the same order */
 };
 
-static struct tt_str text_of(yyjson_mut_val *val)
-{
-    return tt_json_mut_str_of(val);
-}
-
 /* ---- places ---- */
 
 static bool has_members(struct kinds_place at, yyjson_mut_val *val)
@@ -206,7 +201,7 @@ void kinds_fields_unite(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mu
     yyjson_mut_val *key, *theirs;
     yyjson_mut_obj_foreach(more, i, n, key, theirs)
     {
-        struct tt_str name = text_of(key);
+        struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *same = yyjson_mut_obj_iter_getn(&mine, name.ptr, name.len);
         if (same == NULL) {
             add(ctx, set, name, tt_json_copy(ctx->doc, theirs));
@@ -230,7 +225,7 @@ void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less)
     }
     yyjson_mut_obj_foreach(less, i, n, key, theirs)
     {
-        struct tt_str name = text_of(key);
+        struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *mine = tt_json_member(set, name);
         if (yyjson_mut_obj_size(mine) > 0 && yyjson_mut_obj_size(theirs) > 0) {
             kinds_fields_subtract(mine, theirs);
@@ -286,12 +281,13 @@ yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
     yyjson_mut_val *key, *member;
     yyjson_mut_obj_foreach(val, i, n, key, member)
     {
-        yyjson_mut_val *below = kinds_fields_of(ctx, member_of(at, text_of(key)), member);
+        yyjson_mut_val *below =
+            kinds_fields_of(ctx, member_of(at, tt_json_mut_str_of(key)), member);
         if (below != NULL) {
-            if (declared(at, text_of(key)) == NULL) {
+            if (declared(at, tt_json_mut_str_of(key)) == NULL) {
                 include(ctx, below);
             }
-            add_member(ctx, set, text_of(key), below);
+            add_member(ctx, set, tt_json_mut_str_of(key), below);
         }
     }
     return set;
@@ -334,7 +330,7 @@ static void differ_members(struct kinds_fields *ctx, struct kinds_place at,
     yyjson_mut_val *key, *now;
     yyjson_mut_obj_foreach(was_now[1], i, n, key, now)
     {
-        struct tt_str name = text_of(key);
+        struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *const both[2] = {yyjson_mut_obj_iter_getn(&was, name.ptr, name.len), now};
         yyjson_mut_val *below = differ_below(ctx, member_of(at, name), both, differences);
         if (below != NULL) {
@@ -424,7 +420,7 @@ void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_
     yyjson_mut_val *key, *val;
     yyjson_mut_obj_foreach(wish, i, n, key, val)
     {
-        struct tt_str name = text_of(key);
+        struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *is = tt_json_member(live, name);
         yyjson_mut_val *becomes =
             is != NULL ? merged(ctx, member_of(at, name), is, val) : tt_json_copy(ctx->doc, val);
@@ -470,9 +466,10 @@ static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjso
     yyjson_mut_val *key, *dropped;
     yyjson_mut_obj_foreach(dropped_kept[0], i, n, key, dropped)
     {
-        struct tt_str name = tt_str_skip(text_of(key), 2);
-        yyjson_mut_val *const both[2] = {dropped, tt_json_member(dropped_kept[1], text_of(key))};
-        if (!tt_str_starts(text_of(key), TT_STR("f:"))) {
+        struct tt_str name = tt_str_skip(tt_json_mut_str_of(key), 2);
+        yyjson_mut_val *const both[2] = {dropped,
+                                         tt_json_member(dropped_kept[1], tt_json_mut_str_of(key))};
+        if (!tt_str_starts(tt_json_mut_str_of(key), TT_STR("f:"))) {
             continue; /* "." */
         }
         yyjson_mut_val *val = tt_json_member(live, name);

@@ -37,7 +37,7 @@ struct owners {
     yyjson_mut_val *managed;          /* the entries; changed in place */
 };
 
-static int no_room(struct tt_err *err)
+static int too_large(struct tt_err *err)
 {
     return TT_FAIL(
         err, TT_ETOOLARGE,
@@ -55,8 +55,9 @@ int tt_managed_set(struct tt_object *object, yyjson_mut_val *managed, struct tt_
         (void)tt_json_remove_path(object->root, "metadata.managedFields"); /* absent is fine */
         return TT_OK;
     }
-    return tt_json_set(object->doc, object->root, "metadata.managedFields", managed) ? TT_OK
-                                                                                     : no_room(err);
+    return tt_json_set(object->doc, object->root, "metadata.managedFields", managed)
+               ? TT_OK
+               : too_large(err);
 }
 
 bool tt_managed_equal(const struct tt_object *a, const struct tt_object *b)
@@ -190,7 +191,7 @@ static int finish(struct owners *o, struct tt_object *object, struct tt_err *err
             i++;
         }
     }
-    return o->ctx.is_full ? no_room(err) : tt_managed_set(object, o->managed, err);
+    return o->ctx.is_full ? too_large(err) : tt_managed_set(object, o->managed, err);
 }
 
 /* ---- conflicts ---- */
@@ -325,7 +326,7 @@ static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_va
         return TT_FAIL(err, TT_EBADREQUEST, "failed to create typed patch object: %s",
                        o->ctx.fault);
     }
-    return o->ctx.is_full ? no_room(err) : TT_OK;
+    return o->ctx.is_full ? too_large(err) : TT_OK;
 }
 
 /* Before the first apply nobody kept the owners: all that is there belongs to one manager, which no
@@ -364,7 +365,7 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
     TT_ASSERT(object->kind == config->kind);
     struct owners o = owners_of(object, tt_managed_get(object), manager);
     yyjson_mut_val *fields = NULL;
-    int r = o.ctx.is_full ? no_room(err) : read_config(&o, config, &fields, err);
+    int r = o.ctx.is_full ? too_large(err) : read_config(&o, config, &fields, err);
     if (r < 0) {
         return r;
     }
@@ -376,7 +377,7 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
     }
     yyjson_mut_val *old = tt_json_copy(object->doc, object->root);
     if (old == NULL) {
-        return no_room(err);
+        return too_large(err);
     }
     kinds_fields_merge(&o.ctx, root_of(&o), object->root, config->root);
     r = settle_conflicts(&o, own, differences(&o, old, object->root, KINDS_CHANGED), ret_conflicts,
@@ -396,7 +397,7 @@ int tt_managed_create(struct tt_object *config, const struct tt_manager *manager
 {
     struct owners o = owners_of(config, NULL, manager);
     yyjson_mut_val *fields = NULL;
-    int r = o.ctx.is_full ? no_room(err) : read_config(&o, config, &fields, err);
+    int r = o.ctx.is_full ? too_large(err) : read_config(&o, config, &fields, err);
     if (r == TT_OK && fields != NULL) {
         record(&o, manager->name, "Apply", fields);
     }
@@ -484,7 +485,7 @@ int tt_managed_update(struct tt_object *object, const struct tt_object *old,
     }
     struct owners o = owners_of(object, managed, manager);
     if (o.ctx.is_full) {
-        return no_room(err);
+        return too_large(err);
     }
     yyjson_mut_val *written = differences(&o, old->root, object->root, KINDS_CHANGED | KINDS_ADDED);
     lose(&o, differences(&o, object->root, old->root, KINDS_ADDED), NULL);

@@ -8,11 +8,6 @@
 
 enum { UID_SIZE = 36, WHY_MAX = 512, SUCCESSORS_MAX = 1000 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
-}
-
 int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                       struct tt_err *err)
 {
@@ -137,21 +132,23 @@ static int make_wish(const struct tt_stack_world *world, struct tt_step *step, s
     struct tt_field_path path = {.name = TT_STR("object")};
     *wish = (struct tt_object){
         .kind = step->part->kind, .arena = world->arena, .doc = fill.doc, .root = NULL};
-    int r =
-        fill.doc != NULL ? tt_fill_part(&fill, step->part, &path, &wish->root, err) : no_room(err);
+    int r = fill.doc != NULL ? tt_fill_part(&fill, step->part, &path, &wish->root, err)
+                             : TT_TOO_LARGE(err, "the stack");
     step->unknown_count = fill.unknown_count;
     step->unknown = fill.unknown;
     if (r == TT_OK && !is_plain(world) && !mark(world, step->part, wish->doc, wish->root)) {
-        r = no_room(err);
+        r = TT_TOO_LARGE(err, "the stack");
     }
     if (r == TT_OK) {
         yyjson_mut_doc_set_root(wish->doc, wish->root);
         r = tt_applied_set(wish->doc, wish->root, err);
     }
     if (r == TT_OK && step->unknown_count > 0 && !fold_unknown(wish)) {
-        r = no_room(err);
+        r = TT_TOO_LARGE(err, "the stack");
     }
-    return r == TT_OK && !tt_object_fold(wish->kind, wish->doc, wish->root) ? no_room(err) : r;
+    return r == TT_OK && !tt_object_fold(wish->kind, wish->doc, wish->root)
+               ? TT_TOO_LARGE(err, "the stack")
+               : r;
 }
 
 /* ---- what differs ---- */
@@ -216,7 +213,8 @@ static int replace_for(const struct tt_stack_world *world, struct tt_step *step,
         step->kind = TT_STEP_REFUSED;
         step->why = refusal;
     }
-    return step->why != NULL && name_successor(world, step) ? TT_OK : no_room(err);
+    return step->why != NULL && name_successor(world, step) ? TT_OK
+                                                            : TT_TOO_LARGE(err, "the stack");
 }
 
 /* Would it be fine as a new object? Then it is one. */
@@ -251,7 +249,7 @@ static int normalise(const struct tt_stack_world *world, struct tt_step *step, s
                 : TT_OK;
     r = r == TT_OK ? tt_object_prepare_update(&step->wanted, &step->old, TT_PART_MAIN, &cause) : r;
     if (r == TT_ETOOLARGE) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     if (r != TT_OK) {
         step->kind = TT_STEP_REFUSED;
@@ -309,11 +307,11 @@ static int compare(const struct tt_stack_world *world, struct tt_step *step, boo
         return r;
     }
     if (!start_from_old(step)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     tt_applied_get(world->arena, step->old.root, &last);
     if (last != NULL && !tt_object_fold(kind, step->old.doc, last)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     r = tt_applied_merge(type, step->wanted.doc, step->wanted.root, last, wish.root, err);
     return r == TT_OK ? normalise(world, step, err) : r;
@@ -518,7 +516,7 @@ int tt_step_foresee(const struct tt_stack_world *world, struct tt_step *step, st
     bool is_full = false;
     known.root = as_before(known.doc, known.root, step->old.root, &is_full);
     if (is_full) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     if (tt_object_adopt(&known, TT_FIELDS_WARN, &issues, NULL) == TT_OK &&
         tt_object_prepare_update(&known, &step->old, TT_PART_MAIN, NULL) == TT_OK) {
@@ -587,7 +585,7 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
         }
         if (fill.unknown_count == before &&
             !tt_json_put(doc, *ret_outputs, tt_json_str_of(key), value)) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the stack");
         }
     }
     return TT_OK;

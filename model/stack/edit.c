@@ -18,11 +18,6 @@ struct paring {
     struct tt_str kept;     /* the one that is the same and stays in both; "": none yet */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
-}
-
 static struct tt_str name_of(yyjson_val *resource)
 {
     return tt_json_str_of(yyjson_obj_get(resource, "name"));
@@ -154,7 +149,7 @@ int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_obj
     yyjson_mut_doc *doc = tt_json_new(wish->arena);
     paring.items = tt_arena_alloc(wish->arena, paring.count * sizeof *paring.items);
     if (doc == NULL || paring.items == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     yyjson_arr_foreach(before, i, n, val)
     {
@@ -167,7 +162,7 @@ int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_obj
     }
     yyjson_mut_val *root = pare_stored(&paring, doc, stored);
     if (root == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     pare_wish(&paring, list);
     *ret_kept = paring.kept;

@@ -32,11 +32,6 @@ int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err)
                          TT_STR_ARG(first->message), tt_issues_total(issues) - 1);
 }
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
-}
-
 bool tt_kind_is_stack(const struct tt_kind *kind)
 {
     return tt_str_eq_c(kind->group, TT_STACK_GROUP) && tt_str_eq_c(kind->plural, TT_STACK_PLURAL);
@@ -541,7 +536,7 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
                        TT_STACK_PARTS_MAX);
     }
     if (!make_room(&reader, (uint32_t)count)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     yyjson_arr_foreach(list, i, n, val)
     {
@@ -561,5 +556,5 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
         find_order(&reader);
     }
     *ret_graph = graph;
-    return reader.is_full ? no_room(err) : tt_issues_fail(issues, err);
+    return reader.is_full ? TT_TOO_LARGE(err, "the stack") : tt_issues_fail(issues, err);
 }

@@ -21,11 +21,6 @@ struct place {
     const struct tt_field_path *path; /* of the field, for messages */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
-}
-
 static bool is_any(const struct tt_type *type)
 {
     return type == NULL || type->kind == TT_TYPE_ANY;
@@ -396,7 +391,7 @@ static int fill_object(struct tt_fill *fill, yyjson_val *val, const struct place
         }
         yyjson_mut_val *name = yyjson_val_mut_copy(fill->doc, key);
         if (value == NULL || name == NULL || !yyjson_mut_obj_add(object, name, value)) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the object");
         }
     }
     return TT_OK;
@@ -418,7 +413,7 @@ static int fill_array(struct tt_fill *fill, yyjson_val *val, const struct place 
             return r;
         }
         if (value == NULL || !yyjson_mut_arr_append(array, value)) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the object");
         }
     }
     return TT_OK;
@@ -439,7 +434,7 @@ static int fill_value(struct tt_fill *fill, yyjson_val *val, const struct place 
     } else {
         *ret_val = yyjson_val_mut_copy(fill->doc, val);
     }
-    return r == TT_OK && *ret_val == NULL ? no_room(err) : r;
+    return r == TT_OK && *ret_val == NULL ? TT_TOO_LARGE(err, "the object") : r;
 }
 
 /* An inner Stack fills in its own references; only what it is given comes from here. */
@@ -461,7 +456,7 @@ static int fill_stack(struct tt_fill *fill, yyjson_val *val, const struct place 
         }
         if (*ret_val == NULL ||
             (part != NULL && !tt_json_set(fill->doc, *ret_val, given[i], value))) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the object");
         }
     }
     return TT_OK;
@@ -477,7 +472,7 @@ int tt_fill_part(struct tt_fill *fill, const struct tt_part *part, const struct 
     bool ok = tt_json_set_str(fill->doc, *ret_object, "metadata.name", part->ref.name) &&
               (part->ref.ns.len == 0 ||
                tt_json_set_str(fill->doc, *ret_object, "metadata.namespace", part->ref.ns));
-    return ok ? TT_OK : no_room(err);
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the object");
 }
 
 int tt_fill(struct tt_fill *fill, const struct tt_kind *kind, yyjson_val *val,

@@ -4,11 +4,6 @@
 
 enum { ROW_CHUNK = 4 << 10, ROW_MAX = 64 << 20 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
-}
-
 static bool read_row(struct tt_arena *arena, const struct tt_item *item, size_t prefix_size,
                      struct tt_holding *ret_holding)
 {
@@ -89,7 +84,7 @@ static int read_rows(const struct rows *rows, struct tt_arena *arena,
     }
     struct tt_inventory inventory = {.items =
                                          tt_arena_alloc(arena, count * sizeof *inventory.items)};
-    r = r == TT_OK && inventory.items == NULL ? no_room(err) : r;
+    r = r == TT_OK && inventory.items == NULL ? TT_TOO_LARGE(err, "the stack") : r;
     r = r ? r : tt_scan_new(rows->version, rows->from, rows->to, 0, &scan, err);
     for (; r == TT_OK && inventory.count < count; inventory.count++) {
         const struct tt_item *item = next_row(rows, scan);

@@ -23,11 +23,6 @@ struct planner {
     bool is_wish; /* its objects are planned, not stacks as they are stored */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
-}
-
 /* What comes next may be a Secret as well. */
 static void clear_scratch(const struct planner *planner)
 {
@@ -107,11 +102,11 @@ static int check_new(struct planner *planner, struct tt_step *step, struct tt_er
     tt_issues_init(&issues, planner->scratch);
     object.root = tt_json_copy_values(object.doc, object.root);
     int r = object.root != NULL ? tt_object_adopt(&object, TT_FIELDS_STRICT, &issues, &cause)
-                                : no_room(err);
+                                : TT_TOO_LARGE(err, "the plan");
     r = r == TT_OK ? tt_object_prepare_create(&object, &params, &cause) : r;
     r = r == TT_OK ? tt_object_validate(&object, &issues, &cause) : r;
     if (r == TT_ETOOLARGE) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the plan");
     }
     if (r != TT_OK) {
         refuse(planner, step, &cause);
@@ -364,7 +359,7 @@ static int plan_outputs(struct planner *planner, const struct tt_stack_world *wo
     yyjson_mut_val *outputs = NULL;
     const char *why = NULL;
     if (doc == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the plan");
     }
     int r = tt_stack_outputs(world, tt_json_get(root, "spec.outputs"), doc, &outputs, &why, err);
     yyjson_mut_val *before = yyjson_val_mut_copy(doc, yyjson_obj_get(status, "outputs"));
@@ -379,7 +374,7 @@ static int plan_outputs(struct planner *planner, const struct tt_stack_world *wo
          !tt_json_put(doc, seen, TT_STR("status"), yyjson_val_mut_copy(doc, status))) ||
         !tt_json_set(doc, seen, "status.outputs",
                      outputs != NULL ? outputs : yyjson_mut_obj(doc))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the plan");
     }
     r = tt_future_put(&planner->future, &ref, seen, err);
     return r == TT_OK && ret_seen != NULL
@@ -397,7 +392,7 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
     world.stack = stack->id;
     if (!tt_needed_init(&stack->needed, graph, tt_json_get(stack->root, "spec.outputs"),
                         planner->keep)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the plan");
     }
     world.planned = stack->needed.planned;
     planner->depth++;
@@ -483,7 +478,7 @@ static int admit(struct planner *planner, struct tt_step *step, struct stack *re
     object.arena = planner->scratch;
     int r = ret_stack != NULL ? read_stack(planner, step, ret_stack, &cause) : TT_OK;
     if (r == TT_ETOOLARGE) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the plan");
     }
     if (r != TT_OK || ask_admit(planner, write, ret_stack, &cause) != TT_OK) {
         refuse(planner, step, &cause);
@@ -577,7 +572,7 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         .future = {.arena = keep}};
     yyjson_val *object;
     size_t i, n;
-    int r = planner.lines.changes != NULL ? TT_OK : no_room(err);
+    int r = planner.lines.changes != NULL ? TT_OK : TT_TOO_LARGE(err, "the plan");
     tt_arena_hold_secret(keep);
     tt_arena_hold_secret(scratch);
     if (yyjson_arr_size(source->objects) + yyjson_arr_size(source->stacks) > TT_PLAN_OBJECTS_MAX) {

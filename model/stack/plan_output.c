@@ -9,11 +9,6 @@
 static const char *const action_names[TT_ACTION_COUNT] = {"create",  "update", "replace",  "delete",
                                                           "release", "refuse", "unchanged"};
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
-}
-
 static bool put_names(struct tt_lines *lines, yyjson_mut_val *item, const struct tt_line *line)
 {
     char number[TT_U64_DIGITS_MAX], stack[TT_OBJECT_KEY_SIZE_MAX] = "";
@@ -63,7 +58,8 @@ static int add_line(struct tt_lines *lines, const struct tt_line *line, yyjson_m
               (line->more_fields == 0 ||
                tt_json_put_i64(doc, item, TT_STR("moreFields"), (int64_t)line->more_fields));
     *ret_item = item;
-    return ok && yyjson_mut_arr_append(lines->changes, item) ? TT_OK : no_room(err);
+    return ok && yyjson_mut_arr_append(lines->changes, item) ? TT_OK
+                                                             : TT_TOO_LARGE(err, "the plan");
 }
 
 int tt_lines_add(struct tt_lines *lines, const struct tt_line *line, struct tt_err *err)
@@ -145,7 +141,7 @@ static int add_fields(struct tt_lines *lines, const struct tt_step *step, struct
     }
     if (line->fields == NULL || after == NULL || (before == NULL && step->old.root != NULL) ||
         secrets.names == NULL || secrets.is_full) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the plan");
     }
     struct tt_diff diff = {.kind = kind,
                            .before = before,
@@ -156,7 +152,7 @@ static int add_fields(struct tt_lines *lines, const struct tt_step *step, struct
     line->more_fields = diff.count - yyjson_mut_arr_size(line->fields);
     if (r == TT_OK && line->more_fields > 0) {
         line->more_hash = tt_arena_printf(lines->scratch, "%s", diff.more_hash);
-        r = line->more_hash != NULL ? TT_OK : no_room(err);
+        r = line->more_hash != NULL ? TT_OK : TT_TOO_LARGE(err, "the plan");
     }
     return r;
 }
@@ -189,7 +185,7 @@ static int add_needs(struct tt_lines *lines, const struct tt_graph *graph,
             line->needs = NULL;
         }
     }
-    return line->needs != NULL ? TT_OK : no_room(err);
+    return line->needs != NULL ? TT_OK : TT_TOO_LARGE(err, "the plan");
 }
 
 int tt_lines_add_step(struct tt_lines *lines, const struct tt_stack_world *world,
@@ -235,5 +231,5 @@ int tt_lines_finish(const struct tt_lines *lines, yyjson_mut_val **ret_plan, str
         ok = tt_json_put_i64(lines->doc, summary, tt_str_c(action_names[i]), lines->counts[i]);
     }
     *ret_plan = plan;
-    return ok ? TT_OK : no_room(err);
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the plan");
 }

@@ -3,17 +3,7 @@
 
 yyjson_val *tt_view_condition(const struct tt_view *view, const char *type)
 {
-    yyjson_val *conditions = tt_json_get(view->root, "status.conditions");
-    size_t index;
-    size_t count;
-    yyjson_val *condition;
-    yyjson_arr_foreach(conditions, index, count, condition)
-    {
-        if (tt_str_eq_c(tt_json_str_of(yyjson_obj_get(condition, "type")), type)) {
-            return condition;
-        }
-    }
-    return NULL;
+    return tt_condition_find(view->root, type);
 }
 
 bool tt_view_condition_true(const struct tt_view *view, const char *type, uint64_t *ret_since_ms)

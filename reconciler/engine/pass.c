@@ -77,7 +77,7 @@ bool tt_item_json(const struct tt_pass_seal *seal, const struct tt_item *item,
     return seal->open(seal, item, arena, ret_text, NULL) == TT_OK;
 }
 
-static int no_room(struct tt_err *err)
+static int too_large(struct tt_err *err)
 {
     return TT_FAIL(err, TT_ETOOLARGE, "the pass needs more than %d MiB", TT_PASS_ARENA_MAX >> 20);
 }
@@ -94,7 +94,7 @@ static int arena_key(struct tt_pass *pass, const struct tt_object_ref *ref, bool
     }
     char *copy = tt_arena_strndup(pass->arena, buf.ptr, buf.len);
     if (copy == NULL) {
-        return no_room(err);
+        return too_large(err);
     }
     *ret_key = tt_str(copy, buf.len);
     return TT_OK;
@@ -341,7 +341,7 @@ static int plan_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisi
     }
     char *json = tt_arena_strndup(pass->arena, buf.ptr, buf.len);
     if (json == NULL) {
-        return no_room(err);
+        return too_large(err);
     }
     write.json = tt_str(json, buf.len);
     return plan_write(pass, &write, err);
@@ -528,7 +528,7 @@ int tt_pass_edit_status(struct tt_pass *pass, const struct tt_view *view,
     if (root == NULL ||
         (status != NULL &&
          !yyjson_mut_obj_add_val(doc, root, "status", yyjson_val_mut_copy(doc, status)))) {
-        return no_room(err);
+        return too_large(err);
     }
     yyjson_mut_doc_set_root(doc, root);
     *ret_object = (struct tt_object){.kind = kind, .arena = pass->arena, .doc = doc, .root = root};
@@ -552,7 +552,7 @@ int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
                                             .mod_revision = view->item->mod_revision,
                                             .json = tt_str(json, text.len),
                                             .splice = view->item->value.splice};
-        r = json != NULL ? plan_write(pass, &write, err) : no_room(err);
+        r = json != NULL ? plan_write(pass, &write, err) : too_large(err);
     }
     return rely_if_unwritten(pass, view, before, r, err);
 }
@@ -617,7 +617,7 @@ static int row_key(struct tt_pass *pass, struct tt_str table, struct tt_str id,
     }
     char *copy = tt_arena_strndup(pass->arena, buf.ptr, buf.len);
     *ret_key = tt_str(copy, buf.len);
-    return copy != NULL ? TT_OK : no_room(err);
+    return copy != NULL ? TT_OK : too_large(err);
 }
 
 int tt_pass_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
@@ -640,7 +640,7 @@ int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
     const struct tt_item *item = tt_version_get(pass->version, write.key);
     char *copy = tt_buf_ok(json) ? tt_arena_strndup(pass->arena, json->ptr, json->len) : NULL;
     if (copy == NULL) {
-        return no_room(err);
+        return too_large(err);
     }
     write.mod_revision = item != NULL ? item->mod_revision : 0;
     write.json = tt_str(copy, json->len);

@@ -69,11 +69,6 @@ struct server {
     struct balancer_situation is; /* see there */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for what is told of a load balancer");
-}
-
 /* Milliseconds until `at_ms` of the wall clock; 0: it is over. */
 static uint64_t left_ms(const struct balancer_plan *plan, uint64_t at_ms)
 {
@@ -189,7 +184,8 @@ static int order(struct balancer_plan *plan, const struct server *server, struct
         TT_IN(tt_view_i64(view, "spec.port", 0)), TT_IN(tt_view_i64(view, "spec.weight", 0)),
         TT_IN(tt_json_get(plan->view.root, "spec.check")));
     plan->order_size += size;
-    return yyjson_mut_arr_append(plan->orders, one) ? TT_OK : no_room(err);
+    return yyjson_mut_arr_append(plan->orders, one) ? TT_OK
+                                                    : TT_TOO_LARGE(err, "the load balancer status");
 }
 
 /* What the HAProxy said when it was last told something about this server. */
@@ -321,7 +317,7 @@ static int tell_server(struct balancer_plan *plan, struct server *server, struct
         !tt_pass_set_condition(plan->pass, server->view, object, &ready) ||
         !tt_json_set(object->doc, object->root, "status.observedGeneration",
                      yyjson_mut_sint(object->doc, generation))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the load balancer status");
     }
     return tt_pass_update(plan->pass, server->view, object, TT_PART_STATUS, err);
 }
@@ -370,7 +366,7 @@ static int see_server(void *ctx, const struct tt_view *view, struct tt_err *err)
     const char *name = tt_arena_printf(plan->pass->arena, "%.*s.%.*s", TT_STR_ARG(view->ref.ns),
                                        TT_STR_ARG(view->ref.name));
     if (name == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the load balancer status");
     }
     server.name = tt_str_c(name);
     server.there = find_server(plan, server.name);
@@ -399,7 +395,8 @@ static int see_servers(struct balancer_plan *plan, struct tt_err *err)
         .prefix = &all, .needle = tt_str_c(pair), .each = see_server, .ctx = plan};
     const struct tt_pass_search turns = {
         .prefix = &all, .needle = TT_STR("\"repairTime\":"), .each = see_turn, .ctx = plan};
-    int r = pair != NULL ? tt_pass_search(plan->pass, &turns, err) : no_room(err);
+    int r = pair != NULL ? tt_pass_search(plan->pass, &turns, err)
+                         : TT_TOO_LARGE(err, "the load balancer status");
     return r == TT_OK ? tt_pass_search(plan->pass, &search, err) : r;
 }
 
@@ -448,7 +445,7 @@ static int begin(struct balancer_plan *plan, const char *name, uint32_t timeout_
     const struct tt_effect effect = {
         .name = name, .class = class_of(plan, name), .request = request, .timeout_ms = timeout_ms};
     if (request == NULL || !address_request(plan, name, request)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the load balancer status");
     }
     return tt_effect_begin(plan->pass, &plan->view, &effect, err);
 }
@@ -555,7 +552,8 @@ static int tell(struct balancer_plan *plan, struct tt_err *err)
     if (ok && plan->seen != NULL && address.len > 0) {
         ok = tt_json_set_str(doc, root, "status.address", address);
     }
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+              : TT_TOO_LARGE(err, "the load balancer status");
 }
 
 static int let_go(struct balancer_plan *plan, struct tt_err *err)

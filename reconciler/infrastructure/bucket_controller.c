@@ -25,11 +25,6 @@ struct bucket_plan {
     struct tt_drift drift;      /* what somebody else has changed */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a bucket");
-}
-
 static bool note_owned(struct bucket_plan *plan)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -101,7 +96,7 @@ static int run(struct bucket_plan *plan, const char *what, struct tt_err *err)
         TT_IN(tt_view_i64(&plan->view, "metadata.generation", 0)), TT_IN(plan->is.is_owned),
         TT_IN(spec));
     if (request == NULL || !note_owned(plan)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the bucket status");
     }
     const struct tt_effect effect = {
         .name = RUN, .class = "aws", .request = request, .timeout_ms = TIMEOUT_MS};
@@ -194,7 +189,8 @@ static int tell(struct bucket_plan *plan, struct tt_err *err)
               tt_json_set(doc, plan->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
     tt_pass_requeue_after(plan->pass, left_ms(plan));
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+              : TT_TOO_LARGE(err, "the bucket status");
 }
 
 static int let_go(struct bucket_plan *plan, struct tt_err *err)
@@ -212,7 +208,8 @@ static int mend(struct bucket_plan *plan, struct tt_err *err)
     if (r != TT_OK || !is_due) {
         return r == TT_OK ? tell(plan, err) : r;
     }
-    return tell_drift(plan) ? run(plan, "apply bucket", err) : no_room(err);
+    return tell_drift(plan) ? run(plan, "apply bucket", err)
+                            : TT_TOO_LARGE(err, "the bucket status");
 }
 
 static int plan_bucket(struct bucket_plan *plan, struct tt_err *err)

@@ -9,11 +9,6 @@ struct search {
     yyjson_mut_val *list;         /* NULL: none so far */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the rules of a firewall");
-}
-
 struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule)
 {
     const char *id = tt_arena_printf(pass->arena, "%.*s/%.*s", TT_STR_ARG(rule->ref.name),
@@ -48,7 +43,8 @@ static int see_rule(void *ctx, const struct tt_view *rule, struct tt_err *err)
         TT_IN(firewall_rule_id(search->pass, rule)), TT_IN(yyjson_obj_get(spec, "protocol")),
         TT_IN(yyjson_obj_get(spec, "ports")), TT_IN(yyjson_obj_get(spec, "from")),
         TT_IN(yyjson_obj_get(spec, "driftPolicy")));
-    return yyjson_mut_arr_append(search->list, one) ? TT_OK : no_room(err);
+    return yyjson_mut_arr_append(search->list, one) ? TT_OK
+                                                    : TT_TOO_LARGE(err, "the firewall rule set");
 }
 
 int firewall_of(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,

@@ -21,11 +21,6 @@ struct rule {
     struct tt_drift drift;                    /* what they have changed */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a firewall rule");
-}
-
 static int see_drift(struct rule *rule, const struct tt_view *server, struct tt_err *err)
 {
     size_t i, count;
@@ -45,7 +40,7 @@ static int see_drift(struct rule *rule, const struct tt_view *server, struct tt_
         is_changed = true;
     }
     rule->changed += is_changed;
-    return ok ? TT_OK : no_room(err);
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the firewall rule status");
 }
 
 static int see_server(void *ctx, const struct tt_view *server, struct tt_err *err)
@@ -97,7 +92,8 @@ static int tell(struct rule *rule, struct tt_err *err)
                           yyjson_mut_sint(object->doc, rule->chosen)) &&
               tt_json_set(object->doc, object->root, "status.observedGeneration",
                           yyjson_mut_sint(object->doc, generation));
-    return ok ? tt_pass_update(rule->pass, &rule->view, object, TT_PART_STATUS, err) : no_room(err);
+    return ok ? tt_pass_update(rule->pass, &rule->view, object, TT_PART_STATUS, err)
+              : TT_TOO_LARGE(err, "the firewall rule status");
 }
 
 static int see_rule(void *ctx, const struct tt_view *view, struct tt_err *err)

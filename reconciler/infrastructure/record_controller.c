@@ -135,11 +135,6 @@ static yyjson_mut_val *unanswered(const struct record_plan *plan)
 
 /* ---- status ---- */
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
-}
-
 /* In the condition Ready, and once in an Event. */
 static int tell(struct record_plan *plan, const char *status, const char *reason,
                 struct tt_str message, struct tt_err *err)
@@ -151,7 +146,7 @@ static int tell(struct record_plan *plan, const char *status, const char *reason
     bool ok =
         tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
         tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, plan->generation));
-    return ok ? TT_OK : no_room(err);
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* What the server has, as it said. */
@@ -162,7 +157,7 @@ static int set_seen(struct record_plan *plan, struct tt_err *err)
     int64_t ttl = tt_json_get_i64(plan->look.result, "ttl", 0);
     bool ok = values != NULL && tt_json_set(doc, plan->object.root, "status.values", values) &&
               tt_json_set(doc, plan->object.root, "status.ttl", yyjson_mut_sint(doc, ttl));
-    return ok ? TT_OK : no_room(err);
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* The status, with whose the records are. */
@@ -173,7 +168,8 @@ static int save(struct record_plan *plan, struct tt_err *err)
     bool ok = tt_json_set(doc, root, "status.owned", yyjson_mut_bool(doc, plan->is.is_owned)) &&
               (plan->applied == NULL || tt_json_set(doc, root, "status.appliedValues",
                                                     yyjson_val_mut_copy(doc, plan->applied)));
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+              : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* ---- effects ---- */
@@ -220,7 +216,8 @@ static int begin(struct record_plan *plan, const char *name, yyjson_mut_val *req
                                      .class = aws_of(plan) != NULL ? "aws" : "dns",
                                      .request = request,
                                      .timeout_ms = TIMEOUT_MS};
-    return request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, err) : no_room(err);
+    return request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, err)
+                           : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* Relies on the object, so that a write never serves a wish that has changed meanwhile. */
@@ -256,7 +253,7 @@ static int write(struct record_plan *plan, const char *what, struct tt_err *err)
         !tt_json_set(doc, request, "wanted", yyjson_val_mut_copy(doc, wanted_values(plan))) ||
         !tt_json_set(doc, request, "unanswered", unanswered(plan)) ||
         !tt_json_set(doc, request, "conflicts", yyjson_mut_sint(doc, conflict_count(plan)))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the record set status");
     }
     int r = begin(plan, WRITE, request, err);
     if (r == TT_OK) {
@@ -332,7 +329,7 @@ static int in_place(struct record_plan *plan, struct tt_err *err)
     plan->is.is_owned = plan->is.is_owned || (plan->is.exists && plan->is.may_adopt);
     plan->applied = plan->is.matches ? seen(plan, "values") : plan->applied;
     if (plan->is.matches && !tt_drift_note_applied(plan->pass, &plan->view, &plan->object, NULL)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the record set status");
     }
     struct tt_str how = plan->is.matches ? TT_STR("the name server has them as wanted")
                                          : TT_STR("the records were changed on the server, which "
@@ -367,7 +364,8 @@ static int failed(struct record_plan *plan, const struct tt_effect_row *row, str
                               : "";
     const char *message =
         tt_arena_printf(plan->pass->arena, "%.*s%s", TT_STR_ARG(row->message), way_out);
-    int r = message != NULL ? tell(plan, "False", reason, tt_str_c(message), err) : no_room(err);
+    int r = message != NULL ? tell(plan, "False", reason, tt_str_c(message), err)
+                            : TT_TOO_LARGE(err, "the record set status");
     return r == TT_OK ? save(plan, err) : r;
 }
 
@@ -455,7 +453,7 @@ static int act(struct record_plan *plan, struct tt_err *err)
         return r;
     }
     if (!tell_drift(plan)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the record set status");
     }
     if (was_in_vain(plan)) {
         r = tell(plan, "False", "NotTaken",

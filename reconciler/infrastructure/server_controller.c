@@ -45,11 +45,6 @@ struct server_plan {
     struct tt_str down;         /* it does not run any more: what the last look found */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
-}
-
 static bool note_made(struct server_plan *plan)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -117,7 +112,7 @@ static int run(struct server_plan *plan, const char *what, struct tt_err *err)
     bool is_look = strcmp(what, "look") == 0;
     yyjson_mut_val *request = request_of(plan, what);
     if (request == NULL || !note_made(plan) || !note_firewall(plan, request, is_look)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the server status");
     }
     const struct tt_effect effect = {.name = RUN,
                                      .class = aws_of(plan) != NULL ? "aws" : "program",
@@ -331,7 +326,8 @@ static int tell(struct server_plan *plan, struct tt_err *err)
               tt_json_set(doc, plan->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
     tt_pass_requeue_after(plan->pass, left_ms(plan));
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+              : TT_TOO_LARGE(err, "the server status");
 }
 
 static int let_go(struct server_plan *plan, struct tt_err *err)
@@ -355,7 +351,7 @@ static int mend(struct server_plan *plan, struct tt_err *err)
     bool ok = tell_firewall(plan) &&
               (plan->drift.differences == NULL ||
                tt_drift_write(plan->pass, &plan->view, &plan->object, &plan->drift));
-    return ok ? run(plan, "apply", err) : no_room(err);
+    return ok ? run(plan, "apply", err) : TT_TOO_LARGE(err, "the server status");
 }
 
 static int plan_server(struct server_plan *plan, struct tt_err *err)
@@ -364,7 +360,7 @@ static int plan_server(struct server_plan *plan, struct tt_err *err)
         return TT_OK; /* its end wakes this key */
     }
     if (!judge(plan)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the server status");
     }
     switch (server_decide(&plan->is)) {
     case SERVER_APPLY:

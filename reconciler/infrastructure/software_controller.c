@@ -34,11 +34,6 @@ struct software {
     struct software_situation is; /* see there */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
-}
-
 static int save(struct software_plan *plan, struct software *software, struct tt_err *err)
 {
     return tt_pass_update(plan->pass, &software->view, &software->object, TT_PART_STATUS, err);
@@ -102,7 +97,7 @@ static int run(struct software_plan *plan, struct software *software, struct tt_
                                      .request = request_of(plan, software),
                                      .timeout_ms = (uint32_t)timeout_s * 1000};
     if (effect.request == NULL || !tell_installing(plan, software)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the software status");
     }
     plan->is_busy = true;
     int r = tt_effect_begin(plan->pass, &software->view, &effect, err);
@@ -210,7 +205,7 @@ static int tell(struct software_plan *plan, struct software *software, struct tt
         tt_json_set(object->doc, object->root, "status.observedGeneration",
                     yyjson_mut_sint(object->doc, generation));
     tt_pass_requeue_after(plan->pass, left_ms(plan, software));
-    return ok ? save(plan, software, err) : no_room(err);
+    return ok ? save(plan, software, err) : TT_TOO_LARGE(err, "the software status");
 }
 
 static int tell_no_server(struct software_plan *plan, struct software *software, struct tt_err *err)
@@ -221,7 +216,7 @@ static int tell_no_server(struct software_plan *plan, struct software *software,
                                            : TT_STR("the Server is not ready")};
     return tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready)
                ? save(plan, software, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the software status");
 }
 
 /* ---- the plan ---- */
@@ -297,7 +292,8 @@ static int reconcile_software(struct tt_controller *self, struct tt_pass *pass,
         tt_arena_printf(pass->arena, "\"server\":\"%.*s\"", TT_STR_ARG(view->ref.name));
     struct tt_pass_search search = {
         .prefix = &all, .needle = tt_str_c(pair), .each = see_run, .ctx = &plan};
-    int r = pair != NULL ? tt_pass_search(pass, &search, err) : no_room(err);
+    int r = pair != NULL ? tt_pass_search(pass, &search, err)
+                         : TT_TOO_LARGE(err, "the software status");
     search.each = see_software;
     return r == TT_OK ? tt_pass_search(pass, &search, err) : r;
 }

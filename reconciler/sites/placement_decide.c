@@ -54,11 +54,6 @@ struct decider {
     struct tt_err *err;               /* may be NULL */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "too much is placed from one namespace");
-}
-
 static struct tt_str name_of(yyjson_val *object)
 {
     return tt_json_get_str(object, "metadata.name");
@@ -158,7 +153,7 @@ static int add(struct decider *decider, yyjson_val *site, const char *resource, 
         return TT_OK;
     }
     if (!tt_buf_ok(&decider->key) || decider->wishes.count == PLACEMENT_WISHES_MAX) {
-        return no_room(decider->err);
+        return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
     decider->wishes.items[decider->wishes.count++] =
         (struct placement_wish){.site = name_of(site),
@@ -325,7 +320,7 @@ static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_
             yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(change, "spec"));
             r = patch != NULL && spec != NULL && tt_json_put(doc, patch, TT_STR("spec"), spec)
                     ? tt_strategic_merge(kind->type, doc, manifest, patch, decider->err)
-                    : no_room(decider->err);
+                    : TT_TOO_LARGE(decider->err, "the namespace's placement data");
         }
         if (r != TT_OK) {
             return TT_WRAP(decider->err, r, "spec.overrides[%zu]", index);
@@ -476,7 +471,7 @@ static int cannot_ask(const struct decider *decider, int r)
 {
     return r == TT_EUNAVAILABLE ? TT_FAIL(decider->err, r, "what sites were told does not open")
            : r == TT_OK         ? r
-                                : no_room(decider->err);
+                                : TT_TOO_LARGE(decider->err, "the namespace's placement data");
 }
 
 static int share(struct decider *decider, yyjson_val *work)
@@ -541,7 +536,7 @@ static int add_function(struct decider *decider, yyjson_val *site, struct tt_str
     /* What the definition calls it is not quite the object's name, so that is nobody's yet. */
     const char *kept = tt_arena_strndup(in->arena, name.ptr, name.len);
     int r = kept != NULL ? add(decider, site, "functions", tt_str(kept, name.len), NULL)
-                         : no_room(decider->err);
+                         : TT_TOO_LARGE(decider->err, "the namespace's placement data");
     yyjson_val *const *function =
         in->functions.count > 0
             ? bsearch(&name, in->functions.items, in->functions.count, sizeof *function, by_name)
@@ -593,7 +588,7 @@ static int place(struct decider *decider, yyjson_val *work, size_t at)
     yyjson_mut_val *replicas = yyjson_mut_sint(doc, share);
     decider->is_spared = has_pods && share == 0 && all_replicas(decider, work) > 0;
     if (manifest == NULL || (has_pods && !tt_json_set(doc, manifest, "spec.replicas", replicas))) {
-        return no_room(decider->err);
+        return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
     int r = override(decider, site, manifest);
     struct placement_wish *wish = &decider->wishes.items[decider->wishes.count];
@@ -698,7 +693,7 @@ int placement_decide(const struct placement_input *input, struct placement_wishe
     if (is_taken == NULL || decider.candidates == NULL || decider.waves == NULL ||
         decider.places == NULL || decider.taken == NULL || decider.chosen == NULL ||
         decider.wishes.items == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     memset(is_taken, 0, input->works.count + 1);
     memset(decider.taken, 0, (input->sites.count + 1) * sizeof decider.taken[0]);

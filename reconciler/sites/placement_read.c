@@ -11,11 +11,6 @@ struct filling {
     struct placement_rows_of *to; /* likewise: the one that is being read */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "too much is placed from one namespace");
-}
-
 static int keep(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     const struct filling *filling = ctx;
@@ -27,7 +22,7 @@ static int keep(void *ctx, const struct tt_view *view, struct tt_err *err)
         return TT_OK;
     }
     if (to->count == PLACEMENT_ROWS_MAX) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     int r = tt_pass_view(filling->pass, view->item, &to->views[to->count], err);
     if (r == TT_OK) {
@@ -61,7 +56,8 @@ static int drop_homeless(struct tt_pass *pass, struct placement_rows_of *sites, 
                                          TT_STR_ARG(sites->views[i].ref.name));
         const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = tt_str_c(ns)};
         struct tt_view view;
-        int r = ns != NULL ? tt_pass_get(pass, &ref, &view, err) : no_room(err);
+        int r = ns != NULL ? tt_pass_get(pass, &ref, &view, err)
+                           : TT_TOO_LARGE(err, "the namespace's placement data");
         if (r != TT_OK) {
             return r;
         }
@@ -108,7 +104,7 @@ static int read_functions(struct tt_pass *pass, struct tt_str ns, struct tt_aren
         return TT_OK;
     }
     return begin(&rows->functions, lists) ? read_more(pass, &rows->functions, &functions, err)
-                                          : no_room(err);
+                                          : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
@@ -120,7 +116,8 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
     struct placement_rows *rows = ret_rows;
     bool ok =
         begin(&rows->sites, lists) && begin(&rows->placements, lists) && begin(&rows->works, lists);
-    int r = ok ? read_more(pass, &rows->sites, &sites, err) : no_room(err);
+    int r = ok ? read_more(pass, &rows->sites, &sites, err)
+               : TT_TOO_LARGE(err, "the namespace's placement data");
     r = r == TT_OK ? drop_homeless(pass, &rows->sites, err) : r;
     r = r == TT_OK ? read_more(pass, &rows->placements, &placements, err) : r;
     r = r == TT_OK ? read_functions(pass, ns, lists, rows, err) : r;

@@ -67,11 +67,6 @@ struct placement_plan {
     const char *held;               /* likewise: what waits; NULL: nothing */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "too much is placed from one namespace");
-}
-
 /* ---- reading ---- */
 
 static struct tt_object_ref delivery_ref(const struct placement_plan *plan, struct tt_str site,
@@ -157,7 +152,7 @@ static int decide(struct placement_plan *plan, struct tt_err *err)
 {
     plan->doc = tt_json_new(plan->pass->arena);
     if (plan->doc == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     const struct placement_input input = {
         .arena = plan->pass->arena,
@@ -232,7 +227,7 @@ static int find_object(struct placement_plan *plan, const struct placement_wish 
     tt_arena_reset(plan->scratch);
     yyjson_mut_doc *doc = tt_json_new(plan->scratch);
     *ret_object = doc != NULL ? placement_manifest(doc, view.root) : NULL;
-    return *ret_object != NULL ? TT_OK : no_room(err);
+    return *ret_object != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 /* A wish beside what the site was told; valid until the next one is looked at. */
@@ -262,7 +257,7 @@ static int create(struct placement_plan *plan, const struct placement_wish *wish
         TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: {object: %, local: %?}}", TT_IN(ref->name),
                       TT_IN(copy), TT_IN(local_of(plan, wish)));
     if (root == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     yyjson_mut_doc_set_root(doc, root);
     return tt_pass_create(plan->pass, kind, ref->ns, doc, err);
@@ -340,7 +335,7 @@ static int update(struct placement_plan *plan, const struct placement_wish *wish
     ok = ok &&
          (!is_moved(wish) || tt_json_set(doc, object.root, "spec.moved", yyjson_mut_true(doc)));
     return ok ? tt_pass_update(plan->pass, &delivery->view, &object, TT_PART_MAIN, err)
-              : no_room(err);
+              : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 /* What the site decides itself is right. */
@@ -358,7 +353,7 @@ static int find_places(struct placement_plan *plan, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     plan->places = tt_arena_alloc(arena, (plan->wishes.count + 1) * sizeof plan->places[0]);
-    int r = plan->places != NULL ? TT_OK : no_room(err);
+    int r = plan->places != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
     for (size_t i = 0; r == TT_OK && i < plan->wishes.count; i++) {
         const struct placement_wish *wish = &plan->wishes.items[i];
         struct place *place = &plan->places[i];
@@ -366,11 +361,12 @@ static int find_places(struct placement_plan *plan, struct tt_err *err)
                                            wish->resource, TT_STR_ARG(wish->name));
         place->ref = delivery_ref(plan, wish->site, name);
         tt_buf_reset(&key);
-        r = name != NULL && place->ref.ns.len > 0 ? tt_key_object(&key, &place->ref, err)
-                                                  : no_room(err);
+        r = name != NULL && place->ref.ns.len > 0
+                ? tt_key_object(&key, &place->ref, err)
+                : TT_TOO_LARGE(err, "the namespace's placement data");
         const char *copy = r == TT_OK ? tt_arena_strndup(arena, key.ptr, key.len) : NULL;
         place->key = tt_str(copy, key.len);
-        r = r == TT_OK && copy == NULL ? no_room(err) : r;
+        r = r == TT_OK && copy == NULL ? TT_TOO_LARGE(err, "the namespace's placement data") : r;
     }
     return r;
 }
@@ -539,7 +535,7 @@ static int withdraw(struct placement_plan *plan, const struct tt_view *view, str
     }
     return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
                ? tt_pass_update(plan->pass, view, &object, TT_PART_MAIN, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 static int withdraw_all(struct placement_plan *plan, struct tt_err *err)
@@ -567,7 +563,7 @@ static int sort_out(struct placement_plan *plan, const struct tt_view *view, str
     }
     struct orphan *orphan = tt_arena_alloc(plan->pass->arena, sizeof *orphan);
     if (orphan == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     *orphan = (struct orphan){.next = plan->orphans, .hold = hold, .view = *view};
     plan->orphans = orphan;
@@ -640,7 +636,7 @@ static int sum_up(const struct placement_plan *plan, struct hold *hold, struct t
             tt_json_mut_write(&text, wish->object);
         }
         if (!tt_buf_ok(&text)) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the namespace's placement data");
         }
         hold_want(hold, tt_buf_view(&text));
     }
@@ -652,7 +648,9 @@ static int judge(struct placement_plan *plan, size_t at, struct tt_err *err)
     struct hold *hold = &plan->holds[at];
     const struct tt_view *site = &plan->rows.sites.views[at];
     const char *key = tt_arena_printf(plan->pass->arena, CONFIRM "%.*s", TT_STR_ARG(plan->ns));
-    int r = key == NULL ? no_room(err) : hold_is_mass(hold) ? sum_up(plan, hold, err) : TT_OK;
+    int r = key == NULL          ? TT_TOO_LARGE(err, "the namespace's placement data")
+            : hold_is_mass(hold) ? sum_up(plan, hold, err)
+                                 : TT_OK;
     if (r != TT_OK || !hold_is_mass(hold)) {
         return r;
     }
@@ -676,7 +674,9 @@ static int make_holds(struct placement_plan *plan, struct tt_err *err)
     plan->holds = tt_arena_alloc(arena, (plan->rows.sites.count + 1) * sizeof plan->holds[0]);
     size_t found_size = (plan->wishes.count + 1) * sizeof plan->found[0];
     plan->found = tt_arena_alloc(arena, found_size);
-    int r = plan->holds != NULL && plan->found != NULL ? TT_OK : no_room(err);
+    int r = plan->holds != NULL && plan->found != NULL
+                ? TT_OK
+                : TT_TOO_LARGE(err, "the namespace's placement data");
     for (size_t i = 0; r == TT_OK && i < plan->rows.sites.count; i++) {
         plan->holds[i] = (struct hold){.site = plan->rows.sites.views[i].ref.name};
         r = tt_map_set(plan->holds_by_site, plan->holds[i].site, &plan->holds[i], err);
@@ -736,7 +736,8 @@ static int tell_failure(struct placement_plan *plan, struct tt_err *err)
     for (size_t i = 0; i < plan->rows.placements.count; i++) {
         plan->tallies[i].failure = failure;
     }
-    return failure != NULL ? tell_all(plan, err) : no_room(err);
+    return failure != NULL ? tell_all(plan, err)
+                           : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 static int plan_all(struct placement_plan *plan, struct tt_err *err)
@@ -746,7 +747,8 @@ static int plan_all(struct placement_plan *plan, struct tt_err *err)
         return r;
     }
     plan->tallies = tally_begin(plan->pass->arena, plan->rows.placements.count);
-    r = plan->tallies != NULL ? decide(plan, err) : no_room(err);
+    r = plan->tallies != NULL ? decide(plan, err)
+                              : TT_TOO_LARGE(err, "the namespace's placement data");
     if (r == TT_EBADREQUEST) {
         return tell_failure(plan, err);
     }

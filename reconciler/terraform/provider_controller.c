@@ -40,11 +40,6 @@ struct provider_plan {
     yyjson_mut_val *missing;  /* names of types that need a definition, or another one */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for what is told of a provider");
-}
-
 /* ---- definitions ---- */
 
 static int find_definition(struct provider_plan *plan, struct tt_str name, struct tt_view *ret,
@@ -76,7 +71,7 @@ static int is_due(struct provider_plan *plan, const struct tt_view *definition, 
                                       .resource = TT_STR("providers"),
                                       .name = annotation(definition, OWNER)};
     const char *source = source_of(plan);
-    int r = source != NULL ? TT_OK : no_room(err);
+    int r = source != NULL ? TT_OK : TT_TOO_LARGE(err, "the provider status");
     *ret = true;
     if (r == TT_OK && definition->item != NULL) {
         bool is_ours = tt_str_eq(ref.name, plan->view.ref.name);
@@ -105,7 +100,7 @@ static int find_missing(struct provider_plan *plan, struct tt_err *err)
         }
         if (is_missing &&
             !yyjson_mut_arr_append(plan->missing, yyjson_val_mut_copy(plan->object.doc, item))) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the provider status");
         }
     }
     return TT_OK;
@@ -122,7 +117,7 @@ static int create(struct provider_plan *plan, yyjson_val *text, struct tt_err *e
     if (notes == NULL || !tt_json_put_str(doc, notes, TT_STR(OWNER), plan->view.ref.name) ||
         !tt_json_put_str(doc, notes, TT_STR(SOURCE), tt_str_c(source_of(plan))) ||
         !tt_json_set(doc, yyjson_mut_doc_get_root(doc), "metadata.annotations", notes)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the provider status");
     }
     return tt_pass_create(plan->pass, kind, TT_STR(""), doc, err);
 }
@@ -142,7 +137,7 @@ static int change(struct provider_plan *plan, const struct tt_view *definition, 
                    tt_json_put_str(object.doc, notes, TT_STR(SOURCE), tt_str_c(source_of(plan))) &&
                    tt_json_set(object.doc, object.root, "spec.versions", versions)
                ? tt_pass_change(plan->pass, definition, &object, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the provider status");
 }
 
 /* The answer is of the program that is wanted now: another one's kinds are not taken for its. */
@@ -191,7 +186,8 @@ static int describe(struct provider_plan *plan, struct tt_err *err)
         TT_IN(yyjson_obj_get(spec, "secrets")));
     const struct tt_effect effect = {
         .name = RUN, .class = "terraform", .request = request, .timeout_ms = TIMEOUT_MS};
-    return request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, err) : no_room(err);
+    return request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, err)
+                           : TT_TOO_LARGE(err, "the provider status");
 }
 
 static uint64_t left_ms(const struct provider_plan *plan)
@@ -236,7 +232,8 @@ static int tell(struct provider_plan *plan, struct tt_err *err)
         ok = tt_json_set(doc, plan->object.root, "status.types", yyjson_mut_sint(doc, types));
     }
     plan->pass->requeue_after_ms = left_ms(plan);
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+              : TT_TOO_LARGE(err, "the provider status");
 }
 
 /* Nothing but what was remembered of it has to go first. */

@@ -36,11 +36,6 @@ struct resource_controller {
     struct tt_index *keys;     /* owned: of all these objects */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for what is told of a resource");
-}
-
 static bool says(const struct resource_plan *plan, const char *field, const char *value)
 {
     return tt_str_eq_c(tt_view_str(&plan->view, field), value);
@@ -207,7 +202,8 @@ static int run(struct resource_plan *plan, const char *what, struct tt_err *err)
                                      .class = "terraform",
                                      .request = plan->wish,
                                      .timeout_ms = is_look ? (uint32_t)(look_s * 1000) : APPLY_MS};
-    int r = ok ? tt_effect_begin(plan->pass, &plan->view, &effect, err) : no_room(err);
+    int r = ok ? tt_effect_begin(plan->pass, &plan->view, &effect, err)
+               : TT_TOO_LARGE(err, "the resource status");
     /* At least relies on the object: nothing is made for one that is being deleted meanwhile. */
     return r == TT_OK ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : r;
 }
@@ -316,7 +312,7 @@ static int write_arguments(struct resource_plan *plan, yyjson_val *taken, struct
     yyjson_mut_doc *doc = plan->object.doc;
     return tt_json_set(doc, plan->object.root, "spec.arguments", yyjson_val_mut_copy(doc, taken))
                ? tt_pass_change(plan->pass, &plan->view, &plan->object, err)
-               : no_room(err); /* the change wakes it */
+               : TT_TOO_LARGE(err, "the resource status"); /* the change wakes it */
 }
 
 /* Which attributes, not how they are: some of them may be secret. A failure says nothing new. */
@@ -358,7 +354,8 @@ static int tell(struct resource_plan *plan, struct tt_err *err)
     ok = ok && note_import(plan) && tell_drift(plan) &&
          tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
     tt_pass_requeue_after(plan->pass, left_ms(plan));
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : no_room(err);
+    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+              : TT_TOO_LARGE(err, "the resource status");
 }
 
 /* maker: see find_maker. */
@@ -377,7 +374,7 @@ static int tell_no_provider(struct resource_plan *plan, const struct tt_view *ma
         .type = "Ready", .status = "False", .reason = "NoProvider", .message = tt_str_c(message)};
     return message != NULL && tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready)
                ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the resource status");
 }
 
 /* ---- the plan ---- */
@@ -392,7 +389,7 @@ static int take_turn(struct resource_plan *plan, bool *ret_may, struct tt_err *e
     int r = tt_drift_take_turn(plan->pass, &plan->view, &plan->object, drifted(plan).message,
                                ret_may, err);
     if (r == TT_OK && *ret_may) {
-        return tell_drift(plan) ? TT_OK : no_room(err);
+        return tell_drift(plan) ? TT_OK : TT_TOO_LARGE(err, "the resource status");
     }
     plan->is_waiting = r == TT_OK;
     return r;
@@ -445,7 +442,7 @@ static int act_with_provider(struct resource_plan *plan, struct tt_err *err)
     }
     plan->wish = resource_wish(plan, provider);
     if (plan->wish == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the resource status");
     }
     plan->is.is_same_wish = is_same_wish(plan);
     return act(plan, err);

@@ -26,11 +26,6 @@ enum {
      * transitions. */
     SHARE_BYTES_PER_MS = 512,
 };
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of an execution");
-}
-
 /* ---- its rows: model/execution/journal.h ---- */
 
 static struct tt_str part_id(const struct play *play, const char *part)
@@ -115,7 +110,7 @@ static int after_step(struct play *play, struct tt_err *err)
     play->has_stepped = true;
     play->wake_ms = play->now.wake_ms;
     if (!tt_journal_step(&play->journal, &play->now)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the execution status");
     }
     if (play->wake_ms > 0 && play->wake_ms <= now_ms) { /* it could go on at once: others first */
         play->wake_ms = now_ms + 1 + play->journal.history.len / SHARE_BYTES_PER_MS;
@@ -207,7 +202,7 @@ static int start(struct play *play, struct tt_err *err)
     int r = find_machine(play, &machine, err);
     uint64_t revision = r == TT_OK && machine.item != NULL ? machine.item->mod_revision : 0;
     if (r != TT_OK || !tt_journal_start(&play->journal, revision)) {
-        return r != TT_OK ? r : no_room(err);
+        return r != TT_OK ? r : TT_TOO_LARGE(err, "the execution status");
     }
     if (tt_view_i64(&play->view, "spec.depth", 0) > DEPTH_MAX) {
         return give_up(play, "States.Runtime", TT_STR("too many executions within each other"),
@@ -367,7 +362,7 @@ static int commit(struct play *play, struct tt_err *err)
      * does an end that somebody may want to go on from. */
     bool keeps = play->now.state.len > 0 || yyjson_mut_arr_size(play->tasks) > 0;
     if (!put_status(play)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the execution status");
     }
     r = history_trim(play, err);
     if (r == TT_OK) {
@@ -388,7 +383,7 @@ static int let_go(struct play *play, struct tt_err *err)
     }
     r = remove_rows(play, err);
     if (r == TT_OK && !tt_journal_hold(&play->object, false)) {
-        r = no_room(err);
+        r = TT_TOO_LARGE(err, "the execution status");
     }
     return r == TT_OK ? tt_pass_update(play->pass, &play->view, &play->object, TT_PART_MAIN, err)
                       : r;
@@ -418,7 +413,7 @@ static int redrive(struct play *play, struct tt_err *err)
     if (!tt_json_set(play->object.doc, play->object.root, "status.redriveCount",
                      yyjson_mut_sint(play->object.doc, count)) ||
         !tt_journal_time(&play->object, "status.redriveTime", play->pass->now_ms)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the execution status");
     }
     int r = load(play, err);
     return r == TT_OK && play->now.status == TT_ASL_RUNNING ? play_step(play, &again, err) : r;
@@ -429,7 +424,7 @@ int play_expire(struct play *play, struct tt_err *err)
 {
     bool is_gone = false;
     if (!tt_journal_hold(&play->object, false)) { /* in our copy only: who else does? */
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the execution status");
     }
     if (yyjson_mut_arr_size(tt_json_mut_get(play->object.root, "metadata.finalizers")) > 0) {
         return tt_pass_delete(play->pass, &play->view, -1, err);

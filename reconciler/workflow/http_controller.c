@@ -47,11 +47,6 @@ static bool is_function(const struct http_plan *plan)
     return plan->function.name.len > 0;
 }
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a task");
-}
-
 /* ---- asking ---- */
 
 /* Its execution ends it in time. A deadline is told in whole seconds, which may be too early by
@@ -94,7 +89,7 @@ static int refuse(struct http_plan *plan, struct tt_err *err)
     yyjson_mut_val *status = fail(plan, TOO_LARGE, TT_STR("the request is larger than allowed"));
     return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
                ? tt_pass_replace(plan->pass, &plan->view, &plan->object, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the task status");
 }
 
 /* The effector sends a text as it is, and functions get JSON: a text is written as that, which
@@ -137,7 +132,7 @@ static int begin(struct http_plan *plan, yyjson_mut_val *input, struct tt_str sc
     return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER)) &&
                    tt_json_set_str(doc, plan->object.root, "status.phase", TT_STR("Running"))
                ? tt_pass_replace(plan->pass, &plan->view, &plan->object, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the task status");
 }
 
 static int take(struct http_plan *plan, struct tt_err *err)
@@ -159,7 +154,7 @@ static int take(struct http_plan *plan, struct tt_err *err)
     return scope != NULL
                ? begin(plan, function_request(doc, &plan->function, &plan->view, &endpoint),
                        tt_str_c(scope), err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the task status");
 }
 
 /* ---- hearing ---- */
@@ -225,7 +220,7 @@ static int plan_task(struct http_plan *plan, struct tt_err *err)
     yyjson_mut_val *status = status_of(plan);
     return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
                ? let_go(plan, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the task status");
 }
 
 static int reconcile_http(struct tt_controller *self, struct tt_pass *pass,

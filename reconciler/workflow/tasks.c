@@ -20,11 +20,6 @@ enum {
     MAKE_SIZE_MAX = 128 << 10 /* bytes of a pass, beyond which no further object is made */
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the tasks of an execution");
-}
-
 static bool has(yyjson_mut_val *task, const char *member)
 {
     return yyjson_mut_obj_get(task, member) != NULL;
@@ -56,18 +51,18 @@ int tasks_take_in(struct play *play, struct tt_err *err)
     yyjson_mut_val *task;
     for (i = 0; i < now->task_count; i++) {
         if (!yyjson_mut_arr_append(play->tasks, doer_remember(play, &now->tasks[i]))) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the task list");
         }
     }
     for (i = 0; i < now->cancelled_count; i++) {
         if (!mark(play, find(play, now->cancelled[i]), "drop")) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the task list");
         }
     }
     yyjson_mut_arr_foreach(play->tasks, i, count, task)
     {
         if (now->status != TT_ASL_RUNNING && !mark(play, task, "drop")) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the task list");
         }
     }
     return TT_OK;
@@ -138,7 +133,7 @@ static int note_made(struct play *play, yyjson_mut_val *task, struct tt_str uid,
     return tt_json_put_str(play->object.doc, task, TT_STR("uid"),
                            uid.len > 0 ? uid : TT_STR("another's"))
                ? TT_OK
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the task list");
 }
 
 /* What is noted of an execution within this one that is not started; NULL: it is. */
@@ -168,13 +163,14 @@ static int make_object(struct play *play, yyjson_mut_val *task, struct tt_err *e
     const char *refusal =
         tt_str_eq_c(ref.resource, "executions") ? why_not_started(play, task) : NULL;
     if (refusal != NULL) {
-        return mark(play, task, refusal) ? note_made(play, task, TT_STR(""), err) : no_room(err);
+        return mark(play, task, refusal) ? note_made(play, task, TT_STR(""), err)
+                                         : TT_TOO_LARGE(err, "the task list");
     }
     const struct tt_kind *kind =
         tt_kinds_kind(pass->kinds, TT_STR(WORKFLOW_API), tt_str_c(doer_kind(task)));
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
     if (doc == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the task list");
     }
     yyjson_mut_val *spec = tt_json_copy(doc, tt_json_member(task, TT_STR("make")));
     yyjson_mut_val *owner = TT_JSON_BUILD(
@@ -185,7 +181,7 @@ static int make_object(struct play *play, yyjson_mut_val *task, struct tt_err *e
                       TT_IN(tt_json_mut_get_str(task, "name")), TT_IN(owner), TT_IN(spec));
     TT_ASSERT(kind != NULL);
     if (root == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the task list");
     }
     yyjson_mut_doc_set_root(doc, root);
     r = tt_pass_create(pass, kind, play->view.ref.ns, doc, err);

@@ -3,6 +3,8 @@
  * Source: Kubernetes 1.32, admission plugins CertificateApproval and CertificateSigning. */
 #include "api/admission/plugin.h"
 
+#include "model/object/condition.h"
+
 static bool put_groups(struct tt_object *request, yyjson_mut_val *spec,
                        const struct tt_subject *subject)
 {
@@ -78,22 +80,9 @@ static bool may(struct tt_admission *admission, const char *verb, struct tt_str 
     return all != NULL && tt_admission_may(admission, &question);
 }
 
-static yyjson_mut_val *condition_of(const struct tt_object *request, const char *type)
-{
-    size_t i, n;
-    yyjson_mut_val *condition;
-    yyjson_mut_arr_foreach(tt_json_mut_get(request->root, "status.conditions"), i, n, condition)
-    {
-        if (tt_str_eq_c(tt_json_mut_get_str(condition, "type"), type)) {
-            return condition;
-        }
-    }
-    return NULL;
-}
-
 static bool is_same(const struct tt_object *a, const struct tt_object *b, const char *type)
 {
-    yyjson_mut_val *one = condition_of(a, type), *other = condition_of(b, type);
+    yyjson_mut_val *one = tt_object_condition(a, type), *other = tt_object_condition(b, type);
     return one == other || (one != NULL && other != NULL && tt_json_equal(one, other));
 }
 

@@ -22,12 +22,6 @@ static int respond_review(struct api_request *rq, const struct tt_object *object
     return TT_OK;
 }
 
-static struct tt_str text_of(yyjson_mut_val *root, const char *dotted)
-{
-    struct tt_str text = tt_json_mut_get_str(root, dotted);
-    return text.ptr ? text : TT_STR("");
-}
-
 /* ---- access ---- */
 
 /* "ClusterRole/view", "RoleBinding/ns/name": how an answer names a row. */
@@ -101,13 +95,14 @@ static int read_question(yyjson_mut_val *root, struct tt_rbac_request *ret_quest
         return TT_FAIL(err, TT_EINVALID,
                        "exactly one of resourceAttributes and nonResourceAttributes must be given");
     }
-    *ret_question = (struct tt_rbac_request){.verb = text_of(resource ? resource : path, "verb"),
-                                             .group = text_of(resource, "group"),
-                                             .resource = text_of(resource, "resource"),
-                                             .subresource = text_of(resource, "subresource"),
-                                             .ns = text_of(resource, "namespace"),
-                                             .name = text_of(resource, "name"),
-                                             .path = text_of(path, "path")};
+    *ret_question =
+        (struct tt_rbac_request){.verb = tt_json_mut_get_text(resource ? resource : path, "verb"),
+                                 .group = tt_json_mut_get_text(resource, "group"),
+                                 .resource = tt_json_mut_get_text(resource, "resource"),
+                                 .subresource = tt_json_mut_get_text(resource, "subresource"),
+                                 .ns = tt_json_mut_get_text(resource, "namespace"),
+                                 .name = tt_json_mut_get_text(resource, "name"),
+                                 .path = tt_json_mut_get_text(path, "path")};
     if (path && ret_question->path.len == 0) {
         return TT_FAIL(err, TT_EINVALID, "spec.nonResourceAttributes.path: Required value");
     }
@@ -141,7 +136,7 @@ static int subject_of(struct api_request *rq, yyjson_mut_val *root, struct tt_su
                       struct tt_err *err)
 {
     yyjson_mut_val *groups = tt_json_mut_get(root, "spec.groups");
-    struct tt_str user = text_of(root, "spec.user");
+    struct tt_str user = tt_json_mut_get_text(root, "spec.user");
     size_t count = yyjson_mut_arr_size(groups);
     if (user.len == 0 && count == 0) {
         return TT_FAIL(err, TT_EINVALID, "spec.user: at least one of user or group must be given");
@@ -169,7 +164,8 @@ static int answer_about(struct api_request *rq, struct tt_object *object,
 {
     struct tt_subject subject;
     if (tt_str_eq_c(rq->path.resource, "localsubjectaccessreviews") &&
-        !tt_str_eq(text_of(object->root, "spec.resourceAttributes.namespace"), rq->path.ns)) {
+        !tt_str_eq(tt_json_mut_get_text(object->root, "spec.resourceAttributes.namespace"),
+                   rq->path.ns)) {
         return TT_FAIL(err, TT_EINVALID,
                        "spec.resourceAttributes.namespace: must match metadata.namespace");
     }
@@ -225,7 +221,7 @@ static int answer_rules(struct api_request *rq, struct tt_object *object, struct
 {
     const struct tt_subject *subject = &rq->subject;
     bool is_admin = tt_subject_in_group(subject, TT_STR(TT_GROUP_ADMINS));
-    struct tt_str ns = text_of(object->root, "spec.namespace");
+    struct tt_str ns = tt_json_mut_get_text(object->root, "spec.namespace");
     yyjson_mut_doc *rules = NULL;
     int r = tt_json_parse(rq->arena,
                           is_admin

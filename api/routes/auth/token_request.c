@@ -27,12 +27,6 @@ static int invalid(struct tt_err *err, const char *what)
                    what);
 }
 
-static struct tt_str text_of(yyjson_mut_val *root, const char *dotted)
-{
-    struct tt_str text = tt_json_mut_get_str(root, dotted);
-    return text.ptr ? text : TT_STR("");
-}
-
 static int read_audiences(yyjson_mut_val *list, struct wish *wish, struct tt_err *err)
 {
     yyjson_mut_val *audience;
@@ -60,10 +54,10 @@ static int read_spec(yyjson_mut_val *root, struct wish *wish, struct tt_err *err
                             "larger than 2^32 seconds");
     }
     wish->life_s = tt_u64_min((uint64_t)life_s, TT_TOKEN_LIFE_S_MAX);
-    wish->bound_kind = text_of(root, "spec.boundObjectRef.kind");
-    wish->bound.name = text_of(root, "spec.boundObjectRef.name");
-    wish->bound.uid = text_of(root, "spec.boundObjectRef.uid");
-    struct tt_str version = text_of(root, "spec.boundObjectRef.apiVersion");
+    wish->bound_kind = tt_json_mut_get_text(root, "spec.boundObjectRef.kind");
+    wish->bound.name = tt_json_mut_get_text(root, "spec.boundObjectRef.name");
+    wish->bound.uid = tt_json_mut_get_text(root, "spec.boundObjectRef.uid");
+    struct tt_str version = tt_json_mut_get_text(root, "spec.boundObjectRef.apiVersion");
     bool known = tt_str_eq_c(wish->bound_kind, "Pod") || tt_str_eq_c(wish->bound_kind, "Secret") ||
                  tt_str_eq_c(wish->bound_kind, "Node");
     if (tt_json_mut_get(root, "spec.boundObjectRef") != NULL &&

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "model/kinds/core/quota_usage.h"
+#include "model/object/condition.h"
 #include "model/schema/quantity.h"
 
 static void data_count(struct cell *cell)
@@ -85,19 +86,6 @@ static bool init_reason(struct cell *cell, struct tt_buf *reason)
     return false;
 }
 
-static bool condition_true(yyjson_val *root, const char *type)
-{
-    yyjson_val *conditions = tt_json_get(root, "status.conditions"), *condition;
-    size_t i, n;
-    yyjson_arr_foreach(conditions, i, n, condition)
-    {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), type)) {
-            return tt_str_eq(tt_json_get_str(condition, "status"), TT_STR("True"));
-        }
-    }
-    return false;
-}
-
 /* The containers' word; the first container's wins, as the walk goes backwards. */
 static void container_reason(struct cell *cell, struct tt_buf *reason)
 {
@@ -118,7 +106,7 @@ static void container_reason(struct cell *cell, struct tt_buf *reason)
     }
     if (running && tt_str_eq(tt_buf_view(reason), TT_STR("Completed"))) {
         tt_buf_reset(reason);
-        tt_buf_c(reason, condition_true(cell->root, "Ready") ? "Running" : "NotReady");
+        tt_buf_c(reason, tt_condition_is_true(cell->root, "Ready") ? "Running" : "NotReady");
     }
 }
 
@@ -128,7 +116,7 @@ static void pod_status(struct cell *cell)
     tt_buf_init(&reason, 2048);
     struct tt_str word = tt_json_get_str(cell->root, "status.reason");
     tt_buf_str(&reason, word.len > 0 ? word : tt_json_get_str(cell->root, "status.phase"));
-    if (!init_reason(cell, &reason) || condition_true(cell->root, "Initialized")) {
+    if (!init_reason(cell, &reason) || tt_condition_is_true(cell->root, "Initialized")) {
         container_reason(cell, &reason);
     }
     if (tt_json_get(cell->root, "metadata.deletionTimestamp") != NULL) {
@@ -171,7 +159,7 @@ static void pod_gates(struct cell *cell)
         if (name.len > 0 && name.len < sizeof type) {
             memcpy(type, name.ptr, name.len);
             type[name.len] = '\0';
-            met += condition_true(cell->root, type);
+            met += tt_condition_is_true(cell->root, type);
         }
     }
     if (yyjson_arr_size(gates) == 0) {

@@ -18,11 +18,6 @@ static const char volume_format[] =
     "\"fieldRef\":{\"apiVersion\":\"v1\",\"fieldPath\":\"metadata.namespace\"}}]}}],"
     "\"defaultMode\":420}}";
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for what a pod gets of its ServiceAccount");
-}
-
 struct tt_str tt_pod_account_name(yyjson_mut_val *pod)
 {
     struct tt_str name = tt_json_mut_get_str(pod, "spec.serviceAccountName");
@@ -85,7 +80,7 @@ static int mount_in(yyjson_mut_doc *doc, yyjson_mut_val *containers, const char 
             !tt_json_put_str(doc, mount, TT_STR("name"), tt_str_c(volume)) ||
             !tt_json_put(doc, mount, TT_STR("readOnly"), yyjson_mut_bool(doc, true)) ||
             !tt_json_put_str(doc, mount, TT_STR("mountPath"), TT_STR(MOUNT_PATH))) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the ServiceAccount volume of the pod");
         }
         *mounted = true;
     }
@@ -131,7 +126,9 @@ static int add_volume(yyjson_mut_doc *doc, yyjson_mut_val *spec, const char *nam
     }
     yyjson_mut_val *volumes = list_of(doc, spec, "volumes");
     yyjson_mut_val *volume = tt_json_copy(doc, yyjson_mut_doc_get_root(made));
-    return volumes && volume && yyjson_mut_arr_append(volumes, volume) ? TT_OK : no_room(err);
+    return volumes && volume && yyjson_mut_arr_append(volumes, volume)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the ServiceAccount volume of the pod");
 }
 
 static int mount_token(yyjson_mut_doc *doc, yyjson_mut_val *spec, uint64_t random,
@@ -156,7 +153,9 @@ static int take_pull_secrets(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_v
         return TT_OK;
     }
     yyjson_mut_val *copy = yyjson_val_mut_copy(doc, secrets);
-    return copy && tt_json_put(doc, spec, TT_STR("imagePullSecrets"), copy) ? TT_OK : no_room(err);
+    return copy && tt_json_put(doc, spec, TT_STR("imagePullSecrets"), copy)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the ServiceAccount volume of the pod");
 }
 
 int tt_pod_take_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
@@ -175,7 +174,7 @@ int tt_pod_take_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
     }
     if (!tt_json_put_str(doc, spec, TT_STR("serviceAccountName"), name) ||
         !tt_json_put_str(doc, spec, TT_STR("serviceAccount"), name)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the ServiceAccount volume of the pod");
     }
     int r = take_pull_secrets(doc, spec, account->object, err);
     if (r == TT_OK && account->has_tokens && wants_token(pod, account->object)) {

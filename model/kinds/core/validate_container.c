@@ -10,11 +10,6 @@
 
 #define WITHOUT_RESTART "Forbidden: may not be set for init containers without restartPolicy=Always"
 
-static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
-{
-    return tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
-}
-
 static bool is_true(yyjson_mut_val *obj, const char *name)
 {
     return yyjson_mut_is_true(yyjson_mut_obj_get(obj, name));
@@ -23,7 +18,7 @@ static bool is_true(yyjson_mut_val *obj, const char *name)
 /* "Always" for :latest and for images without tag or digest. */
 static bool container_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
-    struct tt_str image = str_of(val, "image"), last = image;
+    struct tt_str image = tt_json_mut_get_str(val, "image"), last = image;
     ptrdiff_t slash;
     while ((slash = tt_str_find(last, '/')) >= 0) {
         last = tt_str_skip(last, (size_t)slash + 1);
@@ -40,8 +35,9 @@ static bool container_fill(struct rule_default *ctx, yyjson_mut_val *val)
 static void check_image(struct rule_check *ctx, yyjson_mut_val *container,
                         const struct tt_field_path *path)
 {
-    struct tt_str image = str_of(container, "image");
-    if (tt_str_trim(image).len != image.len && tt_str_eq_c(str_of(ctx->root, "kind"), "Pod")) {
+    struct tt_str image = tt_json_mut_get_str(container, "image");
+    if (tt_str_trim(image).len != image.len &&
+        tt_str_eq_c(tt_json_mut_get_str(ctx->root, "kind"), "Pod")) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "image",
                    "Invalid value: \"%.*s\": must not have leading or trailing whitespace",
                    TT_STR_ARG(tt_str_head(image, 128)));
@@ -62,7 +58,7 @@ static void check_ports(struct rule_check *ctx, yyjson_mut_val *container,
     name_set_init(&names, ctx->arena, yyjson_mut_arr_size(ports));
     yyjson_mut_arr_foreach(ports, here.index, n, port)
     {
-        struct tt_str name = str_of(port, "name");
+        struct tt_str name = tt_json_mut_get_str(port, "name");
         if (name.len > 0 && !name_set_add(&names, name)) {
             rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
                        TT_STR_ARG(name));
@@ -73,12 +69,13 @@ static void check_ports(struct rule_check *ctx, yyjson_mut_val *container,
 static void check_mount(struct rule_check *ctx, yyjson_mut_val *container, yyjson_mut_val *mount,
                         const struct tt_field_path *path)
 {
-    struct tt_str propagation = str_of(mount, "mountPropagation");
-    struct tt_str recursive = str_of(mount, "recursiveReadOnly");
-    if (str_of(mount, "subPath").len > 0 && str_of(mount, "subPathExpr").len > 0) {
+    struct tt_str propagation = tt_json_mut_get_str(mount, "mountPropagation");
+    struct tt_str recursive = tt_json_mut_get_str(mount, "recursiveReadOnly");
+    if (tt_json_mut_get_str(mount, "subPath").len > 0 &&
+        tt_json_mut_get_str(mount, "subPathExpr").len > 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "subPathExpr",
                    "Invalid value: \"%.*s\": subPathExpr and subPath are mutually exclusive",
-                   TT_STR_ARG(str_of(mount, "subPathExpr")));
+                   TT_STR_ARG(tt_json_mut_get_str(mount, "subPathExpr")));
     }
     if (tt_str_eq_c(propagation, "Bidirectional") &&
         !is_true(yyjson_mut_obj_get(container, "securityContext"), "privileged")) {
@@ -106,7 +103,7 @@ static void check_mounts(struct rule_check *ctx, yyjson_mut_val *container,
     name_set_init(&paths, ctx->arena, yyjson_mut_arr_size(mounts));
     yyjson_mut_arr_foreach(mounts, here.index, n, mount)
     {
-        struct tt_str where = str_of(mount, "mountPath");
+        struct tt_str where = tt_json_mut_get_str(mount, "mountPath");
         if (where.len > 0 && !name_set_add(&paths, where)) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, "mountPath",
                        "Invalid value: \"%.*s\": must be unique", TT_STR_ARG(where));
@@ -122,7 +119,7 @@ static void check_place(struct rule_check *ctx, yyjson_mut_val *container,
 {
     static const char *const lasting[] = {"lifecycle", "livenessProbe", "readinessProbe",
                                           "startupProbe"};
-    bool restarts = str_of(container, "restartPolicy").len > 0;
+    bool restarts = tt_json_mut_get_str(container, "restartPolicy").len > 0;
     bool is_init = path->parent != NULL && tt_str_eq_c(path->parent->name, "initContainers");
     if (!is_init && restarts) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "restartPolicy",
@@ -214,7 +211,7 @@ static void env_var_check(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_INVALID, path, "valueFrom",
                    "Invalid value: \"\": must specify one of: `fieldRef`, `resourceFieldRef`, "
                    "`configMapKeyRef` or `secretKeyRef`");
-    } else if (str_of(val, "value").len > 0) {
+    } else if (tt_json_mut_get_str(val, "value").len > 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "valueFrom",
                    "Invalid value: \"\": may not be specified when `value` is not empty");
     } else if (sources > 1) {
@@ -227,7 +224,7 @@ static void env_var_check(struct rule_check *ctx, yyjson_mut_val *val,
 static void reference_check(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
-    struct tt_str name = str_of(val, "name");
+    struct tt_str name = tt_json_mut_get_str(val, "name");
     const char *why = format_dns1123_subdomain(name);
     if (name.len == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "name", "Required value");
@@ -284,8 +281,8 @@ static void profile_check(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
     const char *what = tt_str_eq_c(path->name, "appArmorProfile") ? "AppArmor" : "seccomp";
-    bool is_local = tt_str_eq_c(str_of(val, "type"), "Localhost");
-    struct tt_str profile = str_of(val, "localhostProfile");
+    bool is_local = tt_str_eq_c(tt_json_mut_get_str(val, "type"), "Localhost");
+    struct tt_str profile = tt_json_mut_get_str(val, "localhostProfile");
     if (is_local && tt_str_trim(profile).len == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "localhostProfile",
                    "Required value: must be set when %s type is Localhost", what);

@@ -5,11 +5,6 @@
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
-static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
-{
-    return tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
-}
-
 static bool is_true(yyjson_mut_val *obj, const char *name)
 {
     return yyjson_mut_is_true(yyjson_mut_obj_get(obj, name));
@@ -25,8 +20,8 @@ static bool put_default(struct rule_default *ctx, yyjson_mut_val *obj, const cha
 /* The older name of the same field follows the newer one, as clients of either expect. */
 static bool pod_spec_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
-    struct tt_str name = str_of(val, "serviceAccountName");
-    struct tt_str older = str_of(val, "serviceAccount");
+    struct tt_str name = tt_json_mut_get_str(val, "serviceAccountName");
+    struct tt_str older = tt_json_mut_get_str(val, "serviceAccount");
     if (name.len > 0) {
         return tt_json_put_str(ctx->doc, val, TT_STR("serviceAccount"), name);
     }
@@ -55,7 +50,7 @@ static void check_names(struct rule_check *ctx, yyjson_mut_val *spec, const char
     size_t n;
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, list), here.index, n, item)
     {
-        struct tt_str name = str_of(item, "name");
+        struct tt_str name = tt_json_mut_get_str(item, "name");
         if (name.len > 0 && !name_set_add(set, name)) {
             rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
                        TT_STR_ARG(name));
@@ -93,7 +88,7 @@ static void check_mounts(struct rule_check *ctx, const struct parts *parts,
     size_t n;
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(container, "volumeMounts"), here.index, n, mount)
     {
-        struct tt_str name = str_of(mount, "name");
+        struct tt_str name = tt_json_mut_get_str(mount, "name");
         if (name.len > 0 && !name_set_has(&parts->volumes, name)) {
             rule_cause(ctx, TT_ISSUE_NOT_FOUND, &here, "name", "Not found: \"%.*s\"",
                        TT_STR_ARG(name));
@@ -120,9 +115,9 @@ static void check_host_ports(struct rule_check *ctx, struct parts *parts, bool i
                        "Invalid value: %lld: must match `containerPort` when `hostNetwork` is true",
                        (long long)on_host);
         }
-        const char *text =
-            tt_arena_printf(ctx->arena, "%.*s/%.*s/%lld", TT_STR_ARG(str_of(port, "protocol")),
-                            TT_STR_ARG(str_of(port, "hostIP")), (long long)on_host);
+        const char *text = tt_arena_printf(
+            ctx->arena, "%.*s/%.*s/%lld", TT_STR_ARG(tt_json_mut_get_str(port, "protocol")),
+            TT_STR_ARG(tt_json_mut_get_str(port, "hostIP")), (long long)on_host);
         if (text == NULL || !name_set_add(&parts->ports, tt_str_c(text))) {
             rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "hostPort", "Duplicate value: \"%s\"",
                        text != NULL ? text : "");
@@ -199,7 +194,7 @@ static void check_dns(struct rule_check *ctx, yyjson_mut_val *spec,
     struct tt_field_path here = {.parent = path, .name = TT_STR("dnsConfig")};
     yyjson_mut_val *config = yyjson_mut_obj_get(spec, "dnsConfig");
     size_t servers = size_of(config, "nameservers"), searches = size_of(config, "searches");
-    if (tt_str_eq_c(str_of(spec, "dnsPolicy"), "None") && servers == 0) {
+    if (tt_str_eq_c(tt_json_mut_get_str(spec, "dnsPolicy"), "None") && servers == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, &here, "nameservers",
                    "Required value: must provide at least one DNS nameserver when `dnsPolicy` is "
                    "None");
@@ -225,7 +220,7 @@ static void check_sysctls(struct rule_check *ctx, yyjson_mut_val *spec,
     name_set_init(&names, ctx->arena, yyjson_mut_arr_size(sysctls));
     yyjson_mut_arr_foreach(sysctls, here.index, n, sysctl)
     {
-        struct tt_str name = str_of(sysctl, "name");
+        struct tt_str name = tt_json_mut_get_str(sysctl, "name");
         bool is_net = tt_str_starts(name, TT_STR("net."));
         if (name.len > 0 && !name_set_add(&names, name)) {
             rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
@@ -244,12 +239,12 @@ static void check_life(struct rule_check *ctx, yyjson_mut_val *spec,
 {
     /* A pod gets them by way of its subresource, which makes it another generation. */
     if (size_of(spec, "ephemeralContainers") > 0 &&
-        (!tt_str_eq_c(str_of(ctx->root, "kind"), "Pod") ||
+        (!tt_str_eq_c(tt_json_mut_get_str(ctx->root, "kind"), "Pod") ||
          tt_json_mut_get_i64(ctx->root, "metadata.generation", 0) <= 1)) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "ephemeralContainers",
                    "Forbidden: cannot be set on create");
     }
-    if (size_of(spec, "schedulingGates") > 0 && str_of(spec, "nodeName").len > 0) {
+    if (size_of(spec, "schedulingGates") > 0 && tt_json_mut_get_str(spec, "nodeName").len > 0) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "nodeName",
                    "Forbidden: cannot be set until all schedulingGates have been cleared");
     }
@@ -302,7 +297,7 @@ static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_v
         ok = ok &&
              (was == NULL || tt_json_put(doc, spec, tt_str_c(fields[i]), tt_json_copy(doc, was)));
     }
-    if (str_of(old, "nodeName").len == 0) { /* binding */
+    if (tt_json_mut_get_str(old, "nodeName").len == 0) { /* binding */
         (void)tt_json_remove(spec, TT_STR("nodeName"));
     }
     for (size_t l = 0; l < 2; l++) {
@@ -313,7 +308,8 @@ static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_v
         yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, lists[l]), k, m, container)
         {
             if (k < left && ok) {
-                ok = tt_json_put_str(doc, container, TT_STR("image"), str_of(was, "image"));
+                ok = tt_json_put_str(doc, container, TT_STR("image"),
+                                     tt_json_mut_get_str(was, "image"));
                 was = was->next;
             }
         }
@@ -369,8 +365,8 @@ static bool tolerates(yyjson_mut_val *tolerations, const char *key)
     yyjson_mut_val *toleration;
     yyjson_mut_arr_foreach(tolerations, i, n, toleration)
     {
-        struct tt_str has = str_of(toleration, "key");
-        struct tt_str effect = str_of(toleration, "effect");
+        struct tt_str has = tt_json_mut_get_str(toleration, "key");
+        struct tt_str effect = tt_json_mut_get_str(toleration, "effect");
         if ((has.len == 0 || tt_str_eq_c(has, key)) &&
             (effect.len == 0 || tt_str_eq(effect, TT_STR("NoExecute")))) {
             return true;

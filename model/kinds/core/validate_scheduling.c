@@ -4,38 +4,33 @@
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
-static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
-{
-    return tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
-}
-
 static void toleration_check(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
-    struct tt_str op = str_of(val, "operator");
+    struct tt_str op = tt_json_mut_get_str(val, "operator");
     bool exists = tt_str_eq(op, TT_STR("Exists"));
-    if (str_of(val, "key").len == 0 && !exists) {
+    if (tt_json_mut_get_str(val, "key").len == 0 && !exists) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "operator",
                    "Invalid value: \"%.*s\": operator must be Exists when `key` is empty, which "
                    "means \"match all values and all keys\"",
                    TT_STR_ARG(op));
     }
-    if (exists && str_of(val, "value").len > 0) {
+    if (exists && tt_json_mut_get_str(val, "value").len > 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "operator",
                    "Invalid value: \"%.*s\": value must be empty when `operator` is 'Exists'",
                    TT_STR_ARG(op));
     }
-    const char *why = exists ? NULL : format_label_value(str_of(val, "value"));
+    const char *why = exists ? NULL : format_label_value(tt_json_mut_get_str(val, "value"));
     if (why != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "operator", "Invalid value: \"%.*s\": %s",
-                   TT_STR_ARG(tt_str_head(str_of(val, "value"), 128)), why);
+                   TT_STR_ARG(tt_str_head(tt_json_mut_get_str(val, "value"), 128)), why);
     }
     if (yyjson_mut_obj_get(val, "tolerationSeconds") != NULL &&
-        !tt_str_eq(str_of(val, "effect"), TT_STR("NoExecute"))) {
+        !tt_str_eq(tt_json_mut_get_str(val, "effect"), TT_STR("NoExecute"))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "effect",
                    "Invalid value: \"%.*s\": effect must be 'NoExecute' when `tolerationSeconds` "
                    "is set",
-                   TT_STR_ARG(str_of(val, "effect")));
+                   TT_STR_ARG(tt_json_mut_get_str(val, "effect")));
     }
 }
 
@@ -43,8 +38,8 @@ static void toleration_check(struct rule_check *ctx, yyjson_mut_val *val,
 static void check_node_field(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
-    struct tt_str key = str_of(val, "key");
-    struct tt_str op = str_of(val, "operator");
+    struct tt_str key = tt_json_mut_get_str(val, "key");
+    struct tt_str op = tt_json_mut_get_str(val, "operator");
     if (!tt_str_eq_c(key, "metadata.name")) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "key",
                    "Invalid value: \"%.*s\": not a valid field selector key",
@@ -63,7 +58,7 @@ static void check_node_field(struct rule_check *ctx, yyjson_mut_val *val,
 static void node_requirement_check(struct rule_check *ctx, yyjson_mut_val *val,
                                    const struct tt_field_path *path)
 {
-    struct tt_str op = str_of(val, "operator");
+    struct tt_str op = tt_json_mut_get_str(val, "operator");
     size_t count = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "values"));
     bool set = tt_str_eq(op, TT_STR("In")) || tt_str_eq(op, TT_STR("NotIn"));
     bool order = tt_str_eq(op, TT_STR("Gt")) || tt_str_eq(op, TT_STR("Lt"));
@@ -88,7 +83,7 @@ static void spread_check(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     yyjson_mut_val *domains = yyjson_mut_obj_get(val, "minDomains");
-    struct tt_str otherwise = str_of(val, "whenUnsatisfiable");
+    struct tt_str otherwise = tt_json_mut_get_str(val, "whenUnsatisfiable");
     if (domains != NULL && !tt_str_eq_c(otherwise, "DoNotSchedule")) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "minDomains",
                    "Invalid value: %s: can only use minDomains if "

@@ -5,15 +5,10 @@
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
-static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
-{
-    return tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
-}
-
 /* A volume without a source is an emptyDir. */
 static bool volume_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
-    if (yyjson_mut_obj_size(val) != 1 || str_of(val, "name").len == 0) {
+    if (yyjson_mut_obj_size(val) != 1 || tt_json_mut_get_str(val, "name").len == 0) {
         return true;
     }
     return tt_json_put(ctx->doc, val, TT_STR("emptyDir"), yyjson_mut_obj(ctx->doc));
@@ -22,13 +17,13 @@ static bool volume_fill(struct rule_default *ctx, yyjson_mut_val *val)
 static void check_host_path(struct rule_check *ctx, yyjson_mut_val *host,
                             const struct tt_field_path *path)
 {
-    struct tt_str rest = str_of(host, "path"), part;
+    struct tt_str rest = tt_json_mut_get_str(host, "path"), part;
     while (tt_str_cut(&rest, '/', &part)) {
         if (tt_str_eq_c(part, "..")) {
             struct tt_field_path here = {.parent = path, .name = TT_STR("hostPath")};
             rule_cause(ctx, TT_ISSUE_INVALID, &here, "path",
                        "Invalid value: \"%.*s\": must not contain '..'",
-                       TT_STR_ARG(tt_str_head(str_of(host, "path"), 128)));
+                       TT_STR_ARG(tt_str_head(tt_json_mut_get_str(host, "path"), 128)));
             return;
         }
     }
@@ -37,7 +32,7 @@ static void check_host_path(struct rule_check *ctx, yyjson_mut_val *host,
 static void check_empty_dir(struct rule_check *ctx, yyjson_mut_val *empty,
                             const struct tt_field_path *path)
 {
-    struct tt_str medium = str_of(empty, "medium");
+    struct tt_str medium = tt_json_mut_get_str(empty, "medium");
     struct tt_field_path here = {.parent = path, .name = TT_STR("emptyDir")};
     if (medium.len > 0 && !tt_str_eq_c(medium, "Memory") &&
         !tt_str_starts(medium, TT_STR("HugePages"))) {
@@ -45,7 +40,7 @@ static void check_empty_dir(struct rule_check *ctx, yyjson_mut_val *empty,
                    "Unsupported value: \"%.*s\": supported values: \"\", \"HugePages\", \"Memory\"",
                    TT_STR_ARG(tt_str_head(medium, 128)));
     }
-    if (tt_str_starts(str_of(empty, "sizeLimit"), TT_STR("-"))) {
+    if (tt_str_starts(tt_json_mut_get_str(empty, "sizeLimit"), TT_STR("-"))) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, &here, "sizeLimit",
                    "Forbidden: SizeLimit field must be a valid resource quantity");
     }
@@ -65,7 +60,7 @@ static void volume_check(struct rule_check *ctx, yyjson_mut_val *val,
     for (size_t i = 0; i < 2; i++) {
         yyjson_mut_val *source = yyjson_mut_obj_get(val, named[i][0]);
         struct tt_field_path here = {.parent = path, .name = tt_str_c(named[i][0])};
-        if (source != NULL && str_of(source, named[i][1]).len == 0) {
+        if (source != NULL && tt_json_mut_get_str(source, named[i][1]).len == 0) {
             rule_cause(ctx, TT_ISSUE_REQUIRED, &here, named[i][1], "Required value");
         }
     }
@@ -106,13 +101,13 @@ static void check_source(struct projecting *all, yyjson_mut_val *source,
         struct tt_field_path items = {.parent = &here, .name = TT_STR("items")};
         struct tt_field_path at = {.parent = &items};
         bool is_named = tt_str_eq_c(here.name, "secret") || tt_str_eq_c(here.name, "configMap");
-        if (is_named && str_of(val, "name").len == 0) {
+        if (is_named && tt_json_mut_get_str(val, "name").len == 0) {
             rule_cause(all->ctx, TT_ISSUE_REQUIRED, &here, "name", "Required value");
         }
-        check_path(all, str_of(val, "path"), &here);
+        check_path(all, tt_json_mut_get_str(val, "path"), &here);
         yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "items"), at.index, m, item)
         {
-            check_path(all, str_of(item, "path"), &at);
+            check_path(all, tt_json_mut_get_str(item, "path"), &at);
         }
     }
 }
@@ -206,13 +201,13 @@ static void field_check(struct rule_check *ctx, yyjson_mut_val *val,
         "status.podIPs", LABELS_AND_ANNOTATIONS};
     enum { OF_ALL = 3, OF_VARIABLES = 9, ALL = 11 };
     bool is_variable = path->parent != NULL && tt_str_eq_c(path->parent->name, "valueFrom");
-    struct tt_str text = str_of(val, "fieldPath"), field, key;
+    struct tt_str text = tt_json_mut_get_str(val, "fieldPath"), field, key;
     if (text.len == 0) {
         return; /* required: reported by the schema */
     }
-    if (!tt_str_eq_c(str_of(val, "apiVersion"), "v1")) {
+    if (!tt_str_eq_c(tt_json_mut_get_str(val, "apiVersion"), "v1")) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "apiVersion", "Invalid value: \"%.*s\": must be v1",
-                   TT_STR_ARG(str_of(val, "apiVersion")));
+                   TT_STR_ARG(tt_json_mut_get_str(val, "apiVersion")));
     }
     if (has_subscript(text, &field, &key)) {
         check_subscript(ctx, field, key, path);

@@ -12,12 +12,6 @@
 
 enum { NAME_SIZE_MAX = 253, COLUMNS_MAX = 64, VERSIONS_MAX = 32 };
 
-static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
-{
-    struct tt_str text = tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
-    return text.ptr != NULL ? text : TT_STR("");
-}
-
 /* The kind in lower case, as its other names are made of it. */
 static size_t lower(struct tt_str kind, char out[NAME_SIZE_MAX + 1])
 {
@@ -33,25 +27,25 @@ static size_t lower(struct tt_str kind, char out[NAME_SIZE_MAX + 1])
 static bool definition_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *names = tt_json_mut_get(val, "spec.names");
-    struct tt_str kind = str_of(names, "kind");
+    struct tt_str kind = tt_json_mut_get_text(names, "kind");
     char text[NAME_SIZE_MAX + 8];
     if (kind.len == 0) {
         return true; /* required: reported by the schema */
     }
     size_t size = lower(kind, text);
-    if (str_of(names, "singular").len == 0 &&
+    if (tt_json_mut_get_text(names, "singular").len == 0 &&
         !tt_json_put_str(ctx->doc, names, TT_STR("singular"), tt_str(text, size))) {
         return false;
     }
     (void)snprintf(text, sizeof text, "%.*sList", TT_STR_ARG(tt_str_head(kind, NAME_SIZE_MAX)));
-    return str_of(names, "listKind").len > 0 ||
+    return tt_json_mut_get_text(names, "listKind").len > 0 ||
            tt_json_put_str(ctx->doc, names, TT_STR("listKind"), tt_str_c(text));
 }
 
 static void check_label(struct rule_check *ctx, yyjson_mut_val *names, const char *name,
                         const struct tt_field_path *path)
 {
-    struct tt_str text = str_of(names, name);
+    struct tt_str text = tt_json_mut_get_text(names, name);
     char small[NAME_SIZE_MAX + 1];
     const char *why = text.len > 0 ? format_dns1035_label(tt_str(small, lower(text, small))) : NULL;
     bool is_kind = name[0] == 'k' || name[0] == 'l';
@@ -70,7 +64,8 @@ static void check_names(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_
     static const char *const labels[] = {"plural", "singular", "kind", "listKind"};
     const struct tt_field_path here = {.parent = path, .name = TT_STR("names")};
     yyjson_mut_val *names = yyjson_mut_obj_get(spec, "names");
-    struct tt_str group = str_of(spec, "group"), plural = str_of(names, "plural");
+    struct tt_str group = tt_json_mut_get_text(spec, "group"),
+                  plural = tt_json_mut_get_text(names, "plural");
     struct tt_str name = tt_json_mut_get_str(val, "metadata.name");
     for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
         check_label(ctx, names, labels[i], &here);
@@ -100,7 +95,7 @@ static bool is_json_path(struct rule_check *ctx, struct tt_str text)
 static void check_path(struct rule_check *ctx, yyjson_mut_val *val, const char *name,
                        const struct tt_field_path *path, const char *below)
 {
-    struct tt_str text = str_of(val, name);
+    struct tt_str text = tt_json_mut_get_text(val, name);
     if (text.len > 0 && (!is_json_path(ctx, text) || !tt_str_starts(text, tt_str_c(below)))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name,
                    "Invalid value: %s: should be a simple json path starting with %s",
@@ -168,8 +163,8 @@ static void check_versions(struct rule_check *ctx, yyjson_mut_val *spec,
         served += yyjson_mut_get_bool(yyjson_mut_obj_get(version, "served"));
         check_version(ctx, version, &here);
         for (size_t i = 0; i < here.index; i++) {
-            if (tt_str_eq(str_of(yyjson_mut_arr_get(versions, i), "name"),
-                          str_of(version, "name"))) {
+            if (tt_str_eq(tt_json_mut_get_text(yyjson_mut_arr_get(versions, i), "name"),
+                          tt_json_mut_get_text(version, "name"))) {
                 rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: %s",
                            rule_show(ctx, yyjson_mut_obj_get(version, "name")));
             }
@@ -191,7 +186,7 @@ static void check_conversion(struct rule_check *ctx, yyjson_mut_val *conversion,
     const struct tt_field_path here = {.parent = path, .name = TT_STR("conversion")};
     const struct tt_field_path at = {.parent = &here, .name = TT_STR("webhook")};
     yyjson_mut_val *webhook = yyjson_mut_obj_get(conversion, "webhook"), *version;
-    bool is_webhook = tt_str_eq_c(str_of(conversion, "strategy"), "Webhook");
+    bool is_webhook = tt_str_eq_c(tt_json_mut_get_text(conversion, "strategy"), "Webhook");
     size_t i, n, known = 0;
     if (!is_webhook) {
         if (webhook != NULL) {
@@ -255,7 +250,7 @@ static struct tt_str find_unchecked_format(yyjson_mut_val *val)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
-    struct tt_str found = str_of(val, "format");
+    struct tt_str found = tt_json_mut_get_text(val, "format");
     found = found.len > 0 && !schema_format_is_checked(found) ? found : TT_STR("");
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {

@@ -9,11 +9,6 @@ enum { NAME_MAX_SIZE = 254, LABEL_MAX_SIZE = 63, VALUE_MAX_SIZE = 4096, IP_TEXT_
 /* An update holds the old values and the new ones, in a message of 64 KiB at most. */
 enum { VALUES_MAX = 256, VALUES_MAX_SIZE = 16 << 10 };
 
-static struct tt_str str_of(yyjson_mut_val *obj, const char *name)
-{
-    return tt_json_mut_str_of(yyjson_mut_obj_get(obj, name));
-}
-
 static bool is_label(struct tt_str label)
 {
     bool is_wildcard = tt_str_eq_c(label, "*");
@@ -143,7 +138,7 @@ static const char *value_problem(struct tt_str type, struct tt_str value)
 static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
-    struct tt_str type = str_of(val, "type");
+    struct tt_str type = tt_json_mut_get_str(val, "type");
     struct tt_field_path list = {.parent = path, .name = TT_STR("values")};
     struct tt_field_path here = {.parent = &list};
     yyjson_mut_val *values = yyjson_mut_obj_get(val, "values"), *value;
@@ -175,7 +170,7 @@ static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
 static void check_keeper(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
-    struct tt_str server = str_of(val, "server");
+    struct tt_str server = tt_json_mut_get_str(val, "server");
     bool is_aws = yyjson_mut_obj_get(val, "aws") != NULL;
     if (is_aws == (server.len > 0)) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "server",
@@ -199,7 +194,7 @@ static bool is_apex(struct tt_str name, struct tt_str zone)
 static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
-    struct tt_str zone = str_of(val, "zone"), name = str_of(val, "name");
+    struct tt_str zone = tt_json_mut_get_str(val, "zone"), name = tt_json_mut_get_str(val, "name");
     if (yyjson_mut_equals(yyjson_mut_obj_get(ctx->old, "spec"),
                           yyjson_mut_obj_get(ctx->root, "spec"))) {
         return; /* what milder rules let in must still be able to lose its finalizer */
@@ -221,8 +216,8 @@ static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
                    TT_STR_ARG(tt_str_head(name, 128)), TT_STR_ARG(tt_str_head(zone, 128)));
     }
     /* Servers pass over the removal of that set without a word (RFC 2136, 3.4.2.3). */
-    if (tt_str_eq_c(str_of(val, "type"), "NS") && str_of(val, "server").len > 0 &&
-        is_apex(name, zone)) {
+    if (tt_str_eq_c(tt_json_mut_get_str(val, "type"), "NS") &&
+        tt_json_mut_get_str(val, "server").len > 0 && is_apex(name, zone)) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "name",
                    "Forbidden: a server does not let the NS records of the zone itself be "
                    "replaced; type NS is for names that are delegated");

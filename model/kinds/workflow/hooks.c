@@ -1,10 +1,12 @@
 /* The hooks of the workflow kinds; see model/kinds/area.h. */
 #include "model/kinds/workflow/hooks.h"
 
+#include "model/object/condition.h"
+
 /* An Execution has the Complete condition only after it has ended; False means that it failed. */
 static yyjson_val *execution_failure(yyjson_val *execution)
 {
-    yyjson_val *complete = ready_condition(execution, "Complete");
+    yyjson_val *complete = tt_condition_find(execution, "Complete");
     return ready_is_true(complete) ? NULL : complete;
 }
 

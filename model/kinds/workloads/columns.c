@@ -2,6 +2,7 @@
 #include "model/kinds/workloads/hooks.h"
 
 #include "base/clock.h"
+#include "model/object/condition.h"
 #include "model/schema/quantity.h"
 
 static yyjson_val *template_of(yyjson_val *root)
@@ -78,25 +79,11 @@ static void controller(struct cell *cell)
 
 /* ---- jobs ---- */
 
-static bool has_condition(yyjson_val *root, const char *type)
-{
-    yyjson_val *condition;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(root, "status.conditions"), i, n, condition)
-    {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), type) &&
-            tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void job_status(struct cell *cell)
 {
     static const char *const words[] = {"Complete", "Failed", "Suspended", "FailureTarget"};
     size_t i = 0;
-    while (i < 4 && !has_condition(cell->root, words[i])) {
+    while (i < 4 && !tt_condition_is_true(cell->root, words[i])) {
         i++;
     }
     bool is_ending = i >= 2 && tt_json_get(cell->root, "metadata.deletionTimestamp") != NULL;

@@ -1,6 +1,8 @@
 /* Readiness of the workload kinds. */
 #include "model/kinds/workloads/hooks.h"
 
+#include "model/object/condition.h"
+
 #include <stdio.h>
 
 /* "1 of 3 pods are ready", unless they are all, or something else is missing already. */
@@ -69,7 +71,7 @@ bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 
 yyjson_val *kinds_job_failure(yyjson_val *job)
 {
-    yyjson_val *failed = ready_condition(job, "Failed");
+    yyjson_val *failed = tt_condition_find(job, "Failed");
     return ready_is_true(failed) ? failed : NULL;
 }
 

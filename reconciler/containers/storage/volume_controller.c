@@ -83,11 +83,6 @@ static struct tt_str join(struct volume_plan *plan, struct tt_str ns, struct tt_
     return key != NULL ? tt_str_c(key) : TT_STR("");
 }
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for all volumes and claims");
-}
-
 static unsigned modes_of(yyjson_val *list)
 {
     static const char *const mode_names[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
@@ -122,7 +117,7 @@ static int see_claim(void *ctx, const struct tt_view *view, struct tt_err *err)
     struct claim *claim = tt_arena_alloc(plan->pass->arena, sizeof *claim);
     if (claim == NULL || tt_view_uid(view).len == 0) {
         return claim == NULL
-                   ? no_room(err)
+                   ? TT_TOO_LARGE(err, "the volume list")
                    : TT_FAIL(err, TT_EINVALID, "%.*s cannot be read", TT_STR_ARG(view->item->key));
     }
     *claim = (struct claim){.item = view->item,
@@ -139,7 +134,8 @@ static int see_claim(void *ctx, const struct tt_view *view, struct tt_err *err)
     claim->name = tt_str_skip(claim->key, view->ref.ns.len + 1);
     *plan->last_claim = claim;
     plan->last_claim = &claim->next;
-    return plan->is_full ? no_room(err) : tt_map_set(plan->claims_by_key, claim->key, claim, err);
+    return plan->is_full ? TT_TOO_LARGE(err, "the volume list")
+                         : tt_map_set(plan->claims_by_key, claim->key, claim, err);
 }
 
 static int see_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -149,7 +145,7 @@ static int see_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
     struct tt_str claim = tt_json_get_str(spec, "claimRef.name");
     struct volume *volume = tt_arena_alloc(plan->pass->arena, sizeof *volume);
     if (volume == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the volume list");
     }
     *volume = (struct volume){
         .item = view->item,
@@ -167,7 +163,7 @@ static int see_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
     volume->has.node = copy(plan, tt_volume_node(spec));
     *plan->last_volume = volume;
     plan->last_volume = &volume->next;
-    return plan->is_full ? no_room(err)
+    return plan->is_full ? TT_TOO_LARGE(err, "the volume list")
                          : tt_map_set(plan->volumes_by_name, volume->name, volume, err);
 }
 
@@ -208,7 +204,7 @@ static int give(struct volume_plan *plan, const struct claim *claim, struct tt_s
     bool ok = status != NULL && tt_json_set(object.doc, object.root, "status", status) &&
               tt_json_set_str(object.doc, object.root, "spec.volumeName", volume) &&
               (node.len == 0 || put_mark(object.doc, "annotations", TT_VOLUME_NODE_MARK, node));
-    return ok ? put(plan->pass, &view, &object, err) : no_room(err);
+    return ok ? put(plan->pass, &view, &object, err) : TT_TOO_LARGE(err, "the volume list");
 }
 
 static int bind(struct volume_plan *plan, const struct claim *claim, struct volume *volume,
@@ -224,7 +220,7 @@ static int bind(struct volume_plan *plan, const struct claim *claim, struct volu
     volume->is_written = true;
     if (!tt_json_set(object.doc, object.root, "spec.claimRef", reference_to(object.doc, claim)) ||
         !tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Bound"))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the volume list");
     }
     r = put(plan->pass, &view, &object, err);
     return r == TT_OK ? give(plan, claim, volume->name, yyjson_obj_get(view.root, "spec"), err) : r;
@@ -309,7 +305,7 @@ static int make(struct volume_plan *plan, const struct claim *claim, const struc
         tt_arena_printf(pass->arena, TT_VOLUME_DIRECTORY "pvc-%.*s", TT_STR_ARG(claim->uid));
     int r = tt_pass_view(pass, claim->item, &view, err);
     if (r != TT_OK || path == NULL || doc == NULL) {
-        return r != TT_OK ? r : no_room(err);
+        return r != TT_OK ? r : TT_TOO_LARGE(err, "the volume list");
     }
     const char *name = path + sizeof TT_VOLUME_DIRECTORY - 1;
     yyjson_mut_val *spec = TT_JSON_BUILD(
@@ -326,7 +322,7 @@ static int make(struct volume_plan *plan, const struct claim *claim, const struc
     tt_json_alc(pass->arena, &alc);
     yyjson_val *frozen = yyjson_doc_get_root(yyjson_mut_val_imut_copy(root, &alc));
     if (root == NULL || frozen == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the volume list");
     }
     yyjson_mut_doc_set_root(doc, root);
     r = tt_pass_create(pass, kind, TT_STR(""), doc, err);
@@ -437,7 +433,7 @@ static int lose(struct volume_plan *plan, const struct claim *claim, struct tt_e
         return r;
     }
     if (!tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Lost"))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the volume list");
     }
     tt_pass_event(plan->pass, &view, TT_EVENT_WARNING, "ClaimLost",
                   "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
@@ -513,7 +509,7 @@ static int write_phase(struct volume_plan *plan, const struct volume *volume, st
                              TT_STR("Its data was not made by tutti and is not deleted: do so, and "
                                     "delete the PersistentVolume"));
     }
-    return ok ? put(plan->pass, &view, &object, err) : no_room(err);
+    return ok ? put(plan->pass, &view, &object, err) : TT_TOO_LARGE(err, "the volume list");
 }
 
 static int delete_volume(struct volume_plan *plan, const struct volume *volume, struct tt_err *err)

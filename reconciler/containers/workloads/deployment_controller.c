@@ -159,11 +159,6 @@ static void template_hash(struct deployment_plan *plan, char out[HASH_SIZE])
     out[HASH_SIZE - 1] = 0;
 }
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for a new ReplicaSet");
-}
-
 /* What a set has of its Deployment's annotations: roll-backs bring them back from there. */
 static bool copy_annotations(struct deployment_plan *plan, yyjson_mut_doc *doc,
                              yyjson_mut_val *target)
@@ -262,7 +257,7 @@ static int create_fresh(struct deployment_plan *plan, int64_t replicas, struct t
     yyjson_mut_doc *doc = tt_json_new(plan->pass->arena);
     yyjson_mut_val *set = doc != NULL ? new_set(plan, doc, tt_str_c(hash), replicas) : NULL;
     if (set == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the new ReplicaSet");
     }
     yyjson_mut_doc_set_root(doc, set);
     const struct tt_kind *kind =
@@ -283,7 +278,7 @@ static int name_is_taken(struct deployment_plan *plan, bool *ret_taken, struct t
     char *name =
         tt_arena_printf(plan->pass->arena, "%.*s-%s", TT_STR_ARG(plan->deployment.ref.name), hash);
     if (name == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the new ReplicaSet");
     }
     const struct tt_object_ref ref = {TT_STR("apps"), TT_STR("replicasets"),
                                       plan->deployment.ref.ns, tt_str_c(name)};

@@ -12,11 +12,6 @@
 enum { CHECK_MS = 600000, AGAIN_MS = 100 };
 #define CHECK "check"
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the health checks of a pool");
-}
-
 static yyjson_val *wish_of(const struct pool *pool)
 {
     return yyjson_obj_get(pool->spec, "healthCheck");
@@ -138,7 +133,7 @@ static int request_of(const struct pool *pool, yyjson_mut_val **ret, struct tt_e
                          TT_IN(yyjson_obj_get(wish, "periodSeconds")),
                          TT_IN(yyjson_obj_get(wish, "failureThreshold")),
                          TT_IN(yyjson_obj_get(wish, "successThreshold")));
-    return *ret != NULL ? TT_OK : no_room(err);
+    return *ret != NULL ? TT_OK : TT_TOO_LARGE(err, "the health check list");
 }
 
 /* Each check counts from the beginning: it lasts until it can have found out that somebody fails,

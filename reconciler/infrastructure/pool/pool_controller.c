@@ -20,11 +20,6 @@
 enum { REFUSED_AGAIN_MS = 5000 };
 #define FINALIZER "infra.tutti.dev/serverpool"
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a pool");
-}
-
 /* ---- who leaves ---- */
 
 static int take_away(struct pool *pool, const struct tt_view *view, struct tt_err *err)
@@ -148,7 +143,8 @@ static int tell(struct pool *pool, struct tt_err *err)
          tt_json_set(doc, root, "status.serving", yyjson_mut_sint(doc, serving)) &&
          tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, generation)) &&
          tell_ready(pool, serving, outdated);
-    return ok ? tt_pass_update_status(pool->pass, &pool->view, &pool->object, err) : no_room(err);
+    return ok ? tt_pass_update_status(pool->pass, &pool->view, &pool->object, err)
+              : TT_TOO_LARGE(err, "the pool status");
 }
 
 /* ---- the plan ---- */

@@ -5,11 +5,6 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for what a pool makes");
-}
-
 /* Named `name`, or after the pool where that is empty. */
 static yyjson_mut_val *metadata_of(const struct pool *pool, yyjson_mut_doc *doc, struct tt_str name,
                                    const struct tt_view *owner, const char *owner_kind)
@@ -34,7 +29,7 @@ static int create(const struct pool *pool, const char *group, const char *resour
 {
     const struct tt_object_ref ref = {.group = tt_str_c(group), .resource = tt_str_c(resource)};
     if (root == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "an object of the pool");
     }
     yyjson_mut_doc_set_root(doc, root);
     return tt_pass_create(pool->pass, tt_pass_kind(pool->pass, &ref), pool->view.ref.ns, doc, err);
@@ -58,7 +53,7 @@ static int make_software(struct pool *pool, const struct member *member, struct 
                       TT_IN(metadata_of(pool, doc, member->name, &member->server, "Server")),
                       TT_IN(yyjson_obj_get(pool->spec, "software")));
     if (root == NULL || !tt_json_set_str(doc, root, "spec.server", member->name)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "an object of the pool");
     }
     return create(pool, POOL_GROUP, "software", doc, root, err);
 }
@@ -91,7 +86,7 @@ static int stay_joined(struct pool *pool, const struct member *member, struct tt
         !tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) ||
         !tt_json_set(object.doc, object.root, "spec.drainSeconds",
                      yyjson_mut_sint(object.doc, drain_s))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "an object of the pool");
     }
     return tt_pass_update(pool->pass, &member->backend, &object, TT_PART_MAIN, err);
 }
@@ -133,7 +128,8 @@ static int keep_manners(struct pool *pool, const struct tt_view *view, yyjson_va
         ok = put_manner(&object, changed, pool_manners[i],
                         yyjson_obj_get(template, pool_manners[i]));
     }
-    return ok ? tt_pass_update(pool->pass, view, &object, TT_PART_MAIN, err) : no_room(err);
+    return ok ? tt_pass_update(pool->pass, view, &object, TT_PART_MAIN, err)
+              : TT_TOO_LARGE(err, "an object of the pool");
 }
 
 int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err)
@@ -196,7 +192,7 @@ static int make_records(struct pool *pool, int64_t but, struct tt_err *err)
                       TT_IN(yyjson_obj_get(pool->spec, "records")));
     if (root == NULL || !tt_json_set_str(doc, root, "spec.type", TT_STR("A")) ||
         !tt_json_set(doc, root, "spec.values", values)) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "an object of the pool");
     }
     return create(pool, "dns.tutti.dev", "dnsrecordsets", doc, root, err);
 }
@@ -215,13 +211,13 @@ static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
     yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* the zone is the same */
     if (aws != NULL &&
         !tt_json_set(object.doc, object.root, "spec.aws", yyjson_val_mut_copy(object.doc, aws))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "an object of the pool");
     }
     if (key == NULL) {
         (void)tt_json_remove_path(object.root, "spec.tsigSecretRef"); /* absent is fine */
     } else if (!tt_json_set(object.doc, object.root, "spec.tsigSecretRef",
                             yyjson_val_mut_copy(object.doc, key))) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "an object of the pool");
     }
     if (values != NULL && yyjson_mut_arr_size(values) == 0) {
         return TT_OK;
@@ -229,7 +225,7 @@ static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
     return tt_json_set(object.doc, object.root, "spec.values", values) &&
                    tt_json_set(object.doc, object.root, "spec.ttl", ttl)
                ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
-               : no_room(err);
+               : TT_TOO_LARGE(err, "an object of the pool");
 }
 
 /* A DNSRecordSet keeps its place: the old one goes, and a later pass makes another. */

@@ -10,11 +10,6 @@ const char *const pool_step_names[] = {
     [POOL_SERVING] = "Serving",   [POOL_FAILING] = "Failing",       [POOL_FAILED] = "Failed",
     [POOL_LEAVING] = "Leaving"};
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the members of a pool");
-}
-
 bool pool_owns(const struct pool *pool, const struct tt_view *view)
 {
     struct tt_str kind, name, uid;
@@ -348,7 +343,7 @@ static int see_member(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (member->is_new_step) {
         member->since = pool_time(pool, pool->pass->now_ms);
     }
-    return member->since.ptr != NULL ? TT_OK : no_room(err);
+    return member->since.ptr != NULL ? TT_OK : TT_TOO_LARGE(err, "the member list");
 }
 
 int pool_see_members(struct pool *pool, struct tt_err *err)
@@ -361,5 +356,5 @@ int pool_see_members(struct pool *pool, struct tt_err *err)
         .prefix = &servers, .needle = tt_str_c(pair), .each = see_member, .ctx = pool};
     pool->members = tt_arena_alloc(pool->pass->arena, POOL_MEMBERS_MAX * sizeof *pool->members);
     return pair != NULL && pool->members != NULL ? tt_pass_search(pool->pass, &search, err)
-                                                 : no_room(err);
+                                                 : TT_TOO_LARGE(err, "the member list");
 }

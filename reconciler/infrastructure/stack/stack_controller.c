@@ -115,11 +115,6 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     return tt_item_json(pass->seal, item, arena, ret_text);
 }
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
-}
-
 /* *ret_changed: the object was written, which wakes it again. */
 static int hold(struct stack_pass *plan, bool *ret_changed, struct tt_err *err)
 {
@@ -156,7 +151,7 @@ static int make_states(struct stack_pass *plan, struct tt_err *err)
     plan->states = tt_arena_alloc(plan->pass->arena, count * sizeof *plan->states);
     plan->world.planned = tt_arena_alloc(plan->pass->arena, planned_size);
     if (plan->states == NULL || plan->world.planned == NULL) {
-        return no_room(err);
+        return TT_TOO_LARGE(err, "the stack");
     }
     memset(plan->world.planned, 0, planned_size);
     return TT_OK;

@@ -13,11 +13,6 @@ const char *const stack_step_names[] = {
     [STACK_DELETING] = "Deleting",
 };
 
-static int no_room(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
-}
-
 yyjson_val *stack_told(const struct stack_pass *plan, struct tt_str name)
 {
     yyjson_val *old;
@@ -140,7 +135,7 @@ static int put_outputs(const struct stack_pass *plan, struct tt_object *object,
     }
     return r != TT_OK || tt_json_set(object->doc, object->root, "status.outputs", outputs)
                ? r
-               : no_room(err);
+               : TT_TOO_LARGE(err, "the stack status");
 }
 
 /* What the next pass has to know: which generation was good, and whether this one has failed. */
@@ -180,7 +175,7 @@ int stack_write_status(struct stack_pass *plan, struct tt_str idle, struct tt_er
         if (r == TT_OK &&
             (!put_states(plan, &object) || !put_history(plan, &object) ||
              !tt_json_set_str(object.doc, object.root, "status.progress", progress))) {
-            return no_room(err);
+            return TT_TOO_LARGE(err, "the stack status");
         }
     }
     bool ok = tt_object_set_condition(&object, &ready, plan->pass->now_ms, false) &&
@@ -189,7 +184,7 @@ int stack_write_status(struct stack_pass *plan, struct tt_str idle, struct tt_er
               tt_json_set(object.doc, object.root, "status.observedGeneration",
                           yyjson_mut_sint(object.doc, generation));
     if (r != TT_OK || !ok) {
-        return r != TT_OK ? r : no_room(err);
+        return r != TT_OK ? r : TT_TOO_LARGE(err, "the stack status");
     }
     return tt_pass_put_status(plan->pass, &plan->view, &object, err);
 }

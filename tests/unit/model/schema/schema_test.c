@@ -65,7 +65,8 @@ static void every_kind_column_and_field_is_described(void **state)
     (void)state;
     glob_t files;
     struct walk walk = {.path = NULL};
-    assert_int_equal(glob("model/*.json", 0, NULL, &files), 0);
+    assert_int_equal(glob("model/schema/*.json", 0, NULL, &files), 0);
+    assert_int_equal(glob("model/kinds/*/*.json", GLOB_APPEND, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
         struct tt_buf text;
         struct tt_arena *arena = tt_arena_new(1 << 16, 64 << 20);
