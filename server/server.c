@@ -286,14 +286,14 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     uint64_t end_s = 0;
     uint64_t authority_end_s = 0;
     tt_tls_context_ends(server->api_tls, &end_s, &authority_end_s);
-    tt_buf_printf(
-        buf,
-        "# HELP tutti_certificate_end_seconds Unix time at which this server's certificate "
-        "ends.\n# TYPE tutti_certificate_end_seconds gauge\n"
-        "tutti_certificate_end_seconds %" PRIu64 "\n"
-        "# HELP tutti_authority_end_seconds Unix time at which the authority that made it ends.\n"
-        "# TYPE tutti_authority_end_seconds gauge\ntutti_authority_end_seconds %" PRIu64 "\n",
-        end_s, authority_end_s);
+    tt_buf_printf(buf,
+                  "# HELP tutti_certificate_expiration_timestamp_seconds Server cert expiry.\n"
+                  "# TYPE tutti_certificate_expiration_timestamp_seconds gauge\n"
+                  "tutti_certificate_expiration_timestamp_seconds %" PRIu64 "\n"
+                  "# HELP tutti_ca_expiration_timestamp_seconds CA certificate expiry.\n"
+                  "# TYPE tutti_ca_expiration_timestamp_seconds gauge\n"
+                  "tutti_ca_expiration_timestamp_seconds %" PRIu64 "\n",
+                  end_s, authority_end_s);
 }
 
 static int open_webhooks(struct server *server, struct tt_err *err)

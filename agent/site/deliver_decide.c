@@ -10,6 +10,7 @@
 
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/renames.h"
 #include "model/patch/three_way.h"
 
 static const char *const data_fields[] = {"data", "binaryData"};
@@ -127,6 +128,7 @@ int deliver_decide(const struct deliver_situation *is, enum deliver_action *ret_
         return r;
     }
     yyjson_mut_val *object = yyjson_mut_doc_get_root(live);
+    tt_renames_convert(object, TT_SPELLING_CURRENT);
     yyjson_mut_val *owner =
         tt_json_member(tt_json_mut_get(object, "metadata.annotations"), TT_STR(TT_PLACED_BY));
     if (!tt_str_eq(tt_json_mut_str_of(owner), is->owner)) {

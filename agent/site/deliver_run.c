@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/renames.h"
 
 enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 1024 };
 
@@ -215,6 +216,7 @@ static void write_object(struct run *run, bool is_new, yyjson_mut_val *object)
 {
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, BODY_MAX);
+    tt_renames_convert(object, TT_SPELLING_STORED); /* the previous release accepts it too */
     tt_json_mut_write(&body, object);
     struct request request = request_of(run, is_new ? "POST" : "PUT");
     run->is_new = is_new;

@@ -211,6 +211,7 @@ static void write_status(struct report *report, const struct sums *sums, struct 
             tt_json_u64(&json, "roundTripMs", report->round_trip_ms);
         }
     }
+    /* The former name of status.heartbeat, which a hub of the previous release accepts too. */
     tt_json_u64(&json, "beat", tt_clock_wall_ms(report->config.clock));
     tt_json_object_end(&json);
     tt_json_object_end(&json);

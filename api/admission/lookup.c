@@ -1,6 +1,8 @@
 /* How admission looks at what is there beside the object. */
 #include "api/admission/hooks.h"
 
+#include "model/object/renames.h"
+
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                    int (*each)(void *ctx, const struct tt_item *item, struct tt_err *err),
                    void *ctx, struct tt_err *err)
@@ -26,7 +28,7 @@ int admission_read(struct tt_admission *admission, const struct tt_item *item,
                    yyjson_val **ret_root, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
-    int r = tt_json_read(admission->arena, item->value.bytes, &doc, err);
+    int r = tt_renames_read(admission->arena, item->value.bytes, &doc, err);
     if (r == TT_OK) {
         r = tt_admission_compare(admission, item->key, item->mod_revision, err);
     }

@@ -131,7 +131,7 @@ static void write_raft(struct tt_buf *buf, struct tt_cluster *cluster)
     write_gauge(buf, "tutti_raft_applied_index", "Index applied last.", status.applied_index);
     write_gauge(buf, "tutti_raft_last_index", "Index appended last.", status.last_index);
     write_gauge(buf, "tutti_disk_free_bytes", "Free space where the data is.", status.disk_free);
-    write_gauge(buf, "tutti_disk_short", "1 when new objects have no room on this server.",
+    write_gauge(buf, "tutti_disk_pressure", "1 when new objects have no room on this server.",
                 is_disk_short(&status));
     const struct tt_member *self = find_self(&status);
     uint64_t voters = 0;

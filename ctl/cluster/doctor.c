@@ -78,7 +78,7 @@ static struct tt_str version_of(struct tt_str metrics)
 static void judge_disk(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
     uint64_t free_bytes = sample(metrics, "tutti_disk_free_bytes");
-    if (sample(metrics, "tutti_disk_short") == 1) {
+    if (sample(metrics, "tutti_disk_pressure") == 1) {
         found(findings, "%.*s takes no new objects: its disk is nearly full", TT_STR_ARG(name));
     } else if (free_bytes > 0 && free_bytes < DISK_FREE_MIN) {
         found(findings, "%.*s has %" PRIu64 " MiB of disk left", TT_STR_ARG(name),
@@ -91,7 +91,7 @@ static void judge_disk(struct findings *findings, struct tt_str name, struct tt_
 
 static void judge_authority(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
-    uint64_t end_s = sample(metrics, "tutti_authority_end_seconds");
+    uint64_t end_s = sample(metrics, "tutti_ca_expiration_timestamp_seconds");
     uint64_t now_s = findings->facts->now_s;
     if (end_s == 0 || end_s > now_s + AUTHORITY_LEFT_S) {
         return;
@@ -103,7 +103,7 @@ static void judge_authority(struct findings *findings, struct tt_str name, struc
 
 static void judge_certificate(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
-    uint64_t end_s = sample(metrics, "tutti_certificate_end_seconds");
+    uint64_t end_s = sample(metrics, "tutti_certificate_expiration_timestamp_seconds");
     uint64_t now_s = findings->facts->now_s;
     if (end_s == 0 || end_s > now_s + CERTIFICATE_LEFT_S) {
         return;

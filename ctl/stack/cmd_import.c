@@ -198,7 +198,7 @@ static bool add_secret(struct import *import, const struct ctl_tf_resource *reso
         }
         const char *entry = tt_arena_printf(import->arena, "argument.%.*s", TT_STR_ARG(name));
         ok = entry && put_base64(doc, data, tt_str_c(entry), value) &&
-             yyjson_mut_arr_append(names, TT_JSON_BUILD(doc, "{argument: %, secret: %, entry: %}",
+             yyjson_mut_arr_append(names, TT_JSON_BUILD(doc, "{argument: %, secret: %, key: %}",
                                                         TT_IN(name), TT_IN(label), TT_IN(entry)));
     }
     if (ok && yyjson_mut_arr_size(names) > 0) {

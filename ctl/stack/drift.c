@@ -293,17 +293,17 @@ static void show_object(yyjson_mut_val *object, struct tt_buf *text)
     tt_buf_c(text, ", since ");
     show_text(object, "since", "", text);
     tt_buf_c(text, ", driftPolicy ");
-    show_text(object, "driftPolicy", "repair", text);
+    show_text(object, "driftPolicy", "Repair", text);
     tt_buf_char(text, '\n');
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(object, "differences"), i, count, one)
     {
         tt_buf_c(text, "      ");
         show_text(one, "field", "", text);
-        if (tt_json_mut_get(one, "wanted") != NULL || tt_json_mut_get(one, "found") != NULL) {
+        if (tt_json_mut_get(one, "desired") != NULL || tt_json_mut_get(one, "actual") != NULL) {
             tt_buf_c(text, ": ");
-            show_text(one, "found", "(none)", text);
+            show_text(one, "actual", "(none)", text);
             tt_buf_c(text, ", wanted ");
-            show_text(one, "wanted", "(none)", text);
+            show_text(one, "desired", "(none)", text);
         }
         tt_buf_char(text, '\n');
     }

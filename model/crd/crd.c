@@ -6,6 +6,7 @@
 
 #include "lib/json/json.h"
 #include "model/crd/cel_rules.h"
+#include "model/object/renames.h"
 #include "model/schema/schema_hash.h"
 
 enum {
@@ -459,6 +460,7 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
     int r = tt_json_parse(scratch, definition->json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
     if (r == TT_OK) {
         yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+        tt_renames_convert(root, TT_SPELLING_CURRENT);
         yyjson_mut_doc *own = tt_json_new(unit->arena);
         d.spec = own != NULL ? tt_json_copy(own, word(root, "spec")) : NULL;
         d.fingerprint = kinds_fingerprint(0, definition->json);

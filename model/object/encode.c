@@ -4,6 +4,7 @@
 
 #include "model/crd/conversion.h"
 #include "model/object/decode.h"
+#include "model/object/renames.h"
 #include "model/object/storage_alias.h"
 
 static void write_key(struct tt_buf *buf, yyjson_mut_val *key)
@@ -101,11 +102,21 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
 {
     struct tt_object stored = *object;
     int r = object->kind->home != NULL ? enter_home(object, &stored, err) : TT_OK;
-    return r ? r : encode_as_is(&stored, buf, ret_splice, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    size_t start = buf->len;
+    r = encode_as_is(&stored, buf, ret_splice, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_renames_store(buf, start);
+    return tt_buf_ok(buf) ? TT_OK : no_room(err);
 }
 
 void tt_object_write_status(struct tt_buf *buf, yyjson_val *stored, yyjson_mut_val *status)
 {
+    size_t start = buf->len;
     bool is_written = false, is_first = true;
     yyjson_obj_iter it = yyjson_obj_iter_with(stored);
     for (yyjson_val *key; (key = yyjson_obj_iter_next(&it)) != NULL; is_first = false) {
@@ -124,6 +135,7 @@ void tt_object_write_status(struct tt_buf *buf, yyjson_val *stored, yyjson_mut_v
         tt_json_mut_write(buf, status);
     }
     tt_buf_char(buf, '}');
+    tt_renames_store(buf, start);
 }
 
 size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE])
@@ -184,7 +196,8 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
     if (kind->home != NULL || (kind->schema != NULL && tt_versions_in(stored))) {
         return translate(kind, arena, stored, false, splice);
     }
-    if (head.len == 0 || tt_str_starts(stored, head)) {
+    stored = tt_renames_serve(arena, stored);
+    if (stored.len == 0 || head.len == 0 || tt_str_starts(stored, head)) {
         return stored;
     }
     size_t size = stored.len - *splice + head.len;

@@ -12,6 +12,7 @@
 #include "base/intmath.h"
 #include "model/crd/conversion.h"
 #include "model/object/decode.h"
+#include "model/object/renames.h"
 #include "model/object/storage_alias.h"
 
 enum { GENERATE_NAME_MAX = 58, SUFFIX_SIZE = 5, NAME_MAX_SIZE = GENERATE_NAME_MAX + SUFFIX_SIZE };
@@ -121,6 +122,7 @@ static int adopt(struct tt_object *object, enum tt_field_validation validation,
     if (kind->schema != NULL) {
         (void)yyjson_mut_obj_remove_key(object->root, TT_VERSIONS_MEMBER); /* nobody's to say */
     }
+    tt_renames_convert_as(kind, object->root);
     int r = decode_tree(&ctx, kind->type, object->root, validation, issues);
     if (r < 0) {
         add_prefix(kind, issues);
@@ -186,6 +188,7 @@ int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_
         return TT_WRAP(err, r, "copy a stored %.*s", TT_STR_ARG(kind->kind));
     }
     object.root = yyjson_mut_doc_get_root(object.doc);
+    tt_renames_convert_as(kind, object.root);
     if (kind->schema != NULL && !tt_versions_take(&object)) {
         return no_memory(err);
     }
@@ -409,6 +412,7 @@ static bool is_next_generation(const struct tt_object *object, const struct tt_o
 
 static int update_main(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
+    tt_renames_convert_as(object->kind, object->root); /* a controller's edit is not decoded */
     bool ok =
         take_server_fields(object, old) &&
         tt_json_put_str(object->doc, metadata_of(object), TT_STR("name"), tt_object_name(old));

@@ -2,6 +2,7 @@
  * object. */
 #include "lib/json/patch.h"
 #include "model/object/object.h"
+#include "model/object/renames.h"
 #include "model/patch/strategic.h"
 
 enum { PATCHED_VALUES_MAX = 400000 };
@@ -37,6 +38,28 @@ int tt_patch_type_parse(const struct tt_kind *kind, struct tt_str content_type,
                    kind->has_strategic ? ", application/strategic-merge-patch+json" : "");
 }
 
+/* Applies a JSON patch. If that fails, its paths or test values may use the former spelling, so the
+ * patch is retried on the object in that spelling. */
+static int json_patch(struct tt_object *object, yyjson_mut_val *patch, struct tt_err *err)
+{
+    bool may_retry = tt_renames_affect(object->kind);
+    yyjson_mut_val *former = may_retry ? tt_json_copy_values(object->doc, object->root) : NULL;
+    yyjson_mut_val *retry = may_retry ? tt_json_copy_values(object->doc, patch) : NULL;
+    int r = tt_json_patch(object->doc, object->root, patch, &object->root, err);
+    if (r == TT_OK || former == NULL || retry == NULL) {
+        return r;
+    }
+    tt_renames_convert(former, TT_SPELLING_STORED);
+    if (tt_json_patch(object->doc, former, retry, &former, NULL) != TT_OK) {
+        return r;
+    }
+    if (err != NULL) {
+        tt_err_init(err);
+    }
+    object->root = former;
+    return TT_OK;
+}
+
 int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct tt_str patch,
                     enum tt_field_validation validation, struct tt_issues *ret_issues,
                     struct tt_err *err)
@@ -52,12 +75,14 @@ int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct 
     yyjson_mut_val *body = yyjson_mut_doc_get_root(doc);
     switch (type) {
     case TT_PATCH_JSON:
-        r = tt_json_patch(original->doc, original->root, body, &original->root, err);
+        r = json_patch(original, body, err);
         break;
     case TT_PATCH_MERGE_JSON:
+        tt_renames_convert_patch(original->kind, original->arena, body);
         r = tt_json_merge_patch(original->doc, original->root, body, &original->root, err);
         break;
     case TT_PATCH_STRATEGIC:
+        tt_renames_convert_patch(original->kind, original->arena, body);
         r = tt_strategic_merge(original->kind->type, original->doc, original->root, body, err);
         break;
     case TT_PATCH_APPLY:

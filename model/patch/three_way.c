@@ -1,6 +1,8 @@
 /* Recursion follows the manifest and is bounded by the documents' depth (64 levels). */
 #include "model/patch/three_way.h"
 
+#include "model/object/renames.h"
+
 #include <stdlib.h>
 
 #include <openssl/evp.h>
@@ -395,7 +397,9 @@ int tt_applied_set(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *e
     (void)tt_json_remove(annotations, TT_STR(TT_LAST_APPLIED)); /* usually absent */
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, CONFIG_SIZE_MAX);
+    tt_renames_convert(object, TT_SPELLING_STORED);
     write_sorted(&text, object);
+    tt_renames_convert(object, TT_SPELLING_CURRENT);
     tt_buf_char(&text, '\n');
     if (!tt_buf_ok(&text) || (text.len > CONFIG_KEPT_MAX && !shorten(&text)) ||
         !tt_json_put_str(doc, annotations, TT_STR(TT_LAST_APPLIED), tt_buf_view(&text))) {
@@ -423,6 +427,7 @@ void tt_applied_get(struct tt_arena *arena, yyjson_mut_val *live, yyjson_mut_val
     if (text.len > 0 &&
         tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) == TT_OK) {
         yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+        tt_renames_convert(root, TT_SPELLING_CURRENT);
         bool is_hash =
             yyjson_mut_obj_size(root) == 1 && yyjson_mut_obj_get(root, HASH_NAME) != NULL;
         *ret = is_hash ? all_of(arena, live) : root;

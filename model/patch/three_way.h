@@ -21,7 +21,8 @@
  * replaced as a whole. */
 int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
                      yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err) TT_MUST_USE;
-/* Sets the annotation of object to the object without it. */
+/* Sets the annotation of object to the object without it, and converts the object to the current
+ * spelling. The annotation uses the stored spelling, so a rename does not change it (renames.h). */
 int tt_applied_set(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *err) TT_MUST_USE;
 /* What the annotation of live holds; *ret is NULL when there is none or it is not readable. It may
  * borrow strings of live. */

@@ -47,11 +47,11 @@ static void age(struct cell *cell)
 /* Of a Placement. */
 static void sites_heard(struct cell *cell)
 {
-    struct tt_str heard = tt_json_get_str(cell->root, "status.heardTime");
+    struct tt_str heard = tt_json_get_str(cell->root, "status.lastHeartbeatTime");
     if (heard.len > 0) {
         table_cell_age(cell, heard);
     } else if (tt_json_get_i64(cell->root, "status.sites", 0) > 0) {
-        tt_buf_c(cell->buf, tt_json_get(cell->root, "status.silentSites") ? "never" : "now");
+        tt_buf_c(cell->buf, tt_json_get(cell->root, "status.unreachableSites") ? "never" : "now");
     }
 }
 

@@ -3,6 +3,7 @@
 #include "model/stack/change.h"
 
 #include "model/kinds/core/normalize.h"
+#include "model/object/renames.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
 
@@ -36,7 +37,7 @@ int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref 
         return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s cannot be opened: its key is missing",
                        TT_STR_ARG((*ret_item)->key));
     }
-    r = tt_json_read(world->arena, text, &doc, err);
+    r = tt_renames_read(world->arena, text, &doc, err);
     *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }

@@ -2,6 +2,7 @@
  * they decide what a number becomes, and, while checking, what may stand where. */
 #include "model/stack/interpolate.h"
 
+#include "model/object/renames.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
 
@@ -116,6 +117,27 @@ static bool source_of(const struct tt_graph *graph, struct tt_str text, struct s
     return kind != NULL;
 }
 
+/* Returns the path of a reference with renamed fields under their current names: the original path,
+ * or the contents of buf. */
+static struct tt_str current_path(const struct source *source, struct tt_buf *buf)
+{
+    struct tt_str rest = source->path, member, parent = TT_STR("");
+    const char *copied = rest.ptr;
+    uint64_t index;
+    if (source->kind == NULL || !tt_renames_affect(source->kind)) {
+        return source->path;
+    }
+    while (rest.len > 0 && tt_path_next(&rest, &member)) {
+        struct tt_str name = tt_renames_field(source->kind, parent, member);
+        tt_buf_append(buf, copied, (size_t)(member.ptr - copied));
+        tt_buf_str(buf, name);
+        copied = member.ptr + member.len;
+        parent = tt_str_to_u64(member, &index) ? parent : name;
+    }
+    tt_buf_str(buf, tt_str_skip(source->path, (size_t)(copied - source->path.ptr)));
+    return tt_buf_ok(buf) ? tt_buf_view(buf) : source->path;
+}
+
 static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_value,
                    struct tt_err *err)
 {
@@ -131,7 +153,9 @@ static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_va
     } else {
         r = fill->find(fill->ctx, &source.ref, &root, err);
     }
-    yyjson_val *value = r == TT_OK ? tt_path_value(root, source.path) : NULL;
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, TT_JSON_SIZE_MAX);
+    yyjson_val *value = r == TT_OK ? tt_path_value(root, current_path(&source, &path)) : NULL;
     bool is_unknown = tt_str_find_str(tt_json_str_of(value), TT_STR(TT_UNKNOWN)) >= 0;
     *ret_value = is_unknown ? NULL : value;
     return r;
@@ -211,7 +235,9 @@ static const struct tt_type *check_reference(struct tt_fill *fill, struct tt_str
         return NULL;
     }
     fill->unknown_count++;
-    const struct tt_type *type = tt_path_type(source.kind->type, source.path);
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, TT_JSON_SIZE_MAX);
+    const struct tt_type *type = tt_path_type(source.kind->type, current_path(&source, &path));
     if (type == NULL) {
         issue(fill, place, text, "there is no such field in a ",
               tt_arena_printf(fill->issues->arena, "%.*s", TT_STR_ARG(source.kind->kind)));

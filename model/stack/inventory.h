@@ -14,7 +14,7 @@
 #define TT_STACK_TABLE "stack-resources"
 /* An annotation of an inner stack: the outer one is on its way back to an earlier spec, and this is
  * part of it. Nobody has asked for a deletion. */
-#define TT_STACK_BACK "infra.tutti.dev/on-the-way-back"
+#define TT_STACK_BACK "infra.tutti.dev/rolling-back"
 
 /* What has become of the object. */
 enum tt_holding_past {

@@ -267,10 +267,10 @@ static int leave_drift(const struct planner *planner, const struct tt_stack_worl
         return TT_OK;
     }
     struct tt_str policy = tt_json_get_str(stack, "spec.driftPolicy");
-    if (!tt_str_eq_c(policy, "report") && !tt_str_eq_c(policy, "ignore")) {
+    if (!tt_str_eq_c(policy, "Report") && !tt_str_eq_c(policy, "Ignore")) {
         return TT_OK;
     }
-    bool is_good = tt_json_get_i64(stack, "status.goodGeneration", 0) ==
+    bool is_good = tt_json_get_i64(stack, "status.lastReadyGeneration", 0) ==
                    tt_json_get_i64(stack, "metadata.generation", -1);
     int r = step->kind == TT_STEP_CREATE ? tt_step_find_deletion(world, is_good, step, err) : TT_OK;
     if (step->is_drift) {

@@ -12,7 +12,7 @@
 
 #include "model/stack/inventory.h"
 
-#define TT_STACK_STAYS "infra.tutti.dev/stays"
+#define TT_STACK_STAYS "infra.tutti.dev/retained"
 
 /* An edit of a stack. */
 struct tt_stay_edit {

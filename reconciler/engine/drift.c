@@ -10,6 +10,7 @@
 #include "base/intmath.h"
 #include "base/json.h"
 #include "lib/json/build.h"
+#include "model/object/renames.h"
 
 enum {
     TURN_MS = 600000,
@@ -26,13 +27,13 @@ enum {
 #define NAMES "objects"
 #define TURN  "status.repairTime"
 #define FOUND "status.drift"
-#define WISH  "status.appliedWish"
+#define WISH  "status.appliedHash"
 #define SEEN  "status.appliedGeneration"
 
 enum tt_drift_policy tt_drift_policy_from(struct tt_str text)
 {
-    return tt_str_eq_c(text, "report")   ? TT_DRIFT_REPORT
-           : tt_str_eq_c(text, "ignore") ? TT_DRIFT_IGNORE
+    return tt_str_eq_c(text, "Report")   ? TT_DRIFT_REPORT
+           : tt_str_eq_c(text, "Ignore") ? TT_DRIFT_IGNORE
                                          : TT_DRIFT_REPAIR;
 }
 
@@ -111,6 +112,7 @@ struct tt_str tt_drift_wish(struct tt_pass *pass, const struct tt_view *view, yy
     uint64_t hash = hash_value(pass, begin, with);
     size_t i, count;
     yyjson_val *name, *item;
+    tt_renames_convert_parsed(view->root, TT_SPELLING_STORED); /* a rename must not change it */
     yyjson_obj_foreach(yyjson_obj_get(view->root, "spec"), i, count, name, item)
     {
         struct tt_str text = tt_json_str_of(name);
@@ -118,6 +120,7 @@ struct tt_str tt_drift_wish(struct tt_pass *pass, const struct tt_view *view, yy
             hash += mix(hash_value(pass, hash_text(begin, text), item));
         }
     }
+    tt_renames_convert_parsed(view->root, TT_SPELLING_CURRENT);
     const char *text = tt_arena_printf(pass->arena, "%016llx", (unsigned long long)hash);
     return text != NULL ? tt_str_c(text) : TT_STR("");
 }
@@ -170,7 +173,7 @@ bool tt_drift_add(struct tt_drift *drift, struct tt_str field, struct tt_str wan
         return true;
     }
     return yyjson_mut_arr_append(
-        drift->differences, TT_JSON_BUILD(doc, "{field: %, wanted: %?, found: %?}", TT_IN(field),
+        drift->differences, TT_JSON_BUILD(doc, "{field: %, desired: %?, actual: %?}", TT_IN(field),
                                           TT_IN(tt_utf8_head(wanted, VALUE_SIZE_MAX)),
                                           TT_IN(tt_utf8_head(found, VALUE_SIZE_MAX))));
 }

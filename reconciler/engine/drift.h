@@ -25,7 +25,7 @@ enum tt_drift_policy tt_drift_policy_of(yyjson_val *root); /* spec.driftPolicy o
  * when it is deleted, which may change without anything being asked for outside; and `with`, what
  * else that depends on. NULL: nothing. */
 struct tt_str tt_drift_wish(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with);
-/* It was there as the object asks now: status.appliedWish says so, and of objects that have none
+/* It was there as the object asks now: status.appliedHash says so, and of objects that have none
  * yet status.appliedGeneration. */
 bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with);
 /* It is so: into the object's copy. */

@@ -3,6 +3,7 @@
 
 #include "api/auth/pod_node.h"
 #include "lib/json/find.h"
+#include "model/object/renames.h"
 #include "reconciler/engine/observer.h"
 
 void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t delay_ms)
@@ -74,7 +75,7 @@ bool tt_observe_view(struct tt_observer *observer, const struct tt_item *item,
         read->is_parsed = true;
         read->view.item = item;
         if (tt_key_parse(item->key, &read->view.ref) &&
-            tt_json_read(observer->reading->arena, read->text, &doc, NULL) == TT_OK) {
+            tt_renames_read(observer->reading->arena, read->text, &doc, NULL) == TT_OK) {
             read->view.root = yyjson_doc_get_root(doc);
         }
     }

@@ -6,6 +6,7 @@
 #include "reconciler/engine/pass.h"
 
 #include "api/admission/convert.h"
+#include "model/object/renames.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
@@ -112,7 +113,7 @@ static int view_in(const struct tt_pass *pass, struct tt_arena *arena, const str
         *ret_view = view; /* sealed: plans see its key and revision only */
         return TT_OK;
     }
-    int r = tt_json_read(arena, text, &doc, err);
+    int r = tt_renames_read(arena, text, &doc, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "read stored %.*s", TT_STR_ARG(item->key));
     }

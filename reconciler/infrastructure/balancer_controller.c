@@ -178,7 +178,7 @@ static int order(struct balancer_plan *plan, const struct server *server, struct
 {
     const char *what = balancer_order(balancer_decide(&server->is));
     const struct tt_view *view = server->view;
-    size_t names = server->name.len + tt_view_str(&plan->view, "spec.section").len;
+    size_t names = server->name.len + tt_view_str(&plan->view, "spec.backend").len;
     size_t size = ORDER_SIZE + ORDER_NAMES * names;
     if (what == NULL || plan->order_size + size > ORDERS_SIZE_MAX || server->is_waiting) {
         return TT_OK;
@@ -219,7 +219,7 @@ static struct tt_condition condition_of(const struct balancer_plan *plan,
     struct tt_str state = tt_json_get_str(server->there, "state");
     struct tt_str complaint = complaint_of(plan, server);
     if (plan->view.item == NULL) {
-        return (struct tt_condition){"Ready", "False", "NoLoadBalancer",
+        return (struct tt_condition){"Ready", "False", "LoadBalancerNotFound",
                                      TT_STR("there is no LoadBalancer of that name")};
     }
     if (!server->is_allowed) {
@@ -228,7 +228,7 @@ static struct tt_condition condition_of(const struct balancer_plan *plan,
             TT_STR("the load balancer is not for this namespace: see its spec.namespaces")};
     }
     if (plan->seen == NULL) {
-        return (struct tt_condition){"Ready", "Unknown", "NoAnswer",
+        return (struct tt_condition){"Ready", "Unknown", "Unreachable",
                                      TT_STR("the load balancer does not answer")};
     }
     if (server->is.is_leaving) {
@@ -240,7 +240,7 @@ static struct tt_condition condition_of(const struct balancer_plan *plan,
     }
     if (balancer_judge(&server->is) == TT_DRIFT_LEAVE &&
         (!server->is.is_there || server->is.is_out)) {
-        return (struct tt_condition){"Ready", "False", "Out", what_happened(server)};
+        return (struct tt_condition){"Ready", "False", "OutOfService", what_happened(server)};
     }
     if (server->there == NULL) {
         return complaint.len > 0 ? (struct tt_condition){"Ready", "False", "Refused", complaint}
@@ -420,7 +420,7 @@ static bool address_request(const struct balancer_plan *plan, const char *name,
         return tt_json_put(doc, request, TT_STR("server"),
                            yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "server"))) &&
                tt_json_put(doc, request, TT_STR("section"),
-                           yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "section")));
+                           yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "backend")));
     }
     return chain != NULL && tt_json_set_str(doc, request, "do", tt_str_c(chain)) &&
            tt_json_set_str(doc, request, "region", tt_json_get_str(aws, "region")) &&
@@ -525,16 +525,16 @@ static struct tt_condition balancer_condition(const struct balancer_plan *plan)
             TT_STR("it goes when its last LoadBalancerBackend has gone: delete them")};
     }
     if (plan->seen != NULL) {
-        return (struct tt_condition){"Ready", "True", "Answers", TT_STR("it answers")};
+        return (struct tt_condition){"Ready", "True", "Available", TT_STR("it answers")};
     }
     if (plan->watch.state == TT_EFFECT_DONE) {
-        return (struct tt_condition){"Ready", "False", "NoAnswer", plan->watch.message};
+        return (struct tt_condition){"Ready", "False", "Unreachable", plan->watch.message};
     }
     yyjson_val *known = tt_view_condition(&plan->view, "Ready"); /* asking again is no news */
-    return tt_str_eq_c(tt_json_get_str(known, "reason"), "NoAnswer")
-               ? (struct tt_condition){"Ready", "False", "NoAnswer",
+    return tt_str_eq_c(tt_json_get_str(known, "reason"), "Unreachable")
+               ? (struct tt_condition){"Ready", "False", "Unreachable",
                                        tt_json_get_str(known, "message")}
-               : (struct tt_condition){"Ready", "Unknown", "Asked", TT_STR("it is asked")};
+               : (struct tt_condition){"Ready", "Unknown", "Pending", TT_STR("it is asked")};
 }
 
 static int tell(struct balancer_plan *plan, struct tt_err *err)

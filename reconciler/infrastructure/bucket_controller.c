@@ -122,11 +122,11 @@ static bool tell_changes(struct bucket_plan *plan)
         return true;
     }
     if (is_made) {
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Made", "the bucket, empty");
+        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Created", "the bucket, empty");
     }
     yyjson_arr_foreach(mended, i, count, aspect)
     {
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Changed", "its %.*s",
+        tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Updated", "its %.*s",
                      TT_STR_ARG(tt_json_str_of(aspect)));
     }
     return tt_json_set_str(plan->object.doc, plan->object.root, "status.changedTime", when);
@@ -161,27 +161,28 @@ static struct tt_condition drifted(const struct bucket_plan *plan)
                                                 "says what");
     return (struct tt_condition){"Ready", is_ignored && !is_gone(plan) ? "True" : "False",
                                  !is_ignored     ? "Drifted"
-                                 : is_gone(plan) ? "Gone"
-                                                 : "Kept",
+                                 : is_gone(plan) ? "NotFound"
+                                                 : "Synced",
                                  what};
 }
 
 static struct tt_condition condition_of(const struct bucket_plan *plan)
 {
     if (!plan->is.has_succeeded) {
-        return (struct tt_condition){"Ready", "False", plan->is.is_going ? "NotDeleted" : "NotKept",
-                                     plan->run.message};
+        return (struct tt_condition){
+            "Ready", "False", plan->is.is_going ? "DeleteFailed" : "SyncFailed", plan->run.message};
     }
     if (tt_str_eq_c(state_of(plan), "foreign")) {
         return (struct tt_condition){
-            "Ready", "False", "NameTaken",
+            "Ready", "False", "NameConflict",
             TT_STR("there is a bucket of this name that is not this object's: it is left alone; "
                    "adopt: true takes it over")};
     }
     if (plan->is.is_drifted) {
         return drifted(plan);
     }
-    return (struct tt_condition){"Ready", "True", "Kept", TT_STR("the bucket is as it should be")};
+    return (struct tt_condition){"Ready", "True", "Synced",
+                                 TT_STR("the bucket is as it should be")};
 }
 
 static int tell(struct bucket_plan *plan, struct tt_err *err)

@@ -204,10 +204,10 @@ static bool see_applied(struct tt_pass *pass, const struct firewall *is, yyjson_
         struct tt_str text =
             is_in_part ? TT_STR("in part") : tt_drift_text(pass, yyjson_obj_get(found, fields[i]));
         ok = !is_told ||
-             yyjson_mut_arr_append(ret->drift,
-                                   TT_JSON_BUILD(doc, "{rule: %, field: %, wanted: %?, found: %?}",
-                                                 TT_IN(id), TT_IN(fields[i]),
-                                                 TT_IN(tt_drift_text(pass, wanted)), TT_IN(text)));
+             yyjson_mut_arr_append(
+                 ret->drift,
+                 TT_JSON_BUILD(doc, "{rule: %, field: %, desired: %?, actual: %?}", TT_IN(id),
+                               TT_IN(fields[i]), TT_IN(tt_drift_text(pass, wanted)), TT_IN(text)));
     }
     return ok;
 }

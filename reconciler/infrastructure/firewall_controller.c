@@ -40,8 +40,8 @@ static int see_drift(struct rule *rule, const struct tt_view *server, struct tt_
         tt_buf_init(&field, FIELD_SIZE_MAX);
         tt_buf_printf(&field, "%.*s on %.*s", TT_STR_ARG(tt_json_get_str(item, "field")),
                       TT_STR_ARG(server->ref.name));
-        ok = tt_drift_add(&rule->drift, tt_buf_view(&field), tt_json_get_str(item, "wanted"),
-                          tt_json_get_str(item, "found"));
+        ok = tt_drift_add(&rule->drift, tt_buf_view(&field), tt_json_get_str(item, "desired"),
+                          tt_json_get_str(item, "actual"));
         is_changed = true;
     }
     rule->changed += is_changed;
@@ -80,7 +80,7 @@ static struct tt_condition condition_of(const struct rule *rule)
                               (long long)rule->in_force, (long long)rule->chosen,
                               is_done ? "" : "; a provider without firewalls never does it");
     return (struct tt_condition){"Ready", is_done ? "True" : "False",
-                                 is_done      ? "InForce"
+                                 is_done      ? "Enforced"
                                  : is_drifted ? "Drifted"
                                               : "Applying",
                                  text != NULL ? tt_str_c(text) : TT_STR("")};

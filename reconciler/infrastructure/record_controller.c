@@ -339,7 +339,7 @@ static int in_place(struct record_plan *plan, struct tt_err *err)
     struct tt_str how = plan->is.matches ? TT_STR("the name server has them as wanted")
                                          : TT_STR("the records were changed on the server, which "
                                                   "spec.driftPolicy says to ignore");
-    int r = tell(plan, "True", "InPlace", how, err);
+    int r = tell(plan, "True", "Synced", how, err);
     return r == TT_OK ? save(plan, err) : r;
 }
 
@@ -360,7 +360,7 @@ static uint64_t write_waits_ms(const struct record_plan *plan)
 /* The server refused, did not answer, or never has what it said it had. */
 static int failed(struct record_plan *plan, const struct tt_effect_row *row, struct tt_err *err)
 {
-    const char *reason = row->code == TT_ETIMEOUT    ? "NoAnswer"
+    const char *reason = row->code == TT_ETIMEOUT    ? "Unreachable"
                          : row->code == TT_ECONFLICT ? "Conflict"
                                                      : "Refused";
     const char *way_out = tt_view_is_deleting(&plan->view)
@@ -422,7 +422,7 @@ static int carry_out(struct record_plan *plan, enum record_action action, struct
     case RECORD_IN_PLACE:
         return in_place(plan, err);
     case RECORD_ABANDON:
-        tt_pass_note(plan->pass, &plan->view, TT_NOTE_WARNING, "RecordsLeft",
+        tt_pass_note(plan->pass, &plan->view, TT_NOTE_WARNING, "RecordsOrphaned",
                      "the records stay in the zone: somebody else has changed them");
         return let_go(plan, err);
     case RECORD_LET_GO:
@@ -440,7 +440,7 @@ static int carry_out(struct record_plan *plan, enum record_action action, struct
         r = tell(plan, "False", "Drifted", TT_STR("the records were changed on the server"), err);
         break;
     case RECORD_REFUSE:
-        r = tell(plan, "False", "NotOurs",
+        r = tell(plan, "False", "NotOwned",
                  TT_STR("the zone has other records of this name and type: remove them, or take "
                         "them over with spec.adopt: true"),
                  err);
@@ -460,7 +460,7 @@ static int act(struct record_plan *plan, struct tt_err *err)
         return no_room(err);
     }
     if (was_in_vain(plan)) {
-        r = tell(plan, "False", "NotTaken",
+        r = tell(plan, "False", "NotApplied",
                  TT_STR("the name server accepts the records but does not have them: is there a "
                         "CNAME of that name, or is it delegated?"),
                  err);

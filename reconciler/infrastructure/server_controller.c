@@ -32,7 +32,8 @@ enum {
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/server"
 #define RUN       "run"
-#define MADE      "status.made"
+#define MADE      "status.provisioned"
+#define REFRESHES "refreshes"
 #define MACHINE   "machine" /* what differs when it does not run */
 
 struct server_controller {
@@ -69,6 +70,15 @@ static yyjson_val *aws_of(const struct server_plan *plan)
     return tt_json_get(plan->view.root, "spec.aws");
 }
 
+/* Reports whether the provider takes the argument `refresh` instead of the deprecated `look`. The
+ * result of a successful apply declares that, and each request passes it on to the next one. */
+static bool knows_refresh(const struct server_plan *plan)
+{
+    bool is_applied = plan->is.last == SERVER_RUN_APPLY && plan->is.has_succeeded;
+    return yyjson_is_true(
+        yyjson_obj_get(is_applied ? plan->run.result : plan->run.request, REFRESHES));
+}
+
 /* `input` is what the program is told, on its standard input; `what`: apply, look or delete. A look
  * is told the rules as they were applied, whatever has become of them: it says what is left. */
 static yyjson_mut_val *request_of(const struct server_plan *plan, const char *what)
@@ -90,8 +100,11 @@ static yyjson_mut_val *request_of(const struct server_plan *plan, const char *wh
         return NULL;
     }
     if (aws == NULL) {
-        return TT_JSON_BUILD(doc, "{program: %, do: %, input: %}",
-                             TT_IN(yyjson_obj_get(spec, "provider")), TT_IN(what), TT_IN(input));
+        yyjson_mut_val *request =
+            TT_JSON_BUILD(doc, "{program: %, do: %, input: %}",
+                          TT_IN(yyjson_obj_get(spec, "provider")), TT_IN(what), TT_IN(input));
+        bool ok = !knows_refresh(plan) || yyjson_mut_obj_add_true(doc, request, REFRESHES);
+        return ok ? request : NULL;
     }
     const char *order = tt_arena_printf(plan->pass->arena, "%s server", what);
     return TT_JSON_BUILD(doc, "{do: %, region: %, secret: {namespace: %, name: %}, input: %}",
@@ -209,6 +222,7 @@ static bool judge(struct server_plan *plan)
     bool ok = judge_drift(plan);
     plan->is.is_same = firewall_is_same(&plan->firewall);
     plan->is.can_look = plan->is.last == SERVER_RUN_LOOK || plan->is.is_down ||
+                        yyjson_is_true(yyjson_obj_get(plan->run.result, REFRESHES)) ||
                         yyjson_is_true(yyjson_obj_get(plan->run.result, "looks"));
     return ok;
 }
@@ -221,12 +235,12 @@ static bool tell_made(struct server_plan *plan, struct tt_str address)
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str when = tt_str(text, tt_time_format(plan->run.ended_ms, text));
     if (!yyjson_is_true(tt_json_get(plan->run.result, "created")) ||
-        tt_str_eq(when, tt_view_str(&plan->view, "status.madeTime"))) {
+        tt_str_eq(when, tt_view_str(&plan->view, "status.provisionTime"))) {
         return true;
     }
-    tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Made", "a machine at %.*s",
+    tt_pass_note(plan->pass, &plan->view, TT_NOTE_NORMAL, "Created", "a machine at %.*s",
                  TT_STR_ARG(address));
-    return tt_json_set_str(plan->object.doc, plan->object.root, "status.madeTime", when);
+    return tt_json_set_str(plan->object.doc, plan->object.root, "status.provisionTime", when);
 }
 
 static bool tell_machine(struct server_plan *plan)
@@ -300,7 +314,7 @@ static bool tell_down(struct server_plan *plan)
                                         ? ", though nobody has asked for that here"
                                         : ", which spec.driftPolicy says to ignore");
     const struct tt_condition ready = {"Ready", "False",
-                                       plan->is.drift == TT_DRIFT_IGNORE ? "Gone" : "Drifted",
+                                       plan->is.drift == TT_DRIFT_IGNORE ? "NotFound" : "Drifted",
                                        tt_str_c(message)};
     return message != NULL && tell_drift(plan) &&
            tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
@@ -318,9 +332,9 @@ static bool tell_failure(struct server_plan *plan)
                                      server_is_in_doubt(plan->run.code, is_certain);
     const struct tt_condition ready = {.type = "Ready",
                                        .status = is_in_doubt ? "Unknown" : "False",
-                                       .reason = is_in_doubt || is_look ? "NoAnswer"
-                                                 : plan->is.is_going    ? "NotDeleted"
-                                                                        : "NotMade",
+                                       .reason = is_in_doubt || is_look ? "Unreachable"
+                                                 : plan->is.is_going    ? "DeleteFailed"
+                                                                        : "CreateFailed",
                                        .message = plan->run.message};
     return tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready);
 }

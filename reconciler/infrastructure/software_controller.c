@@ -67,7 +67,7 @@ static yyjson_mut_val *request_of(const struct software_plan *plan, const struct
     struct tt_str key = tt_json_get_str(spec, "sshKeySecretRef.name");
     yyjson_mut_val *machine = TT_JSON_BUILD(
         doc, "{name: %, uid: %, madeTime: %?, address: %, hostKeys: %?}", TT_IN(server->ref.name),
-        TT_IN(tt_view_uid(server)), TT_IN(tt_view_str(server, "status.madeTime")),
+        TT_IN(tt_view_uid(server)), TT_IN(tt_view_str(server, "status.provisionTime")),
         TT_IN(tt_view_str(server, "status.address")),
         TT_IN(tt_json_get(server->root, "status.hostKeys")));
     yyjson_mut_val *input = TT_JSON_BUILD(
@@ -130,7 +130,7 @@ static bool is_of_this_machine(const struct software_plan *plan, const struct so
     yyjson_val *machine = tt_json_get(software->run.request, "input.server");
     return tt_str_eq(tt_json_get_str(machine, "uid"), tt_view_uid(&plan->server)) &&
            tt_str_eq(tt_json_get_str(machine, "madeTime"),
-                     tt_view_str(&plan->server, "status.madeTime")) &&
+                     tt_view_str(&plan->server, "status.provisionTime")) &&
            tt_str_eq(tt_json_get_str(machine, "address"),
                      tt_view_str(&plan->server, "status.address"));
 }
@@ -168,7 +168,8 @@ static bool tell_anew(struct software_plan *plan, struct software *software)
     if (message.len == 0 || tt_str_eq(when, tt_view_str(&software->view, "status.installedTime"))) {
         return true;
     }
-    tt_pass_note(plan->pass, &software->view, TT_NOTE_NORMAL, "Ran", "%.*s", TT_STR_ARG(message));
+    tt_pass_note(plan->pass, &software->view, TT_NOTE_NORMAL, "PlaybookRun", "%.*s",
+                 TT_STR_ARG(message));
     return tt_json_set_str(object->doc, object->root, "status.installedTime", when);
 }
 
@@ -201,7 +202,7 @@ static int tell(struct software_plan *plan, struct software *software, struct tt
     const struct tt_condition ready =
         is_installed
             ? (struct tt_condition){"Ready", "True", "Installed", TT_STR("it is installed")}
-            : (struct tt_condition){"Ready", "False", "NotInstalled", software->run.message};
+            : (struct tt_condition){"Ready", "False", "InstallFailed", software->run.message};
     bool ok =
         (!is_installed || (tell_anew(plan, software) &&
                            tt_json_set_str(object->doc, object->root, "status.hash", hash))) &&
@@ -214,7 +215,7 @@ static int tell(struct software_plan *plan, struct software *software, struct tt
 
 static int tell_no_server(struct software_plan *plan, struct software *software, struct tt_err *err)
 {
-    const struct tt_condition ready = {"Ready", "False", "NoServer",
+    const struct tt_condition ready = {"Ready", "False", "ServerNotReady",
                                        plan->server.item == NULL
                                            ? TT_STR("there is no Server of that name")
                                            : TT_STR("the Server is not ready")};

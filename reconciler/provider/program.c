@@ -144,7 +144,11 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
 {
     struct program_effector *self = TT_CONTAINER_OF(base, struct program_effector, base);
     struct tt_str what = tt_json_get_str(call->request, "do");
-    const char *argument = tt_arena_strndup(call->arena, what.ptr, what.len);
+    /* The stored verb of a refresh is "look", which is also the argument for older providers. */
+    bool is_refresh =
+        tt_str_eq_c(what, "look") && yyjson_is_true(yyjson_obj_get(call->request, "refreshes"));
+    const char *argument =
+        is_refresh ? "refresh" : tt_arena_strndup(call->arena, what.ptr, what.len);
     struct tt_err err;
     tt_err_init(&err);
     struct work *work = TT_NEW(struct work);

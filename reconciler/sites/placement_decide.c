@@ -353,7 +353,7 @@ static void take_room(struct decider *decider, yyjson_val *work)
 static void leave_room(const struct decider *decider, size_t at, struct placement_standing *site)
 {
     tt_i128 rest = site->merit - decider->taken[decider->places[at]];
-    if (tt_str_eq_c(tt_json_get_str(decider->placement, "spec.prefer"), "capacity")) {
+    if (tt_str_eq_c(tt_json_get_str(decider->placement, "spec.prefer"), "Capacity")) {
         site->merit = rest > -INT64_MAX ? (int64_t)rest : -INT64_MAX;
     }
 }
@@ -410,7 +410,7 @@ static void choose_running(struct decider *decider, int64_t wanted)
 
 static bool is_divided(const struct decider *decider)
 {
-    return tt_str_eq_c(tt_json_get_str(decider->placement, "spec.spread"), "divide");
+    return tt_str_eq_c(tt_json_get_str(decider->placement, "spec.spread"), "Divided");
 }
 
 static int64_t part_of(const struct decider *decider, int64_t all, const struct candidate *site)

@@ -172,7 +172,7 @@ static int decide(struct placement_plan *plan, struct tt_err *err)
     int r = placement_decide(&input, &plan->wishes, err);
     if (r != TT_OK && plan->wishes.followed < plan->rows.placements.count) {
         tt_pass_note(plan->pass, &plan->rows.placements.views[plan->wishes.followed],
-                     TT_NOTE_WARNING, "NotPlaced", "%s", tt_err_cause(err));
+                     TT_NOTE_WARNING, "PlacementFailed", "%s", tt_err_cause(err));
     }
     return r;
 }
@@ -311,7 +311,7 @@ static void note_move(struct placement_plan *plan, const struct placement_wish *
                      "%.*s %s: the other sites do its part of %.*s", TT_STR_ARG(wish->site),
                      is_refused ? "refuses" : "is not heard", TT_STR_ARG(wish->name));
     } else if (was_moved && !is_moved(wish)) {
-        tt_pass_note(plan->pass, placement, TT_NOTE_NORMAL, "SiteBack",
+        tt_pass_note(plan->pass, placement, TT_NOTE_NORMAL, "SiteRecovered",
                      "%.*s is back, and does its part of %.*s", TT_STR_ARG(wish->site),
                      TT_STR_ARG(wish->name));
     }

@@ -1,6 +1,6 @@
 /* Whether a site is heard, by the clock of this cluster.
  *
- *   status.beat is another one than was noticed → heard now, Ready=True
+ *   status.heartbeat is another one than was noticed → heard now, Ready=True
  *   nothing new for SILENT_MS → Ready=Unknown
  * Nothing else follows from silence: a site that is cut off goes on with what it has. */
 #include "base/clock.h"
@@ -15,26 +15,27 @@ enum { SILENT_MS = 30000 };
 /* False: no room. */
 static bool hear(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
 {
-    const struct tt_condition ready = {"Ready", "True", "Heard", TT_STR("the site reports")};
+    const struct tt_condition ready = {"Ready", "True", "HeartbeatReceived",
+                                       TT_STR("the site reports")};
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(pass->now_ms, text));
-    int64_t beat = tt_view_i64(site, "status.beat", 0);
+    int64_t beat = tt_view_i64(site, "status.heartbeat", 0);
     pass->recheck_ms = SILENT_MS;
-    return tt_json_set(object->doc, object->root, "status.heardBeat",
+    return tt_json_set(object->doc, object->root, "status.observedHeartbeat",
                        yyjson_mut_sint(object->doc, beat)) &&
-           tt_json_set_str(object->doc, object->root, "status.heardTime", now) &&
+           tt_json_set_str(object->doc, object->root, "status.lastHeartbeatTime", now) &&
            tt_pass_tell(pass, site, object, &ready);
 }
 
 static bool miss(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
 {
     const struct tt_condition joined = {
-        "Ready", "Unknown", "Silent",
+        "Ready", "Unknown", "HeartbeatMissed",
         TT_STR("the site does not report; what it runs is not known, and goes on")};
     const struct tt_condition invited = {"Ready", "Unknown", "NotJoined",
                                          TT_STR("the site has not reported yet")};
     uint64_t heard_ms = 0;
-    bool was_heard = tt_time_parse(tt_view_str(site, "status.heardTime"), &heard_ms);
+    bool was_heard = tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heard_ms);
     if (was_heard && heard_ms + SILENT_MS > pass->now_ms) {
         pass->recheck_ms = heard_ms + SILENT_MS - pass->now_ms;
         return true;
@@ -81,8 +82,8 @@ static int site_plan(struct tt_controller *self, struct tt_pass *pass, struct tt
     if (r != TT_OK) {
         return r;
     }
-    int64_t beat = tt_view_i64(&site, "status.beat", 0);
-    bool is_new = beat != 0 && beat != tt_view_i64(&site, "status.heardBeat", 0);
+    int64_t beat = tt_view_i64(&site, "status.heartbeat", 0);
+    bool is_new = beat != 0 && beat != tt_view_i64(&site, "status.observedHeartbeat", 0);
     if (!(is_new ? hear(pass, &site, &object) : miss(pass, &site, &object))) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a site");
     }

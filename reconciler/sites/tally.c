@@ -109,7 +109,7 @@ void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct p
 static void miss(struct tally *tally, const struct tally_sites *sites, const struct tt_view *site,
                  bool is_lost)
 {
-    struct tt_str heard = tt_view_str(site, "status.heardTime");
+    struct tt_str heard = tt_view_str(site, "status.lastHeartbeatTime");
     if (heard.len > 0 && (tally->heard.len == 0 || tt_str_cmp(heard, tally->heard) < 0)) {
         tally->heard = heard; /* texts of one form: the smaller is the older */
     }
@@ -120,7 +120,7 @@ static void miss(struct tally *tally, const struct tally_sites *sites, const str
     }
     tally->silences = tally->silences != NULL ? tally->silences : yyjson_mut_arr(sites->doc);
     if (yyjson_mut_arr_size(tally->silences) < SILENCES_MAX) {
-        yyjson_mut_val *silence = TT_JSON_BUILD(sites->doc, "{name: %, heardTime: %?}",
+        yyjson_mut_val *silence = TT_JSON_BUILD(sites->doc, "{name: %, lastHeartbeatTime: %?}",
                                                 TT_IN(site->ref.name), TT_IN(heard));
         (void)yyjson_mut_arr_append(tally->silences, silence); /* no room: it is not listed */
     }
@@ -174,7 +174,7 @@ int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val
 static struct tt_condition condition_of(const struct tally *tally, const char *held)
 {
     if (tally->failure != NULL) {
-        return (struct tt_condition){"Ready", "False", "NotPlaced", tt_str_c(tally->failure)};
+        return (struct tt_condition){"Ready", "False", "PlacementFailed", tt_str_c(tally->failure)};
     }
     if (held != NULL) {
         return (struct tt_condition){"Ready", "False", "Held", tt_str_c(held)};
@@ -186,10 +186,11 @@ static struct tt_condition condition_of(const struct tally *tally, const char *h
         return (struct tt_condition){"Ready", "False", "SiteLost", tt_str_c(tally->left)};
     }
     if (tally->unknown != NULL) {
-        return (struct tt_condition){"Ready", "False", "NoSuchSite", tt_str_c(tally->unknown)};
+        return (struct tt_condition){"Ready", "False", "SiteNotFound", tt_str_c(tally->unknown)};
     }
     if (tally->silent != NULL) {
-        return (struct tt_condition){"Ready", "Unknown", "SiteSilent", tt_str_c(tally->silent)};
+        return (struct tt_condition){"Ready", "Unknown", "SiteUnreachable",
+                                     tt_str_c(tally->silent)};
     }
     if (tally->lagging != NULL) {
         return (struct tt_condition){"Ready", "False", "Placing", tt_str_c(tally->lagging)};
@@ -229,13 +230,13 @@ int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_
         ok = tt_json_set(object.doc, object.root, numbers[i].path,
                          yyjson_mut_sint(object.doc, numbers[i].value));
     }
-    (void)tt_json_remove_path(object.root, "status.heardTime"); /* it may not be there */
-    (void)tt_json_remove_path(object.root, "status.silentSites");
+    (void)tt_json_remove_path(object.root, "status.lastHeartbeatTime"); /* it may not be there */
+    (void)tt_json_remove_path(object.root, "status.unreachableSites");
     if (ok && tally->silences != NULL) {
-        ok = tt_json_set(object.doc, object.root, "status.silentSites",
+        ok = tt_json_set(object.doc, object.root, "status.unreachableSites",
                          tt_json_copy(object.doc, tally->silences)) &&
              (tally->heard.len == 0 ||
-              tt_json_set_str(object.doc, object.root, "status.heardTime", tally->heard));
+              tt_json_set_str(object.doc, object.root, "status.lastHeartbeatTime", tally->heard));
     }
     return ok ? tt_pass_update_status(pass, placement, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "the status of a Placement has no room");

@@ -22,7 +22,7 @@ struct tally {
     const char *open;    /* likewise: what nobody can know to send along */
     const char *unknown; /* likewise: a name that no site has */
     struct tt_str heard; /* when the site was heard that is silent longest; "": all are heard */
-    yyjson_mut_val *silences; /* status.silentSites; NULL: none */
+    yyjson_mut_val *silences; /* status.unreachableSites; NULL: none */
 };
 /* A wish beside what its site said. */
 struct tally_said {

@@ -14,7 +14,8 @@ bool lost_is_silent(yyjson_val *placement, yyjson_val *site, const struct lost_c
     if (after_s <= 0 || tt_view_condition_true(&view, "Ready", NULL)) {
         return false;
     }
-    (void)tt_time_parse(tt_json_get_str(site, "status.heardTime"), &heard_ms); /* 0: never */
+    (void)tt_time_parse(tt_json_get_str(site, "status.lastHeartbeatTime"),
+                        &heard_ms); /* 0: never */
     heard_ms = heard_ms > clock->since_ms ? heard_ms : clock->since_ms;
     uint64_t lost_ms = heard_ms + (uint64_t)after_s * 1000;
     *ret_again_ms = lost_ms > clock->now_ms ? lost_ms - clock->now_ms : 0;
@@ -59,10 +60,10 @@ static int64_t merit_of(yyjson_val *placement, yyjson_val *site)
 {
     struct tt_str prefer = tt_json_get_str(placement, "spec.prefer");
     struct tt_quantity amount;
-    if (tt_str_eq_c(prefer, "latency")) {
+    if (tt_str_eq_c(prefer, "Latency")) {
         return -tt_json_get_i64(site, "status.roundTripMs", INT64_MAX);
     }
-    bool is_price = tt_str_eq_c(prefer, "price");
+    bool is_price = tt_str_eq_c(prefer, "Price");
     const char *from = is_price ? "spec.price" : "status.free.cpu";
     bool is_known = prefer.len > 0 && tt_quantity_parse(tt_json_get_str(site, from), &amount);
     return is_known ? (is_price ? -nano_of(&amount) : nano_of(&amount)) : is_price ? -INT64_MAX : 0;

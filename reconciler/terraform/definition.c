@@ -3,6 +3,7 @@
 #include "reconciler/terraform/definition.h"
 
 #include "lib/json/build.h"
+#include "model/object/renames.h"
 
 enum { NAME_SIZE_MAX = 200 }; /* of a type; with the group it fits a definition's name */
 
@@ -95,60 +96,54 @@ static yyjson_mut_val *schema_of(yyjson_mut_doc *doc, const struct tf_type *type
 
 /* JSON, but for the schemas of arguments and attributes, which are put in. */
 static const char spec_text[] =
-    "{\"type\": \"object\", \"required\": [\"provider\"], \"properties\": {"
-    "\"provider\": {\"type\": \"string\", \"description\": \"Name of the Provider that does it.\"},"
-    "\"argumentSecrets\": {\"type\": \"array\", \"description\": \"Arguments that Secrets of the "
-    "same namespace hold.\", \"items\": {\"type\": \"object\", \"required\": [\"argument\", "
-    "\"secret\", \"entry\"], \"properties\": {"
-    "\"argument\": {\"type\": \"string\", \"description\": \"Its name; in blocks with dots.\"},"
-    "\"secret\": {\"type\": \"string\", \"description\": \"Name of the Secret.\"},"
-    "\"entry\": {\"type\": \"string\", \"description\": \"Which of its entries.\"}}}}}}";
+    "{\"type\": \"object\", \"required\": [\"provider\"], \"properties\": {\"provider\": "
+    "{\"type\": \"string\", \"description\": \"Name of the Provider that manages the "
+    "resource.\"},\"argumentSecrets\": {\"type\": \"array\", \"description\": \"Arguments whose "
+    "values are read from Secrets in the same namespace.\", \"items\": {\"type\": \"object\", "
+    "\"required\": [\"argument\", \"secret\", \"key\"], \"properties\": {\"argument\": "
+    "{\"type\": \"string\", \"description\": \"Name of the argument. Use dots for arguments in "
+    "nested blocks.\"},\"secret\": {\"type\": \"string\", \"description\": \"Name of the "
+    "Secret.\"},\"key\": {\"type\": \"string\", \"description\": \"Key within the Secret.\"}}}}}}";
 static const char managed_text[] =
-    "{\"import\": {\"type\": \"string\", \"description\": \"What is there already and is taken "
-    "over, by the ID that the provider's documentation asks for under Import.\"},"
-    "\"importSecret\": {\"type\": \"string\", \"description\": \"The same by what Terraform knew "
-    "of "
-    "it: a Secret with the entries attributes (JSON), schema_version and private, as they stand in "
-    "a state file.\"},"
-    "\"replace\": {\"type\": \"string\", \"enum\": [\"Never\", \"WhenNeeded\"], \"default\": "
-    "\"Never\", \"description\": \"Whether it may be deleted and made anew when it cannot be "
-    "changed.\"},"
-    "\"whenUnsure\": {\"type\": \"string\", \"enum\": [\"Ask\", \"Create\"], \"default\": \"Ask\", "
-    "\"description\": \"What to do when nobody knows whether it was made: Ask waits for import, or "
-    "for Create, which makes it once more.\"},"
-    "\"driftPolicy\": {\"type\": \"string\", \"enum\": [\"ignore\", \"repair\", \"report\"], "
-    "\"default\": \"repair\", \"description\": \"What happens when somebody changes or removes it: "
-    "put back, told, or nothing.\"},"
-    "\"deletionPolicy\": {\"type\": \"string\", \"enum\": [\"Delete\", \"Retain\"], \"default\": "
-    "\"Delete\", \"description\": \"What becomes of it when this object is deleted.\"}}";
+    "{\"import\": {\"type\": \"string\", \"description\": \"ID of an existing resource to "
+    "import, in the format given under Import in the provider's "
+    "documentation.\"},\"importSecret\": {\"type\": \"string\", \"description\": \"Secret from "
+    "which to import an existing resource. Its keys attributes (JSON), schema_version and "
+    "private hold the values from a Terraform state file.\"},\"replace\": {\"type\": \"string\", "
+    "\"enum\": [\"Never\", \"WhenNeeded\"], \"default\": \"Never\", \"description\": \"Whether "
+    "the resource may be deleted and recreated when it cannot be updated in "
+    "place.\"},\"unconfirmedCreatePolicy\": {\"type\": \"string\", \"enum\": [\"Wait\", "
+    "\"Create\"], \"default\": \"Wait\", \"description\": \"Action when it is unknown whether a "
+    "create operation succeeded: Wait waits for import to be set, and Create retries the "
+    "operation.\"},\"driftPolicy\": {\"type\": \"string\", \"enum\": [\"Ignore\", \"Repair\", "
+    "\"Report\"], \"default\": \"Repair\", \"description\": \"Action when the resource is "
+    "changed or deleted outside tutti: Repair reverts the change, Report only reports it, and "
+    "Ignore accepts it.\"},\"deletionPolicy\": {\"type\": \"string\", \"enum\": [\"Delete\", "
+    "\"Retain\"], \"default\": \"Delete\", \"description\": \"Whether the resource is deleted or "
+    "retained when this object is deleted.\"}}";
 static const char status_text[] =
-    "{\"type\": \"object\", \"properties\": {"
-    "\"observedGeneration\": {\"type\": \"integer\", \"description\": \"Newest generation seen.\"},"
-    "\"pending\": {\"type\": \"string\", \"description\": \"What is still to be done: Create, "
-    "Update, Replace.\"},"
-    "\"changes\": {\"type\": \"array\", \"description\": \"Attributes that this is about.\", "
-    "\"items\": {\"type\": \"string\"}},"
-    "\"imported\": {\"type\": \"string\", \"description\": \"What was taken over: an ID, or a "
-    "Secret.\"},"
-    "\"appliedGeneration\": {\"type\": \"integer\", \"description\": \"Newest generation that the "
-    "provider has had as it was wanted.\"},"
-    "\"appliedWish\": {\"type\": \"string\", \"description\": \"What was asked for then, as a "
-    "short "
-    "text.\"},"
-    "\"drift\": {\"type\": \"object\", \"description\": \"What somebody else has changed, as long "
-    "as "
-    "it is not put back.\", \"properties\": {\"since\": {\"type\": \"string\"}, "
-    "\"differences\": {\"type\": \"array\", \"items\": {\"type\": \"object\", \"properties\": {"
-    "\"field\": {\"type\": \"string\"}, \"wanted\": {\"type\": \"string\"}, "
-    "\"found\": {\"type\": \"string\"}}}}}},"
-    "\"repairTime\": {\"type\": \"string\", \"description\": \"When putting it back began, while "
-    "that lasts.\"},"
-    "\"conditions\": {\"type\": \"array\", \"description\": \"Aspects of its state: Ready.\", "
-    "\"x-kubernetes-list-type\": \"map\", \"x-kubernetes-list-map-keys\": [\"type\"], "
-    "\"items\": {\"type\": \"object\", \"required\": [\"type\", \"status\"], \"properties\": {"
-    "\"type\": {\"type\": \"string\"}, \"status\": {\"type\": \"string\"}, "
-    "\"reason\": {\"type\": \"string\"}, \"message\": {\"type\": \"string\"}, "
-    "\"lastTransitionTime\": {\"type\": \"string\"}}}}}}";
+    "{\"type\": \"object\", \"properties\": {\"observedGeneration\": {\"type\": \"integer\", "
+    "\"description\": \"Most recent generation observed by the controller.\"},\"pending\": "
+    "{\"type\": \"string\", \"description\": \"Pending operation: Create, Update or "
+    "Replace.\"},\"changes\": {\"type\": \"array\", \"description\": \"Attributes that the "
+    "pending operation changes.\", \"items\": {\"type\": \"string\"}},\"imported\": {\"type\": "
+    "\"string\", \"description\": \"ID or Secret from which the resource was "
+    "imported.\"},\"appliedGeneration\": {\"type\": \"integer\", \"description\": \"Most recent "
+    "generation that was applied successfully.\"},\"appliedHash\": {\"type\": \"string\", "
+    "\"description\": \"Hash of the spec that was last applied successfully. It distinguishes a "
+    "spec change from drift.\"},\"drift\": {\"type\": \"object\", \"description\": \"Differences "
+    "from the desired state that were made outside tutti and have not been repaired.\", "
+    "\"properties\": {\"since\": {\"type\": \"string\"}, \"differences\": {\"type\": \"array\", "
+    "\"items\": {\"type\": \"object\", \"properties\": {\"field\": {\"type\": \"string\"}, "
+    "\"desired\": {\"type\": \"string\"}, \"actual\": {\"type\": "
+    "\"string\"}}}}}},\"repairTime\": {\"type\": \"string\", \"description\": \"Time at which "
+    "the current drift repair started. Unset when no repair is in progress.\"},\"conditions\": "
+    "{\"type\": \"array\", \"description\": \"Current conditions of the object. The only type is "
+    "Ready.\", \"x-kubernetes-list-type\": \"map\", \"x-kubernetes-list-map-keys\": [\"type\"], "
+    "\"items\": {\"type\": \"object\", \"required\": [\"type\", \"status\"], \"properties\": "
+    "{\"type\": {\"type\": \"string\"}, \"status\": {\"type\": \"string\"}, \"reason\": "
+    "{\"type\": \"string\"}, \"message\": {\"type\": \"string\"}, \"lastTransitionTime\": "
+    "{\"type\": \"string\"}}}}}}";
 static const char columns_text[] =
     "[{\"name\": \"Provider\", \"type\": \"string\", \"jsonPath\": \".spec.provider\"},"
     "{\"name\": \"Ready\", \"type\": \"string\", \"jsonPath\": "
@@ -173,14 +168,14 @@ static yyjson_mut_val *spec_schema(yyjson_mut_doc *doc, struct tt_str name,
     yyjson_mut_val *spec = constant(doc, TT_STR(spec_text)), *key, *item;
     yyjson_mut_val *managed = is_data ? NULL : constant(doc, TT_STR(managed_text));
     yyjson_mut_val *arguments = schema_of(doc, type, ARGUMENTS), *only = yyjson_mut_arr(doc);
-    struct tt_str about = TT_STR("What is wanted, as the provider's documentation describes it.");
+    struct tt_str about = TT_STR("Arguments, as described in the provider's documentation.");
     bool ok = arguments != NULL && tt_json_put_str(doc, arguments, TT_STR("description"), about) &&
               tt_json_set(doc, spec, "properties.arguments", arguments) &&
               yyjson_mut_arr_add_strncpy(doc, only, name.ptr, name.len) &&
               tt_json_set(doc, spec, "properties.type",
                           TT_JSON_BUILD(doc, "{type: %, enum: %, default: %, description: %}",
                                         TT_IN("string"), TT_IN(only), TT_IN(name),
-                                        TT_IN("What Terraform calls it.")));
+                                        TT_IN("Terraform type name.")));
     size_t i, n;
     yyjson_mut_obj_foreach(managed, i, n, key, item)
     {
@@ -256,4 +251,14 @@ yyjson_mut_val *tf_definition(yyjson_mut_doc *doc, struct tt_str type_name,
         TT_IN((const char *)name), TT_IN(TF_GROUP), TT_IN("Namespaced"),
         TT_IN(kind_name(type_name, false, kind)), TT_IN(plural_name(type_name, plural)),
         TT_IN(kind_name(type_name, true, singular)), TT_IN(categories), TT_IN(versions));
+}
+
+yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *spec)
+{
+    yyjson_mut_val *request = TT_JSON_BUILD(
+        doc, "{program: %, sha256: %, configuration: %?, secrets: %?}",
+        TT_IN(yyjson_obj_get(spec, "program")), TT_IN(yyjson_obj_get(spec, "sha256")),
+        TT_IN(yyjson_obj_get(spec, "configuration")), TT_IN(yyjson_obj_get(spec, "secrets")));
+    tt_renames_convert_spec("infra.tutti.dev/v1", "Provider", request, TT_SPELLING_STORED);
+    return request;
 }

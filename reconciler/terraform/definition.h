@@ -19,4 +19,8 @@ void tf_definition_name(struct tt_str type_name, char out[TF_DEFINITION_NAME_SIZ
 yyjson_mut_val *tf_definition(yyjson_mut_doc *doc, struct tt_str type_name,
                               const struct tf_type *type);
 
+/* Builds the `provider` member of an effect request from a Provider's spec. Requests are stored
+ * and compared, so they use the stored spelling (model/object/renames.h). */
+yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *spec);
+
 #endif

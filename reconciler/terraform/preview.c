@@ -1,6 +1,7 @@
 /* What a provider would do about an object that is going to be written: the question for it. It is
  * that of a look, from what is wanted then and what is remembered now. */
 #include "lib/json/build.h"
+#include "model/object/renames.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/resource.h"
 
@@ -28,7 +29,7 @@ static int read_provider(const struct tt_forecast_subject *about, struct tt_aren
         return TT_OK;
     }
     plan->provider.item = item;
-    int r = tt_json_read(arena, text, &doc, err);
+    int r = tt_renames_read(arena, text, &doc, err);
     plan->provider.root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }

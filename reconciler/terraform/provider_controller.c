@@ -181,14 +181,10 @@ static int describe(struct provider_plan *plan, struct tt_err *err)
 {
     yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
     yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_mut_val *request = TT_JSON_BUILD(
-        doc,
-        "{do: %, generation: %, types: %,"
-        " provider: {program: %, sha256: %, configuration: %?, secrets: %?}}",
-        TT_IN("describe"), TT_IN(tt_view_i64(&plan->view, "metadata.generation", 0)),
-        TT_IN(plan->missing), TT_IN(yyjson_obj_get(spec, "program")),
-        TT_IN(yyjson_obj_get(spec, "sha256")), TT_IN(yyjson_obj_get(spec, "configuration")),
-        TT_IN(yyjson_obj_get(spec, "secrets")));
+    yyjson_mut_val *request =
+        TT_JSON_BUILD(doc, "{do: %, generation: %, types: %, provider: %}", TT_IN("describe"),
+                      TT_IN(tt_view_i64(&plan->view, "metadata.generation", 0)),
+                      TT_IN(plan->missing), TT_IN(tf_provider_request(doc, spec)));
     const struct tt_effect effect = {
         .name = RUN, .class = "terraform", .request = request, .timeout_ms = TIMEOUT_MS};
     return request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, err) : no_room(err);

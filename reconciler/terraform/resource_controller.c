@@ -162,7 +162,7 @@ static void judge(struct resource_plan *plan)
         .is_unsure = plan->state.len == 0 && (is_lost || was_unsure),
         .has_import =
             resource_import(plan, "spec.import").len > 0 || resource_import_secret(plan).len > 0,
-        .may_repeat = says(plan, "spec.whenUnsure", "Create"),
+        .may_repeat = says(plan, "spec.unconfirmedCreatePolicy", "Create"),
         .may_replace = says(plan, "spec.replace", "WhenNeeded"),
         .last = last_run(plan),
         .has_succeeded = plan->run.state == TT_EFFECT_DONE && plan->run.code == TT_OK,
@@ -263,8 +263,8 @@ static struct tt_condition drifted(const struct resource_plan *plan)
          is_ignored = plan->is.drift == TT_DRIFT_IGNORE;
     return (struct tt_condition){"Ready", is_ignored && !is_gone ? "True" : "False",
                                  !is_ignored ? "Drifted"
-                                 : is_gone   ? "Gone"
-                                             : "InPlace",
+                                 : is_gone   ? "NotFound"
+                                             : "Synced",
                                  is_gone ? TT_STR("somebody has removed it")
                                          : TT_STR("somebody has changed it: status.drift says "
                                                   "what")};
@@ -277,14 +277,15 @@ static struct tt_condition ready_of(const struct resource_plan *plan)
         return (struct tt_condition){
             .type = "Ready",
             .status = "Unknown",
-            .reason = "MayExist",
-            .message = TT_STR("it was to be made, and no answer came. Look whether it is there: if "
-                              "so, set spec.import to its ID, if not, spec.whenUnsure to Create")};
+            .reason = "CreateUnconfirmed",
+            .message = TT_STR(
+                "it was to be made, and no answer came. Look whether it is there: if "
+                "so, set spec.import to its ID, if not, spec.unconfirmedCreatePolicy to Create")};
     }
     if (!plan->is.has_succeeded) {
         return (struct tt_condition){.type = "Ready",
                                      .status = "False",
-                                     .reason = plan->is.is_going ? "NotDeleted" : "Failed",
+                                     .reason = plan->is.is_going ? "DeleteFailed" : "Failed",
                                      .message = plan->run.message};
     }
     if (drift == TT_DRIFT_TELL || drift == TT_DRIFT_LEAVE || plan->is_waiting) {
@@ -295,7 +296,7 @@ static struct tt_condition ready_of(const struct resource_plan *plan)
     }
     return (struct tt_condition){.type = "Ready",
                                  .status = "True",
-                                 .reason = "InPlace",
+                                 .reason = "Synced",
                                  .message = TT_STR("the provider has it as it is wanted")};
 }
 
@@ -375,8 +376,10 @@ static int tell_no_provider(struct resource_plan *plan, const struct tt_view *ma
                         : is_there ? "the Provider %.*s is not for this namespace"
                                    : "there is no Provider %.*s",
                         TT_STR_ARG(is_made ? maker->ref.name : resource_provider_name(plan)));
-    const struct tt_condition ready = {
-        .type = "Ready", .status = "False", .reason = "NoProvider", .message = tt_str_c(message)};
+    const struct tt_condition ready = {.type = "Ready",
+                                       .status = "False",
+                                       .reason = "ProviderNotReady",
+                                       .message = tt_str_c(message)};
     return message != NULL && tt_pass_tell(plan->pass, &plan->view, &plan->object, &ready)
                ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
                : no_room(err);

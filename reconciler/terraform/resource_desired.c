@@ -2,6 +2,8 @@
 #include "reconciler/terraform/resource.h"
 
 #include "lib/json/build.h"
+#include "model/object/renames.h"
+#include "reconciler/terraform/definition.h"
 
 bool resource_is_allowed(const struct resource_plan *plan)
 {
@@ -36,10 +38,7 @@ yyjson_mut_val *resource_provider(const struct resource_plan *plan)
         yyjson_val *last = yyjson_obj_get(plan->run.request, "provider");
         return plan->is.is_going && last != NULL ? yyjson_val_mut_copy(doc, last) : NULL;
     }
-    return TT_JSON_BUILD(
-        doc, "{program: %, sha256: %, configuration: %?, secrets: %?}",
-        TT_IN(yyjson_obj_get(spec, "program")), TT_IN(yyjson_obj_get(spec, "sha256")),
-        TT_IN(yyjson_obj_get(spec, "configuration")), TT_IN(yyjson_obj_get(spec, "secrets")));
+    return tf_provider_request(doc, spec);
 }
 
 /* Taken over once: what is gone later is made anew. */
@@ -67,11 +66,13 @@ struct tt_str resource_state(const struct tt_effect_row *run)
 yyjson_mut_val *resource_wish(const struct resource_plan *plan, yyjson_mut_val *provider)
 {
     yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
-    return TT_JSON_BUILD(
+    yyjson_mut_val *request = TT_JSON_BUILD(
         plan->object.doc,
         "{provider: %, namespace: %, type: %?, arguments: %?, argumentSecrets: %?, import: %?,"
         " importSecret: %?}",
         TT_IN(provider), TT_IN(plan->view.ref.ns), TT_IN(yyjson_obj_get(spec, "type")),
         TT_IN(yyjson_obj_get(spec, "arguments")), TT_IN(yyjson_obj_get(spec, "argumentSecrets")),
         TT_IN(resource_import(plan, "spec.import")), TT_IN(resource_import_secret(plan)));
+    tt_renames_convert_spec(TF_GROUP "/v1", "", request, TT_SPELLING_STORED);
+    return request;
 }

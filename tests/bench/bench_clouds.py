@@ -49,7 +49,7 @@ class Api:
     def provide(self, folder, name, kinds, program):
         with open(program, "rb") as file:
             digest = hashlib.sha256(file.read()).hexdigest()
-        token = {"argument": "token", "namespace": "default", "secret": "token", "entry": "token"}
+        token = {"argument": "token", "namespace": "default", "secret": "token", "key": "token"}
         self.make(PROVIDERS, "Provider", name, {
             "program": PROGRAM, "sha256": digest, "resources": kinds, "namespaces": ["default"],
             "checkSeconds": NEVER_S, "configuration": {"folder": folder}, "secrets": [token],
@@ -132,7 +132,7 @@ def measure_plan(api, results, providers, arguments):
     path, times = f"{FILES}/n0", []
     own = own_s(providers)
     for i in range(arguments.plans):
-        wait_until(lambda: api.reason(path) == "InPlace", 30, "it is in place")
+        wait_until(lambda: api.reason(path) == "Synced", 30, "it is in place")
         begin = time.monotonic()
         api.call("PATCH", path, {"spec": {"arguments": {"name": f"other-{i}"}}})
         wait_until(lambda: api.reason(path) == "NeedsReplacement", 30, "it is planned")

@@ -42,8 +42,8 @@ tests:
   - name: a certificate ends three hours after the beginning of time
     interval: 1m
     input_series:
-      - {series: 'tutti_certificate_end_seconds{job="tutti-prod", instance="s1"}', values: 10800x20}
-      - {series: 'tutti_certificate_end_seconds{job="tutti-prod", instance="s2"}', values: 108000x20}
+      - {series: 'tutti_certificate_expiration_timestamp_seconds{job="tutti-prod", instance="s1"}', values: 10800x20}
+      - {series: 'tutti_certificate_expiration_timestamp_seconds{job="tutti-prod", instance="s2"}', values: 108000x20}
     alert_rule_test:
       - eval_time: 15m
         alertname: TuttiCertificateEnds
@@ -53,10 +53,10 @@ tests:
   - name: the authority ends within 30 days
     interval: 1m
     input_series:
-      - {series: 'tutti_authority_end_seconds{job="tutti-prod", instance="s1"}', values: 2592000x200}
-      - {series: 'tutti_authority_end_seconds{job="tutti-prod", instance="s2"}', values: 2592000x200}
-      - {series: 'tutti_authority_end_seconds{job="another", instance="a"}', values: 259200000x200}
-      - {series: 'tutti_authority_end_seconds{job="unknown", instance="a"}', values: 0x200}
+      - {series: 'tutti_ca_expiration_timestamp_seconds{job="tutti-prod", instance="s1"}', values: 2592000x200}
+      - {series: 'tutti_ca_expiration_timestamp_seconds{job="tutti-prod", instance="s2"}', values: 2592000x200}
+      - {series: 'tutti_ca_expiration_timestamp_seconds{job="another", instance="a"}', values: 259200000x200}
+      - {series: 'tutti_ca_expiration_timestamp_seconds{job="unknown", instance="a"}', values: 0x200}
     alert_rule_test:
       - eval_time: 2h
         alertname: TuttiAuthorityEnds

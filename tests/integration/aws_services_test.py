@@ -61,7 +61,7 @@ class Services(AwsTest):
 
     def looks_from_time_to_time(self):
         """What somebody changes is told of one bucket, and put back in the other."""
-        self.make(BUCKETS, self.bucket("told", driftPolicy="report", deletionPolicy="Delete"))
+        self.make(BUCKETS, self.bucket("told", driftPolicy="Report", deletionPolicy="Delete"))
         for name in ("data", "told"):
             self.wait_ready(BUCKETS, name)
             self.assertEqual(self.s3("DELETE", f"/tutti-{name}?encryption")[0], 204)
@@ -77,7 +77,7 @@ class Services(AwsTest):
         body = b"<CreateBucketConfiguration>" + place + b"</CreateBucketConfiguration>"
         self.s3("PUT", "/tutti-old", body)
         self.make(BUCKETS, self.bucket("old", tags={"team": "a & b"}))
-        wait_for("it is told", lambda: self.ready(BUCKETS, "old")[1] == "NameTaken")
+        wait_for("it is told", lambda: self.ready(BUCKETS, "old")[1] == "NameConflict")
         self.assertFalse(self.is_safe("old"))
         wish = self.get(BUCKETS, "old")
         wish["spec"]["adopt"] = True
@@ -174,7 +174,7 @@ class Services(AwsTest):
             other = wish("note", "TXT", [value])
             other["metadata"]["name"] = "other"
             self.make(RECORDS, other)
-            wait_for("it is refused", lambda: self.ready(RECORDS, "other")[1] == "NotOurs")
+            wait_for("it is refused", lambda: self.ready(RECORDS, "other")[1] == "NotOwned")
             self.remove(RECORDS, "other")
             self.assertIn(("note.example.com.", "TXT"), self.records_of(zone))
         self.remove(RECORDS, "note")

@@ -90,7 +90,7 @@ class Servers(AwsTest):
         self.assertEqual(self.allowed(uid), set())
         self.aws.blind("DescribeInstances", 2)
         self.make(RULES, self.rule("web", [80, 443]))  # which has it looked at
-        wait_for("it lets them in", lambda: self.ready(RULES, "web")[1] == "InForce")
+        wait_for("it lets them in", lambda: self.ready(RULES, "web")[1] == "Enforced")
         self.assertEqual(self.allowed(uid), {("80", "0.0.0.0/0"), ("443", "0.0.0.0/0")})
         self.assertEqual(self.alive(uid), [first])
         self.aws.ec2("TerminateInstances", InstanceId_1=first)
@@ -107,9 +107,9 @@ class Servers(AwsTest):
     def what_is_left_of_a_rule_stays(self, uid, group):
         """When that is its policy, though the Server itself is put back."""
         rule = self.get(RULES, "web")
-        rule["spec"].update(ports=[80, 443], driftPolicy="report")
+        rule["spec"].update(ports=[80, 443], driftPolicy="Report")
         self.call("PUT", f"{RULES}/web", rule)
-        wait_for("both are open", lambda: self.ready(RULES, "web")[1] == "InForce", 60)
+        wait_for("both are open", lambda: self.ready(RULES, "web")[1] == "Enforced", 60)
         self.aws.ec2("RevokeSecurityGroupIngress", GroupId=group, IpPermissions_1_FromPort="443",
                      IpPermissions_1_ToPort="443", IpPermissions_1_IpProtocol="tcp",
                      IpPermissions_1_IpRanges_1_CidrIp="0.0.0.0/0")  # fmt: skip
@@ -122,7 +122,7 @@ class Servers(AwsTest):
     def looks_from_time_to_time(self, uid):
         """One rule is put back; a machine that may stay ended does."""
         told = self.server("told")
-        told["spec"]["driftPolicy"] = "report"
+        told["spec"]["driftPolicy"] = "Report"
         told_uid = self.make(SERVERS, told)
         machine = self.wait_ready(SERVERS, "told")["machine"]
         self.aws.ec2("TerminateInstances", InstanceId_1=machine)
@@ -178,7 +178,7 @@ class Servers(AwsTest):
         for name, fields, words in wrong:
             self.make(SERVERS, self.server(name, **fields))
             wait_for(f"{name} is told", lambda n=name, w=words: w in self.ready(SERVERS, n)[2])
-            self.assertEqual(self.ready(SERVERS, name)[:2], ("False", "NotMade"))
+            self.assertEqual(self.ready(SERVERS, name)[:2], ("False", "CreateFailed"))
             self.remove(SERVERS, name)
         both = self.server("both")
         both["spec"]["provider"] = "netns"

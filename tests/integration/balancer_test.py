@@ -104,7 +104,7 @@ class LoadBalancers(unittest.TestCase):
 
     @classmethod
     def make(cls, name, port):
-        spec = {"server": f"127.0.0.1:{port}", "section": "web", "namespaces": ["default"],
+        spec = {"server": f"127.0.0.1:{port}", "backend": "web", "namespaces": ["default"],
                 "address": "192.0.2.1",
                 "check": {"failureThreshold": 1, "successThreshold": 1}}  # fmt: skip
         cls.cluster.call("POST", f"{GROUP}/loadbalancers", {
@@ -146,7 +146,7 @@ class LoadBalancers(unittest.TestCase):
         self.is_said("two", "Up")
         self.assertEqual(self.balancer.names(), {"one", "two"})
         self.balancer.stop()
-        self.is_said("one", "NoAnswer")
+        self.is_said("one", "Unreachable")
         self.balancer.start()
         self.is_said("one", "Up")
         self.is_said("two", "Up")
@@ -217,13 +217,13 @@ class LoadBalancers(unittest.TestCase):
 
     def test_what_others_change_stays_or_is_put_back_as_its_policy_says(self):
         for name in ("repair", "report", "ignore"):
-            self.join(name, self.serve(name), driftPolicy=name)
+            self.join(name, self.serve(name), driftPolicy=name.capitalize())
         for name in ("repair", "report", "ignore"):
             self.is_said(name, "Up")
         names = [f"web/default.{name}" for name in ("repair", "report", "ignore")]
         self.order(*(f"set server {name} state maint" for name in names))
         self.is_said("report", "Drifted")
-        self.is_said("ignore", "Out")
+        self.is_said("ignore", "OutOfService")
         wait_for("it is back", lambda: self.balancer.names() == {"repair"})
         self.is_said("repair", "Up")
         taken_out = {"state": ("taken out", "gets requests")}
@@ -255,10 +255,10 @@ class LoadBalancers(unittest.TestCase):
         self.join("no-answer", server, "lost")
         other = f"{GROUP}/namespaces/other/loadbalancerbackends/x"
         wait_for("others may not", lambda: self.reason(other) == "NotAllowed")
-        self.is_said("no-balancer", "NoLoadBalancer")
-        self.is_said("no-answer", "NoAnswer")
+        self.is_said("no-balancer", "LoadBalancerNotFound")
+        self.is_said("no-answer", "Unreachable")
         self.join("hangs", server, "silent")
-        self.is_said("hangs", "NoAnswer")
+        self.is_said("hangs", "Unreachable")
         def told():
             status = self.cluster.call("GET", f"{GROUP}/loadbalancers/silent")["status"]
             return status["conditions"][0]["message"]

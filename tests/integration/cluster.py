@@ -343,7 +343,7 @@ class Cluster:
         field. Something must have been."""
         said = json.loads(self.ctl("drift", *args, "-o", "json", code=2))
         return {f"{one['kind']}/{one['name']}": {
-            what["field"]: (what.get("found"), what.get("wanted")) for what in one["differences"]}
+            what["field"]: (what.get("actual"), what.get("desired")) for what in one["differences"]}
             for one in said["outside"]}  # fmt: skip
 
     def issue(self, role, name, *args, pki=None):

@@ -44,7 +44,7 @@ class RecordSets(RecordTest):
         self.has("www", "10.0.0.1", "10.0.0.2")
         self.kubectl("wait", "dnsrecordset/www", "--for=condition=Ready", "--timeout=30s")
         self.create("told", self.server, "10.0.0.3")
-        self.change("told", driftPolicy="report")
+        self.change("told", driftPolicy="Report")
         self.knows("told", "10.0.0.3")
         self.bind.update(f"update delete told.{ZONE} A\nupdate add told.{ZONE} 300 A 10.6.6.6")
         self.bind.update(f"update delete www.{ZONE} A\nupdate add www.{ZONE} 60 A 10.6.6.6")
@@ -59,7 +59,7 @@ class RecordSets(RecordTest):
 
     def test_records_of_others_are_left_alone_until_they_may_be_adopted(self):
         self.create("taken", self.server, "10.0.0.7")
-        self.says("taken", "NotOurs")
+        self.says("taken", "NotOwned")
         self.assertEqual(self.bind.ask(f"taken.{ZONE}"), ["10.9.9.9"])
         self.change("taken", adopt=True, deletionPolicy="Retain")
         self.has("taken", "10.0.0.7")

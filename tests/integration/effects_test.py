@@ -31,7 +31,7 @@ class Leaders(RecordTest):
     def begin(self, name):
         """Its record; the serial number of the zone with it, and the leader."""
         self.create(name, self.way.server, "10.0.1.0")
-        self.says(name, "InPlace")
+        self.says(name, "Synced")
         return self.bind.serial(), self.cluster.leader()
 
     def check(self, name, value, serial):
@@ -126,7 +126,7 @@ class Leaders(RecordTest):
             else:
                 leader.start(wait=True)
             self.assertEqual(self.bind.serial(), serial + i, f"after a kill at {delay_s:.4f} s")
-        self.says("fate", "InPlace")
+        self.says("fate", "Synced")
 
 
 class Targets(RecordTest):
@@ -143,9 +143,9 @@ class Targets(RecordTest):
             stop.wait()
         stops["lost"].lose()
         stops["spoilt"].go_on(b"\x00\x05hello")
-        self.says("unheard", "NoAnswer")  # the other two hang
+        self.says("unheard", "Unreachable")  # the other two hang
         for name in steps:
-            self.says(name, "InPlace")
+            self.says(name, "Synced")
             self.assertEqual(self.bind.ask(f"{name}.{ZONE}"), ["10.0.2.1"])
         self.assertEqual(self.bind.serial(), serial + len(steps))
         late = ways["unheard"].stop("done", "update")
@@ -160,7 +160,7 @@ class Targets(RecordTest):
             self.create("theirs", way.server, "10.9.9.9")
             done.wait()
             done.lose()
-            self.says("theirs", "NotOurs")
+            self.says("theirs", "NotOwned")
             self.call("DELETE", f"{PATH}/theirs")
             self.is_gone("theirs")
         self.assertEqual(self.bind.ask(f"theirs.{ZONE}"), ["10.9.9.9"])
@@ -176,7 +176,7 @@ class Targets(RecordTest):
             self.create("unsigned", self.server, "10.0.0.1", is_signed=False)
             self.create("well", self.server, "10.0.0.1")
             self.has("well", "10.0.0.1")
-            told = {"unsigned": "Refused", "mad": "Refused", "hangs": "NoAnswer"}
+            told = {"unsigned": "Refused", "mad": "Refused", "hangs": "Unreachable"}
             for name, reason in told.items():
                 self.says(name, reason)
                 self.call("DELETE", f"{PATH}/{name}")

@@ -314,7 +314,7 @@ class FullDisk(FaultTest):
                 self.assertTrue(poor.alive(), poor.tail())
             with poor.client() as client:
                 self.assertIn("disk", client.call("GET", "/readyz").text)
-                self.assertIn("tutti_disk_short 1", client.call("GET", "/metrics").text)
+                self.assertIn("tutti_disk_pressure 1", client.call("GET", "/metrics").text)
             short = [m["name"] for m in cluster.leader().status()["members"] if m["diskShort"]]
             self.assertEqual(short, [poor.name])
             os.unlink(f"{disk}/ballast")

@@ -10,7 +10,7 @@ from terraform import ProvidersTest, run
 
 KIND = "OpenstackComputeInstanceV2"
 SECRET = {"argument": "password", "namespace": "default", "secret": "openstack",
-          "entry": "password"}  # fmt: skip
+          "key": "password"}  # fmt: skip
 WEB = {"name": "web", "flavor_id": "1", "image_id": IMAGE, "metadata": {"of": "tutti"}}
 
 

@@ -22,7 +22,7 @@ class ServersExample(unittest.TestCase):
         for part in (before, after):
             self.assertRegex(part, r"(?m)^\$ log_in hostname\nweb-1$")
         reasons = re.findall(r"(?m)^\S+ +(?:Normal|Warning) +(\w+) +Server/web-1 ", after)
-        self.assertIn("Made", reasons)
+        self.assertIn("Created", reasons)
         self.assertIn("Repaired", reasons)
         self.assertTrue(said.rstrip().endswith("server.infra.tutti.dev/web-1 deleted from default"))
 

@@ -36,7 +36,7 @@ path = os.path.join(os.path.dirname(os.path.realpath(__file__)), "machines", wis
 if wish.get("settings", {}).get("broken") and not os.path.exists(path + ".mended"):
     sys.exit("some noise\\nno such image")
 address = wish.get("settings", {}).get("address", "192.0.2.7")
-if sys.argv[1] == "look":
+if sys.argv[1] == "refresh":
     is_there = os.path.exists(path)
     print(json.dumps({"address": address} if is_there else {"down": "its file is gone"}))
     sys.exit()
@@ -54,7 +54,7 @@ else:
             print("waiting for the hypervisor", file=sys.stderr, flush=True)
             os.execv("/bin/sh", ["sh", "-c", "sleep 3601 & sleep 3602"])
     time.sleep(0.1)
-    print(json.dumps({"address": address, "created": is_new, "looks": True}))
+    print(json.dumps({"address": address, "created": is_new, "refreshes": True}))
 """
 
 # Installs by adding a line to the machine's own file; two at a time would be told by a line "both".
@@ -192,7 +192,7 @@ class Leaders(ServerTest):
     def test_there_is_one_machine_whenever_the_leader_dies_and_none_afterwards(self):
         lost = server("lost")
         lost_uid = self.make(lost)
-        left = server("left", driftPolicy="report")
+        left = server("left", driftPolicy="Report")
         left_uid = self.make(left)
         for wish, uid in ((lost, lost_uid), (left, left_uid)):
             wait_for("it is ready", lambda wish=wish: self.ready(wish)[0] == "True")
@@ -228,7 +228,8 @@ class Providers(ServerTest):
     def test_a_failure_is_told_in_the_programs_words_and_tried_again(self):
         wish = server("ill", settings={"broken": "yes"})
         uid = self.make(wish)
-        wait_for("it says why", lambda: self.ready(wish) == ("False", "NotMade", "no such image"))
+        wait_for("it says why",
+                 lambda: self.ready(wish) == ("False", "CreateFailed", "no such image"))
         with open(f"{self.dir}/machines/{uid}.mended", "w", encoding="utf-8"):
             pass
         wait_for("it is ready", lambda: self.ready(wish)[0] == "True")
@@ -258,7 +259,7 @@ class Providers(ServerTest):
         other = server("beside")
         self.make(other)
         wait_for("others are made meanwhile", lambda: self.ready(other)[0] == "True", 10)
-        wait_for("it is told", lambda: self.ready(hung)[1] == "NotMade", 20)
+        wait_for("it is told", lambda: self.ready(hung)[1] == "CreateFailed", 20)
         told = self.ready(hung)[2]
         self.assertIn("gave no answer in time", told)
         self.assertIn("spec.timeoutSeconds", told)
@@ -360,7 +361,7 @@ class Software(ServerTest):
         self.call("POST", "/api/v1/namespaces/default/secrets", secret, (201,))
         for name in ("a", "b"):
             self.call("POST", SOFTWARE, self.software(name, "1"), (201,))
-        wait_for("it waits", lambda: self.reason("a") == "NoServer")
+        wait_for("it waits", lambda: self.reason("a") == "ServerNotReady")
         host = server("host")
         self.make(host)
         self.is_installed("a/1/k", "b/1/k")
@@ -373,14 +374,14 @@ class Software(ServerTest):
         self.is_installed("a/1/k", "b/1/k", "a/2/k")
         leader.start(wait=True)
         self.call("POST", SOFTWARE, self.software("d", "fails"), (201,))
-        wait_for("it is told", lambda: self.reason("d") == "NotInstalled")
+        wait_for("it is told", lambda: self.reason("d") == "InstallFailed")
         output = self.call("GET", f"{SOFTWARE}/d")["status"]["output"]
         self.assertEqual(output, "TASK [pay]\nfatal: no money\n")
         self.call("DELETE", f"{SOFTWARE}/d")
         once = self.software("e", "hangs once")
         once["spec"]["timeoutSeconds"] = 1
         self.call("POST", SOFTWARE, once, (201,))
-        wait_for("it is told", lambda: self.reason("e") == "NotInstalled")
+        wait_for("it is told", lambda: self.reason("e") == "InstallFailed")
         self.is_installed("a/1/k", "b/1/k", "a/2/k", "e/hangs once/k")
         self.call("DELETE", f"{SOFTWARE}/e")
         self.call("POST", SOFTWARE, self.software("c", "hangs"), (201,))
@@ -407,7 +408,7 @@ class RealMachines(ServerTest):
                 "spec": {"servers": {}, "ports": [22], "from": ["10.177.0.0/16"]}}  # fmt: skip
         rules = PATH.replace("servers", "firewallrules")
         self.call("POST", rules, rule, (201,))
-        wait_for("it is in force", lambda: self.reason("login", rules) == "InForce", 10)
+        wait_for("it is in force", lambda: self.reason("login", rules) == "Enforced", 10)
         self.assertTrue(may_come())
         rule = self.call("GET", f"{rules}/login")
         rule["spec"]["from"] = ["192.0.2.7"]
@@ -426,25 +427,25 @@ class RealMachines(ServerTest):
     def loses_its_rules(self, rule, may_come):
         """Somebody empties the firewall by hand: one rule comes back, the other is only told."""
         rules = PATH.replace("servers", "firewallrules")
-        policies = {"login": "repair", "web": "report"}
+        policies = {"login": "Repair", "web": "Report"}
         for name, policy in policies.items():
             spec = {"servers": {}, "ports": [22 if name == "login" else 80], "driftPolicy": policy}
             self.call("POST", rules, {**rule, "metadata": {"name": name}, "spec": spec}, (201,))
         for name in policies:
-            wait_for("it is in force", lambda name=name: self.reason(name, rules) == "InForce", 10)
+            wait_for("it is in force", lambda name=name: self.reason(name, rules) == "Enforced", 10)
         number = int(self.call("GET", f"{PATH}/web")["status"]["address"].split(".")[-1])
         subprocess.run(["ip", "netns", "exec", f"tutti-{number}", "nft", "flush", "chain", "inet",
                         "tutti", "input"], check=True)  # fmt: skip
         self.assertFalse(may_come())
         wait_for("we may come again", may_come, 45)
         wait_for("it is told", lambda: self.reason("web", rules) == "Drifted", 10)
-        wait_for("it is back", lambda: self.reason("login", rules) == "InForce", 10)
+        wait_for("it is back", lambda: self.reason("login", rules) == "Enforced", 10)
         gone = {"FirewallRule/web": {"ports on web": (None, "[80]")}}
         self.assertEqual(self.cluster.drift(), gone)
         changed = self.call("GET", f"{rules}/web")
         changed["spec"]["ports"] = [81]
         self.call("PUT", f"{rules}/web", changed)
-        wait_for("a change is applied", lambda: self.reason("web", rules) == "InForce", 10)
+        wait_for("a change is applied", lambda: self.reason("web", rules) == "Enforced", 10)
         self.assertIn("All is as wanted", self.cluster.ctl("drift"))
         for name in policies:
             self.call("DELETE", f"{rules}/{name}")

@@ -60,7 +60,7 @@ class Sites(unittest.TestCase):
         wait_for("the site is heard", lambda: self.ready() == "True")
         status = self.site()["status"]
         self.assertEqual(status.get("nodes", 0), 0)
-        self.assertIn("heardTime", status)
+        self.assertIn("lastHeartbeatTime", status)
         self.assertEqual(set(status["free"]), {"cpu", "memory"})
         self.assertIn("shop-7", self.home.ctl("get", "sites"))
 

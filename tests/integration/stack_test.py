@@ -193,7 +193,7 @@ class Stacks(unittest.TestCase):
         self.assertIn("shop-a", self.ctl("graph", "shop"))
         self.assertIn("<svg", self.ctl("graph", "-f", path, "-o", "svg"))
         wish["spec"]["resources"][0]["object"]["data"]["n"] = "2"
-        wish["spec"]["driftPolicy"] = "report"
+        wish["spec"]["driftPolicy"] = "Report"
         self.write("shop.json", wish)
         self.assertIn('"1" → "2"', self.ctl("plan", "-f", path, "--out", saved, code=2))
         shop_a = self.call("GET", f"{MAPS}/shop-a")
@@ -210,7 +210,7 @@ class Stacks(unittest.TestCase):
 
     def test_a_write_of_a_plan_fails_once_something_has_moved(self):
         """The transaction itself sees to it, whatever the client has looked at before."""
-        wish = stack("moved", config_map("moved-a", {"n": "1"}), driftPolicy="ignore")
+        wish = stack("moved", config_map("moved-a", {"n": "1"}), driftPolicy="Ignore")
         self.call("POST", STACKS, wish, code=201)
         wait_for("it is ready", lambda: self.is_ready("moved"))
         wish["spec"]["resources"][0]["object"]["data"]["n"] = "2"
@@ -252,8 +252,8 @@ class Stacks(unittest.TestCase):
         self.call("POST", PLAN, {"stacks": ["none"]}, code=404)
 
     def test_drift_that_stays_is_no_change_in_the_plan(self):
-        for policy in ("report", "ignore"):
-            changed, gone = f"{policy}-changed", f"{policy}-gone"
+        for policy in ("Report", "Ignore"):
+            changed, gone = f"{policy.lower()}-changed", f"{policy.lower()}-gone"
             parts = [config_map(name, {"n": "1"}) for name in (changed, gone)]
             path = self.write("stays.json", stack("stays", *parts, driftPolicy=policy))
             self.ctl("apply", "-f", path, "--wait")
@@ -362,7 +362,7 @@ class Stacks(unittest.TestCase):
         self.ctl("delete", "stack", "large")
 
     def test_drift_in_a_large_stack_is_found_among_what_is_not_looked_at(self):
-        path = self.write("calm.json", stack("calm", *chain()[:50], driftPolicy="report"))
+        path = self.write("calm.json", stack("calm", *chain()[:50], driftPolicy="Report"))
         self.ctl("apply", "-f", path, "--wait")
         self.ctl("drift", "calm")
         before_last = self.call("GET", f"{MAPS}/{link(48)}")

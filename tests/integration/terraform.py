@@ -19,7 +19,7 @@ from cluster import ROOT, SKIP, Cluster, run_tests, wait_for
 TOOL = 'cd "$1" && TT_ROOT=$1 && source tools/lib.sh && source tools/terraform.sh && shift && "$@"'
 GROUP = "/apis/terraform.tutti.dev/v1/namespaces/default"
 SECRET = "xyzzy-42"
-TOKEN = {"argument": "token", "namespace": "default", "secret": "hidden", "entry": "token"}
+TOKEN = {"argument": "token", "namespace": "default", "secret": "hidden", "key": "token"}
 
 
 def tool(*words):
@@ -110,7 +110,7 @@ class ProvidersTest(unittest.TestCase):
             return condition["status"], condition["reason"]
         return None, None
 
-    def wait_ready(self, path, wanted=("True", "InPlace")):
+    def wait_ready(self, path, wanted=("True", "Synced")):
         wait_for(f"{path} is {wanted}", lambda: self.ready(path) == wanted)
 
     def remove(self, path):

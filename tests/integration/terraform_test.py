@@ -60,7 +60,7 @@ class Providers(ProvidersTest):
         wait_for("it is changed back", lambda: self.read("life") == "one")
         os.unlink(f"{self.files}/life")
         wait_for("it is made anew", lambda: self.read("life") == "one")
-        self.change(path, driftPolicy="report")
+        self.change(path, driftPolicy="Report")
 
         def is_known():
             item = self.call("GET", path)
@@ -192,7 +192,7 @@ class Providers(ProvidersTest):
             self.provide("fixture", [], "theirs", configuration={"folder": folder},
                          secrets=[TOKEN])  # fmt: skip
             self.change(path, provider="theirs")
-            self.wait_ready(path, ("False", "NoProvider"))
+            self.wait_ready(path, ("False", "ProviderNotReady"))
             self.cluster.call("PATCH", "/apis/infra.tutti.dev/v1/providers/theirs",
                               {"spec": {"namespaces": ["theirs"]}},
                               headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
@@ -205,7 +205,7 @@ class Providers(ProvidersTest):
     def test_secrets_come_from_secrets_and_are_shown_to_nobody(self):
         path = self.make("FixtureFile", "secret", {"name": "secret", "content": "open"},
                          argumentSecrets=[{"argument": "secret", "secret": "hidden",
-                                           "entry": "word"}])  # fmt: skip
+                                           "key": "word"}])  # fmt: skip
         self.wait_ready(path)
         self.assertNotIn(SECRET, str(self.call("GET", path)))
         for folder, _, names in os.walk(self.cluster.leader().data_dir):
@@ -221,7 +221,7 @@ class Providers(ProvidersTest):
             "stringData": {"word": SECRET}}, codes=(201,))  # fmt: skip
         path = self.make("FixtureFile", "brief", {"name": "brief", "content": "open"},
                          argumentSecrets=[{"argument": "secret", "secret": "brief",
-                                           "entry": "word"}])  # fmt: skip
+                                           "key": "word"}])  # fmt: skip
         self.wait_ready(path)
         self.cluster.call("DELETE", f"{secrets}/brief")
         self.remove(path)
@@ -329,9 +329,9 @@ class Providers(ProvidersTest):
         path = self.make("FixtureFile", name, {"name": name, "content": content})
         wait_for("it is being made", lambda: self.read(f"{name}.made"))
         disturb()
-        self.wait_ready(path, ("Unknown", "MayExist"))
+        self.wait_ready(path, ("Unknown", "CreateUnconfirmed"))
         self.assertEqual(self.read(f"{name}.made"), "made\n")
-        self.change(path, arguments={"content": "well"}, whenUnsure="Create")
+        self.change(path, arguments={"content": "well"}, unconfirmedCreatePolicy="Create")
         self.wait_ready(path)
         self.assertEqual(self.read(f"{name}.made"), "made\nmade\n")
         self.remove(path)

@@ -9,6 +9,7 @@
  * admitted again on the newer object. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
+#include "model/object/renames.h"
 #include "model/object/warnings.h"
 
 static enum tt_object_part part_of(const struct api_request *rq)
@@ -73,6 +74,7 @@ static void conclude(struct api_request *rq, struct api_write *op, const struct 
     bool is_same = tt_object_equal(object, old) && tt_managed_equal(object, old);
     if (part_of(rq) != TT_PART_STATUS) {
         tt_object_advise(object, tt_admission_wished(&op->admission, object), &rq->warnings);
+        tt_renames_warn(rq->kind, op->body, &rq->warnings);
     }
     if (part_of(rq) != TT_PART_STATUS && !is_same) {
         api_write_warn_of_home(rq, object);

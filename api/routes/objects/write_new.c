@@ -5,6 +5,7 @@
  * transaction demands that the row is absent and the Namespace unchanged. Failure: see write.h; a
  * generated name that is taken is generated again by the next attempt. */
 #include "api/routes/objects/write.h"
+#include "model/object/renames.h"
 #include "model/object/warnings.h"
 
 enum { SUFFIX_SIZE = 5 };
@@ -92,6 +93,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
                        api_object_title(rq, tt_object_name(object)));
     }
     tt_object_advise(object, tt_admission_wished(&op->admission, object), &rq->warnings);
+    tt_renames_warn(rq->kind, op->body, &rq->warnings);
     op->action = API_WRITE_PUT;
     op->name = rq->status_name;
     op->http_status = 201;

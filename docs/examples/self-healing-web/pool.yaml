@@ -6,7 +6,7 @@ metadata:
   name: web
 spec:
   server: 127.0.0.1:15582
-  section: web
+  backend: web
   namespaces: [default]
   address: 127.0.0.1
   check: {failureThreshold: 2, successThreshold: 1}

@@ -7,6 +7,6 @@ metadata:
 spec:
   selector: {matchLabels: {app: hello}}
   sites: {}
-  spread: divide
+  spread: Divided
   replicas: 6
   failover: {afterSeconds: 30}

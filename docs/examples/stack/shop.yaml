@@ -37,7 +37,7 @@ spec:
       kind: LoadBalancer
       spec:
         server: ${parameters.haproxy}
-        section: web
+        backend: web
         namespaces: [default]
         address: 127.0.0.1
         check: {successThreshold: 1}

@@ -33,7 +33,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left."
       - alert: TuttiDiskFull
-        expr: tutti_disk_short == 1
+        expr: tutti_disk_pressure == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -56,13 +56,13 @@ groups:
         annotations:
           summary: One in a hundred writes to {{ $labels.job }} takes {{ $value | humanizeDuration }} and more.
       - alert: TuttiCertificateEnds
-        expr: tutti_certificate_end_seconds - time() < 6 * 3600 and tutti_certificate_end_seconds > 0
+        expr: tutti_certificate_expiration_timestamp_seconds - time() < 6 * 3600 and tutti_certificate_expiration_timestamp_seconds > 0
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }} and was not renewed.
       - alert: TuttiAuthorityEnds
-        expr: min by (job) (tutti_authority_end_seconds > 0) - time() < 30 * 24 * 3600
+        expr: min by (job) (tutti_ca_expiration_timestamp_seconds > 0) - time() < 30 * 24 * 3600
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -28,7 +28,7 @@ static void balancer_check(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     bool is_aws = has(val, "aws");
-    static const char *const fields[] = {"server", "section"};
+    static const char *const fields[] = {"server", "backend"};
     for (size_t i = 0; i < 2; i++) {
         if (is_aws && has(val, fields[i])) {
             rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, fields[i],

@@ -32,7 +32,7 @@ static void replicas_check(struct rule_check *ctx, yyjson_mut_val *val,
     if (have_pods) {
         return;
     }
-    if (tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "divide")) {
+    if (tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided")) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "spread",
                    "only the replicas of Deployments and StatefulSets can be divided: use count");
     }
@@ -49,7 +49,7 @@ static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
 {
     bool is_stored = ctx->old != NULL && tt_json_equal(val, tt_json_mut_get(ctx->old, "spec"));
     /* With a count another site begins anew, with as many replicas as it is told. */
-    bool is_shared = tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "divide") &&
+    bool is_shared = tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided") &&
                      tt_json_mut_get(val, "count") == NULL;
     yyjson_mut_val *field;
     size_t index, count;
@@ -61,9 +61,9 @@ static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
         } else if (tt_str_eq_c(name, "spec.replicas") && is_shared && !is_stored &&
                    tt_json_mut_get(val, "failover") != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
-                       "spec.replicas cannot be the sites' own with spread: divide and failover: "
+                       "spec.replicas cannot be the sites' own with spread: Divided and failover: "
                        "they would not take the share of one that is lost. Leave out "
-                       "spec.replicas here, or failover, or use spread: each with a count");
+                       "spec.replicas here, or failover, or use spread: Duplicated with a count");
         }
     }
 }
@@ -73,10 +73,10 @@ static void placement_check(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     bool can_move = tt_json_mut_get(val, "count") != NULL ||
-                    tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "divide");
+                    tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided");
     if (tt_json_mut_get(val, "failover") != NULL && !can_move) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "failover",
-                   "needs spread: divide, or a count of sites: else each site runs all replicas "
+                   "needs spread: Divided, or a count of sites: else each site runs all replicas "
                    "already");
     }
     if (tt_json_mut_get(val, "prefer") != NULL && tt_json_mut_get(val, "count") == NULL) {

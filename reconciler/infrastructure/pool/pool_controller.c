@@ -50,7 +50,7 @@ static struct pool_choice choose(const struct pool *pool)
     bool is_going = tt_view_is_deleting(&pool->view);
     const struct pool_wish wish = {
         .replicas = is_going ? 0 : (size_t)tt_json_get_i64(pool->spec, "replicas", 0),
-        .preparing_max = (size_t)tt_json_get_i64(pool->spec, "preparingMax", 1),
+        .preparing_max = (size_t)tt_json_get_i64(pool->spec, "maxConcurrentReplacements", 1),
         .has_other_place = pool_best_place(pool) != NULL};
     for (size_t i = 0; i < pool->count; i++) {
         members[i] = pool->members[i].is;
@@ -73,7 +73,7 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
         list,
         TT_JSON_BUILD(pool->object.doc,
                       "{name: %, address: %?, step: %, since: %, message: %?, served: %?,"
-                      " failedTime: %?, unnamedTime: %?, health: %?, failure: %?,"
+                      " failedTime: %?, dnsRemovalTime: %?, health: %?, failure: %?,"
                       " checkPort: %?, checkPath: %?, checkAgent: %?}",
                       TT_IN(member->name), TT_IN(member->address), TT_IN(step),
                       TT_IN(member->since), TT_IN(member->message), TT_IN(member->is.has_served),
@@ -98,7 +98,7 @@ static void heed_records(const struct pool *pool, struct tt_condition *ready)
     struct tt_str why = TT_STR("no server has an IPv4 address");
     const char *reason = "RecordsNotReady";
     if (are_records_behind(pool)) {
-        reason = "Changing";
+        reason = "Updating";
         why = TT_STR("they have yet to be written");
     } else if (records->item != NULL && tt_view_condition_true(records, "Ready", NULL)) {
         return;
@@ -121,11 +121,11 @@ static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
                                  text != NULL ? tt_str_c(text) : TT_STR("")};
     if (records->item != NULL && !pool_owns(pool, records)) {
         ready = (struct tt_condition){
-            "Ready", "False", "NameTaken",
+            "Ready", "False", "NameConflict",
             TT_STR("there is a DNSRecordSet of the pool's name that is not the pool's")};
     } else if (serving < replicas || pool->count != (size_t)replicas || outdated > 0) {
         ready.status = "False";
-        ready.reason = "Changing";
+        ready.reason = "Updating";
     } else if (pool_wants_records(pool)) {
         heed_records(pool, &ready);
     }

@@ -82,8 +82,9 @@ static bool is_made_from(yyjson_val *template, yyjson_val *spec, size_t more)
 
 yyjson_val *pool_place(const struct pool *pool, size_t index)
 {
-    return index == 0 ? yyjson_obj_get(pool->spec, "server")
-                      : yyjson_arr_get(yyjson_obj_get(pool->spec, "elsewhere"), index - 1);
+    return index == 0
+               ? yyjson_obj_get(pool->spec, "server")
+               : yyjson_arr_get(yyjson_obj_get(pool->spec, "additionalLocations"), index - 1);
 }
 
 /* Members that fail count twice, those that are leaving not at all. */
@@ -197,11 +198,11 @@ bool pool_has_ip(const struct member *member)
 struct tt_str pool_farewell(const struct member *member)
 {
     if (member->backend.item != NULL) {
-        return tt_str_eq_c(said(&member->backend, "reason"), "NoAnswer")
+        return tt_str_eq_c(said(&member->backend, "reason"), "Unreachable")
                    ? said(&member->backend, "message")
                    : TT_STR("its connections end");
     }
-    return tt_str_eq_c(said(&member->server, "reason"), "NotDeleted")
+    return tt_str_eq_c(said(&member->server, "reason"), "DeleteFailed")
                ? said(&member->server, "message")
                : TT_STR("its machine is being deleted");
 }
@@ -288,7 +289,8 @@ static void judge(struct pool *pool, struct member *member, yyjson_val *known)
     struct pool_sight sight = look_at(pool, member, known);
     bool was_failing = sight.was_failing || sight.had_failed;
     (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* none: never */
-    (void)tt_time_parse(tt_json_get_str(known, "unnamedTime"), &member->unnamed_ms); /* likewise */
+    (void)tt_time_parse(tt_json_get_str(known, "dnsRemovalTime"),
+                        &member->unnamed_ms); /* likewise */
     uint64_t end_ms = (was_failing ? failed_ms : now) + patience_ms;
     sight.is_patience_over = now >= end_ms && (sight.had_failed || !awaits_balancer(pool, member));
     member->is.step = pool_step(&sight);

@@ -134,9 +134,9 @@ static bool is_behind(const struct tt_view *stack, struct tt_str inner)
 static bool may_go_back(const struct tt_view *stack)
 {
     int64_t generation = tt_view_i64(stack, "metadata.generation", 0);
-    int64_t good = tt_view_i64(stack, "status.goodGeneration", 0);
+    int64_t good = tt_view_i64(stack, "status.lastReadyGeneration", 0);
     return good != 0 && good != generation &&
-           tt_str_eq_c(tt_view_str(stack, "spec.failurePolicy"), "rollback") &&
+           tt_str_eq_c(tt_view_str(stack, "spec.failurePolicy"), "Rollback") &&
            (tt_view_i64(stack, "status.failedGeneration", 0) != generation || !is_settled(stack));
 }
 

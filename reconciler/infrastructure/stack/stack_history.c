@@ -22,7 +22,7 @@ int stack_choose_spec(struct stack_pass *plan, struct tt_err *err)
 {
     struct tt_view revision;
     plan->generation = tt_view_i64(&plan->view, "metadata.generation", 0);
-    plan->good = tt_view_i64(&plan->view, "status.goodGeneration", 0);
+    plan->good = tt_view_i64(&plan->view, "status.lastReadyGeneration", 0);
     plan->spec = yyjson_obj_get(plan->view.root, "spec");
     if (tt_view_i64(&plan->view, "status.failedGeneration", 0) != plan->generation ||
         plan->generation == 0) {
@@ -193,7 +193,7 @@ int stack_judge(struct stack_pass *plan, struct tt_err *err)
         return r;
     }
     const struct stack_state *failed = plan->good > 0 ? find_failed(plan) : NULL;
-    if (failed != NULL && tt_str_eq_c(tt_view_str(&plan->view, "spec.failurePolicy"), "rollback")) {
+    if (failed != NULL && tt_str_eq_c(tt_view_str(&plan->view, "spec.failurePolicy"), "Rollback")) {
         plan->failure = stack_say(plan, "%.*s: %s%.*s", TT_STR_ARG(failed->name),
                                   failed->step == STACK_WAITING ? "still waits " : "",
                                   TT_STR_ARG(failed->message));

@@ -1,5 +1,7 @@
 #include "reconciler/infrastructure/stack/stack_reading.h"
 
+#include "model/object/renames.h"
+
 enum { CHUNK_SIZE = 1 << 20 };
 
 /* It is of this very object, and read with these kinds. */
@@ -45,7 +47,7 @@ static int read_again(struct stack_reading *reading, const struct stack_pass *pl
     if (key == NULL || !tt_item_json(plan->pass->seal, reading->item, reading->arena, &text)) {
         return TT_ETOOLARGE;
     }
-    int r = tt_json_read(reading->arena, text, &doc, NULL);
+    int r = tt_renames_read(reading->arena, text, &doc, NULL);
     if (r != TT_OK) {
         return r;
     }

@@ -112,7 +112,7 @@ static struct tt_condition summary(const struct stack_pass *plan)
         }
     }
     if (first == NULL) {
-        return (struct tt_condition){"Ready", "True", "InPlace",
+        return (struct tt_condition){"Ready", "True", "Synced",
                                      TT_STR("every resource is ready and as it is wanted")};
     }
     return (struct tt_condition){
@@ -146,8 +146,9 @@ static int put_outputs(const struct stack_pass *plan, struct tt_object *object,
 /* What the next pass has to know: which generation was good, and whether this one has failed. */
 static bool put_history(const struct stack_pass *plan, struct tt_object *object)
 {
-    bool ok = plan->good == 0 || tt_json_set(object->doc, object->root, "status.goodGeneration",
-                                             yyjson_mut_sint(object->doc, plan->good));
+    bool ok =
+        plan->good == 0 || tt_json_set(object->doc, object->root, "status.lastReadyGeneration",
+                                       yyjson_mut_sint(object->doc, plan->good));
     if (plan->failure.len == 0) {
         (void)tt_json_remove_path(object->root, "status.failedGeneration"); /* absent is fine */
         (void)tt_json_remove_path(object->root, "status.failure");

@@ -7,6 +7,7 @@
  *
  * Failure: what cannot be done is told as the resource's state, and the others go on. */
 #include "model/object/ready.h"
+#include "model/object/renames.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
 enum { ROW_SIZE_MAX = 64 << 10 };
@@ -203,7 +204,7 @@ static int see_written(struct stack_pass *plan, const struct tt_part *part,
     if (part->kind->has_generation) {
         return TT_OK;
     }
-    int r = tt_json_read(plan->pass->arena, write->json, &doc, err);
+    int r = tt_renames_read(plan->pass->arena, write->json, &doc, err);
     if (r == TT_OK) {
         plan->world.planned[part - plan->graph.parts] = yyjson_doc_get_root(doc);
         state->is_complete = true;

@@ -546,7 +546,7 @@ static void a_placement_may_keep_the_spec_that_it_has(void **state)
 {
     static const char json[] =
         "{\"metadata\":{\"name\":\"p\",\"labels\":{\"now\":\"%s\"}},\"spec\":{\"selector\":{},"
-        "\"sites\":{},\"spread\":\"divide\",\"replicas\":%d,\"local\":[\"spec.replicas\"],"
+        "\"sites\":{},\"spread\":\"Divided\",\"replicas\":%d,\"local\":[\"spec.replicas\"],"
         "\"failover\":{\"afterSeconds\":60}}}";
     struct fixture *f = *state;
     char text[512];

@@ -261,7 +261,7 @@ static void a_changed_stack_says_what_is_replaced_and_what_goes(void **state)
     struct fixture *fixture = *state;
     put(fixture, "o/infra.tutti.dev/stacks/default/shop",
         "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(
-            "shop", "") ",\"spec\":{\"driftPolicy\":\"repair\",\"failurePolicy\":\"rollback\","
+            "shop", "") ",\"spec\":{\"driftPolicy\":\"Repair\",\"failurePolicy\":\"Rollback\","
                         "\"progressDeadlineSeconds\":600,\"resources\":[]}}");
     put(fixture, "o/core/configmaps/default/fixed",
         "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(

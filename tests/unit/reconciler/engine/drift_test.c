@@ -38,9 +38,9 @@ static void who_says_no_policy_has_it_put_back(void **state)
 {
     (void)state;
     assert_int_equal(tt_drift_policy_from(TT_STR("")), TT_DRIFT_REPAIR);
-    assert_int_equal(tt_drift_policy_from(TT_STR("repair")), TT_DRIFT_REPAIR);
-    assert_int_equal(tt_drift_policy_from(TT_STR("report")), TT_DRIFT_REPORT);
-    assert_int_equal(tt_drift_policy_from(TT_STR("ignore")), TT_DRIFT_IGNORE);
+    assert_int_equal(tt_drift_policy_from(TT_STR("Repair")), TT_DRIFT_REPAIR);
+    assert_int_equal(tt_drift_policy_from(TT_STR("Report")), TT_DRIFT_REPORT);
+    assert_int_equal(tt_drift_policy_from(TT_STR("Ignore")), TT_DRIFT_IGNORE);
 }
 
 /* ---- turns ---- */

@@ -22,7 +22,7 @@ static int setup(void **state)
     world_add(world, tt_balancer_controller_new());
     world_create(world, INFRA "/v1", "LoadBalancer", "",
                  "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"server\":\"10.0.0.5:9999\","
-                 "\"section\":\"web\",\"namespaces\":[\"*\"]}}");
+                 "\"backend\":\"web\",\"namespaces\":[\"*\"]}}");
     world_create(world, INFRA "/v1", "LoadBalancerBackend", "default",
                  "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"loadBalancer\":\"lb\",\"address\":"
                  "\"10.0.0.1\",\"port\":80}}");

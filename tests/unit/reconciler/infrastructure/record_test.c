@@ -58,12 +58,12 @@ static void what_was_there_before_is_not_ours_because_an_answer_was_lost(void **
     world_end_effect(world, www(), "look", TT_OK, WANTED); /* somebody else's */
     world_end_effect(world, www(), "write", TT_ETIMEOUT, "");
     world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "NoAnswer", false);
+    assert_says(world, "Unreachable", false);
     world->now_ms += A_WHILE_MS;
     world_settle(world);
     world_end_effect(world, www(), "write", TT_ECONFLICT, "");
     world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "NotOurs", false);
+    assert_says(world, "NotOwned", false);
 }
 
 static void what_is_there_since_is_ours(void **state)
@@ -72,7 +72,7 @@ static void what_is_there_since_is_ours(void **state)
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_ETIMEOUT, "");
     world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "InPlace", true);
+    assert_says(world, "Synced", true);
 }
 
 static void a_server_that_answers_questions_only_is_told(void **state)
@@ -81,17 +81,17 @@ static void a_server_that_answers_questions_only_is_told(void **state)
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_ETIMEOUT, "");
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
-    assert_says(world, "NoAnswer", false);
+    assert_says(world, "Unreachable", false);
     world->now_ms += A_WHILE_MS;
     world_settle(world);
     world_end_effect(world, www(), "write", TT_OK, "");
     world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "InPlace", true);
+    assert_says(world, "Synced", true);
 }
 
 static void set_policy(struct tt_object *object)
 {
-    assert_true(tt_json_set_str(object->doc, object->root, "spec.driftPolicy", TT_STR("report")) &&
+    assert_true(tt_json_set_str(object->doc, object->root, "spec.driftPolicy", TT_STR("Report")) &&
                 tt_json_set(object->doc, object->root, "metadata.generation",
                             yyjson_mut_sint(object->doc, 2)));
 }
@@ -195,7 +195,7 @@ static void a_write_that_arrives_just_before_its_retry_is_ours(void **state)
     pass_time(world, A_WHILE_MS);
     world_end_effect(world, www(), "write", TT_ECONFLICT, "");
     world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "InPlace", true);
+    assert_says(world, "Synced", true);
 }
 
 static void put_in_place(struct world *world)
@@ -212,7 +212,7 @@ static void what_others_put_in_place_of_ours_does_not_go_with_the_object(void **
     delete_www(world);
     world_end_effect(world, www(), "look", TT_OK, OTHERS);
     assert_true(is_gone(world));
-    assert_true(world_noted(world, "RecordsLeft"));
+    assert_true(world_noted(world, "RecordsOrphaned"));
 }
 
 static void what_was_last_applied_goes_though_the_wish_has_changed(void **state)
@@ -241,7 +241,7 @@ static void an_object_that_waits_for_its_server_names_the_way_out(void **state)
     put_in_place(world);
     delete_www(world);
     world_end_effect(world, www(), "look", TT_ETIMEOUT, "");
-    assert_says(world, "NoAnswer", true);
+    assert_says(world, "Unreachable", true);
     assert_true(world_noted(world, "spec.deletionPolicy: Retain"));
 }
 
@@ -295,7 +295,7 @@ static int count_repaired(struct world *world)
         assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
         bool is_repaired = tt_view_str(&view, "status.repairTime").len > 0;
         struct tt_str reason = tt_json_get_str(tt_view_condition(&view, "Ready"), "reason");
-        assert_true(tt_str_eq_c(reason, is_repaired ? "InPlace" : "Drifted"));
+        assert_true(tt_str_eq_c(reason, is_repaired ? "Synced" : "Drifted"));
         assert_non_null(tt_json_get(view.root, "status.drift.since"));
         count += is_repaired;
     }

@@ -34,12 +34,12 @@ static int setup(void **state)
     world_add(world, tt_firewall_controller_new());
     world_create(world, INFRA "/v1", "FirewallRule", "default",
                  "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"servers\":{},\"ports\":[1],"
-                 "\"driftPolicy\":\"report\"}}");
+                 "\"driftPolicy\":\"Report\"}}");
     world_create(world, INFRA "/v1", "FirewallRule", "default",
                  "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"servers\":{},\"ports\":[2]}}");
     world_create(world, INFRA "/v1", "Server", "default",
                  "{\"metadata\":{\"name\":\"one\"},\"spec\":{\"provider\":\"p\",\"driftPolicy\":"
-                 "\"report\"}}");
+                 "\"Report\"}}");
     world_settle(world);
     *state = world;
     return 0;
@@ -115,7 +115,7 @@ static void a_rule_that_others_have_removed_stays_away_when_another_is_put_back(
     struct world *world = *state;
     assert_runs(world, "apply", "[" RULE_A "," RULE_B "]");
     end(world, TT_OK, MADE);
-    assert_says(world, rule_ref("a"), "InForce");
+    assert_says(world, rule_ref("a"), "Enforced");
     look(world);
     end(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[]}");
     assert_says(world, rule_ref("a"), "Drifted");
@@ -124,14 +124,14 @@ static void a_rule_that_others_have_removed_stays_away_when_another_is_put_back(
     end(world, TT_OK, MADE);
     assert_false(has_turn(world));
     assert_says(world, rule_ref("a"), "Drifted");
-    assert_says(world, rule_ref("b"), "InForce");
+    assert_says(world, rule_ref("b"), "Enforced");
     world_edit(world, rule_ref("a"), set_port);
     world_settle(world);
     assert_runs(world, "apply",
                 "[{\"rule\":\"a/f87fa5ff13c192ff\",\"protocol\":\"TCP\",\"ports\":[3]}," RULE_B
                 "]");
     end(world, TT_OK, MADE);
-    assert_says(world, rule_ref("a"), "InForce");
+    assert_says(world, rule_ref("a"), "Enforced");
 }
 
 static void set_two_ports(struct tt_object *rule)
@@ -146,14 +146,14 @@ static void set_two_ports(struct tt_object *rule)
 
 static void set_report(struct tt_object *object)
 {
-    assert_true(tt_json_set_str(object->doc, object->root, "spec.driftPolicy", TT_STR("report")) &&
+    assert_true(tt_json_set_str(object->doc, object->root, "spec.driftPolicy", TT_STR("Report")) &&
                 tt_json_set(object->doc, object->root, "metadata.generation",
                             yyjson_mut_sint(object->doc, 3)));
 }
 
 static void set_repair(struct tt_object *object)
 {
-    assert_true(tt_json_set_str(object->doc, object->root, "spec.driftPolicy", TT_STR("repair")) &&
+    assert_true(tt_json_set_str(object->doc, object->root, "spec.driftPolicy", TT_STR("Repair")) &&
                 tt_json_set(object->doc, object->root, "metadata.generation",
                             yyjson_mut_sint(object->doc, 4)));
 }
@@ -217,7 +217,7 @@ static void a_machine_that_others_have_ended_is_not_made_anew_for_a_rule(void **
     world_edit(world, rule_ref("b"), set_port);
     look(world);
     end(world, TT_EUNAVAILABLE, ""); /* which teaches nothing */
-    assert_says(world, server_ref(), "NoAnswer");
+    assert_says(world, server_ref(), "Unreachable");
     look(world);
     end(world, TT_OK, GONE);
     assert_says(world, server_ref(), "Drifted");
@@ -233,7 +233,7 @@ static void a_run_that_hangs_says_nothing_of_a_machine_that_ran(void **state)
 {
     struct world *world = *state;
     end(world, TT_ETIMEOUT, ""); /* there is none for certain */
-    assert_says(world, server_ref(), "NotMade");
+    assert_says(world, server_ref(), "CreateFailed");
     world->now_ms += LOOK_MS;
     world_settle(world);
     end(world, TT_OK, MADE);
@@ -242,7 +242,7 @@ static void a_run_that_hangs_says_nothing_of_a_machine_that_ran(void **state)
         world_settle(world);
         assert_runs(world, "apply", NULL);
         end(world, TT_ETIMEOUT, i == 0 ? "" : "{}"); /* it has said that it failed */
-        assert_says(world, server_ref(), i == 0 ? "NoAnswer" : "NotMade");
+        assert_says(world, server_ref(), i == 0 ? "Unreachable" : "CreateFailed");
     }
 }
 

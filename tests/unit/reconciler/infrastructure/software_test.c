@@ -91,7 +91,7 @@ static void what_nobody_wants_any_more_is_known(void **state)
 
 static void doubt(struct tt_object *server)
 {
-    const struct tt_condition ready = {"Ready", "Unknown", "NoAnswer", TT_STR("AWS is silent")};
+    const struct tt_condition ready = {"Ready", "Unknown", "Unreachable", TT_STR("AWS is silent")};
     assert_true(tt_object_set_condition(server, &ready, 0, false));
 }
 

@@ -89,7 +89,8 @@ static inline void say(struct tt_object *delivery, const char *state, int64_t re
 
 static inline void beat(struct tt_object *site)
 {
-    assert_true(tt_json_set(site->doc, site->root, "status.beat", yyjson_mut_sint(site->doc, 1)));
+    assert_true(
+        tt_json_set(site->doc, site->root, "status.heartbeat", yyjson_mut_sint(site->doc, 1)));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -33,7 +33,8 @@ static void hear_north(struct world *world, char ret_silence[SILENCE_SIZE])
 {
     char now[TT_TIME_TEXT_SIZE];
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), beat);
-    (void)snprintf(ret_silence, SILENCE_SIZE, "[{\"name\":\"north\",\"heardTime\":\"%.*s\"}]",
+    (void)snprintf(ret_silence, SILENCE_SIZE,
+                   "[{\"name\":\"north\",\"lastHeartbeatTime\":\"%.*s\"}]",
                    (int)tt_time_format(world->now_ms, now), now);
     world_run(world);
     settle(world);
@@ -46,11 +47,11 @@ static void what_a_silent_site_said_has_its_age(void **state)
     struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
     char silent[SILENCE_SIZE];
     hear_north(world, silent);
-    check(world, all, "status.silentSites", "");
+    check(world, all, "status.unreachableSites", "");
     for (int i = 0; i < 2; i++) {
         world->now_ms += 3600000;
         settle(world);
-        check(world, all, "status.silentSites", silent);
+        check(world, all, "status.unreachableSites", silent);
     }
 }
 
@@ -78,10 +79,10 @@ static void a_name_that_no_site_has_is_told(void **state)
     struct world *world = *state;
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), name_sites);
     settle(world);
-    check_ready(world, "NoSuchSite");
+    check_ready(world, "SiteNotFound");
     world_create(world, SITES, "Site", "", "{\"metadata\":{\"name\":\"shop7\"}}");
     settle(world);
-    check_ready(world, "SiteSilent");
+    check_ready(world, "SiteUnreachable");
 }
 
 static void change_wrongly(struct tt_object *placement)
@@ -102,18 +103,18 @@ static void one_that_cannot_be_followed_still_tells_who_is_silent(void **state)
     struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
     char silent[SILENCE_SIZE];
     hear_north(world, silent);
-    check(world, all, "status.silentSites", "");
+    check(world, all, "status.unreachableSites", "");
     world_create(world, SITES, "Placement", "shop",
                  "{\"metadata\":{\"name\":\"other\"},\"spec\":{\"selector\":{\"matchLabels\":{"
                  "\"app\":\"none\"}},\"sites\":{}}}");
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), change_wrongly);
     settle(world);
-    check_ready(world, "NotPlaced");
+    check_ready(world, "PlacementFailed");
     check(world, all, "status.objects", "2");
     world->now_ms += 3600000;
     settle(world);
     all.name = TT_STR("other");
-    check(world, all, "status.silentSites", silent);
+    check(world, all, "status.unreachableSites", silent);
 }
 
 int main(void)

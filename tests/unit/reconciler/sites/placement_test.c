@@ -283,16 +283,16 @@ static void divide_and_move(struct tt_object *placement)
 {
     yyjson_mut_doc *doc = placement->doc;
     assert_true(
-        tt_json_set_str(doc, placement->root, "spec.spread", TT_STR("divide")) &&
+        tt_json_set_str(doc, placement->root, "spec.spread", TT_STR("Divided")) &&
         tt_json_set(doc, placement->root, "spec.replicas", yyjson_mut_sint(doc, 4)) &&
         tt_json_set(doc, placement->root, "spec.failover.afterSeconds", yyjson_mut_sint(doc, 60)));
 }
 
 static void beat_again(struct tt_object *site)
 {
-    int64_t beat = tt_json_mut_get_i64(site->root, "status.beat", 0);
-    assert_true(
-        tt_json_set(site->doc, site->root, "status.beat", yyjson_mut_sint(site->doc, beat + 1)));
+    int64_t beat = tt_json_mut_get_i64(site->root, "status.heartbeat", 0);
+    assert_true(tt_json_set(site->doc, site->root, "status.heartbeat",
+                            yyjson_mut_sint(site->doc, beat + 1)));
 }
 
 /* All servers were off for an hour: no site could be heard. */
@@ -367,9 +367,10 @@ static void the_work_of_a_lost_site_moves_and_comes_back_to_pods_that_run(void *
 
 static void divide_four(struct tt_object *placement)
 {
-    assert_true(tt_json_set_str(placement->doc, placement->root, "spec.spread", TT_STR("divide")) &&
-                tt_json_set(placement->doc, placement->root, "spec.replicas",
-                            yyjson_mut_sint(placement->doc, 4)));
+    assert_true(
+        tt_json_set_str(placement->doc, placement->root, "spec.spread", TT_STR("Divided")) &&
+        tt_json_set(placement->doc, placement->root, "spec.replicas",
+                    yyjson_mut_sint(placement->doc, 4)));
 }
 
 static void say_four(struct tt_object *delivery)
@@ -640,7 +641,7 @@ static void what_a_site_scales_itself_is_not_stopped_by_home(void **state)
 static void share_one(struct tt_object *placement)
 {
     yyjson_mut_doc *doc = placement->doc;
-    assert_true(tt_json_set_str(doc, placement->root, "spec.spread", TT_STR("divide")) &&
+    assert_true(tt_json_set_str(doc, placement->root, "spec.spread", TT_STR("Divided")) &&
                 tt_json_set(doc, placement->root, "spec.replicas", yyjson_mut_sint(doc, 1)));
 }
 

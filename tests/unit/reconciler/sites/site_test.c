@@ -34,9 +34,9 @@ static void check_ready(struct world *world, const char *expected)
 
 static void beat(struct tt_object *site)
 {
-    int64_t last = tt_json_mut_get_i64(site->root, "status.beat", 0);
-    assert_true(
-        tt_json_set(site->doc, site->root, "status.beat", yyjson_mut_sint(site->doc, last + 1)));
+    int64_t last = tt_json_mut_get_i64(site->root, "status.heartbeat", 0);
+    assert_true(tt_json_set(site->doc, site->root, "status.heartbeat",
+                            yyjson_mut_sint(site->doc, last + 1)));
 }
 
 static void a_site_is_known_while_it_reports(void **state)
@@ -47,17 +47,17 @@ static void a_site_is_known_while_it_reports(void **state)
     for (int i = 0; i < 5; i++) {
         world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), beat);
         world_settle(world);
-        check_ready(world, "True Heard");
+        check_ready(world, "True HeartbeatReceived");
         world->now_ms += 20000;
         world_settle(world);
-        check_ready(world, "True Heard");
+        check_ready(world, "True HeartbeatReceived");
     }
     world->now_ms += 10001;
     world_settle(world);
-    check_ready(world, "Unknown Silent");
+    check_ready(world, "Unknown HeartbeatMissed");
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), beat);
     world_settle(world);
-    check_ready(world, "True Heard");
+    check_ready(world, "True HeartbeatReceived");
 }
 
 int main(void)

@@ -55,16 +55,16 @@ static int64_t merit(const char *prefer, const char *site)
 static void the_roomier_the_cheaper_and_the_nearer_site_is_better(void **state)
 {
     (void)state;
-    assert_true(merit("capacity", "{\"status\":{\"free\":{\"cpu\":\"2\"}}}") >
-                merit("capacity", "{\"status\":{\"free\":{\"cpu\":\"1500m\"}}}"));
-    assert_true(merit("capacity", "{\"status\":{\"free\":{\"cpu\":\"1m\"}}}") >
-                merit("capacity", "{}"));
-    assert_true(merit("price", "{\"spec\":{\"price\":\"0.0311\"}}") >
-                merit("price", "{\"spec\":{\"price\":\"0.0312\"}}"));
-    assert_true(merit("price", "{\"spec\":{\"price\":\"900\"}}") > merit("price", "{}"));
-    assert_true(merit("latency", "{\"status\":{\"roundTripMs\":3}}") >
-                merit("latency", "{\"status\":{\"roundTripMs\":4}}"));
-    assert_true(merit("latency", "{\"status\":{\"roundTripMs\":900}}") > merit("latency", "{}"));
+    assert_true(merit("Capacity", "{\"status\":{\"free\":{\"cpu\":\"2\"}}}") >
+                merit("Capacity", "{\"status\":{\"free\":{\"cpu\":\"1500m\"}}}"));
+    assert_true(merit("Capacity", "{\"status\":{\"free\":{\"cpu\":\"1m\"}}}") >
+                merit("Capacity", "{}"));
+    assert_true(merit("Price", "{\"spec\":{\"price\":\"0.0311\"}}") >
+                merit("Price", "{\"spec\":{\"price\":\"0.0312\"}}"));
+    assert_true(merit("Price", "{\"spec\":{\"price\":\"900\"}}") > merit("Price", "{}"));
+    assert_true(merit("Latency", "{\"status\":{\"roundTripMs\":3}}") >
+                merit("Latency", "{\"status\":{\"roundTripMs\":4}}"));
+    assert_true(merit("Latency", "{\"status\":{\"roundTripMs\":900}}") > merit("Latency", "{}"));
 }
 
 int main(void)

@@ -10,7 +10,7 @@
 #include "tests/support/default_rbac.h"
 
 #define SECRET                                                                                     \
-    "{\"argument\":\"password\",\"namespace\":\"vault\",\"secret\":\"cloud\",\"entry\":\"p\"}"
+    "{\"argument\":\"password\",\"namespace\":\"vault\",\"secret\":\"cloud\",\"key\":\"p\"}"
 #define DIGEST "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define PROVIDER(name, secrets)                                                                    \
     "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Provider\",\"metadata\":{\"name\":\"" name  \

@@ -328,7 +328,7 @@ static void a_pool_is_ready_only_when_its_records_are(void **state)
     answers(world, "software", "True", "");
     answers(world, "loadbalancerbackends", "True", "");
     assert_string_equal(readiness(world),
-                        "False Changing: 2 of 2 serve; its records: they have yet to be written");
+                        "False Updating: 2 of 2 serve; its records: they have yet to be written");
     answers(world, "dnsrecordsets", "False", "");
     assert_string_equal(readiness(world), "False RecordsNotReady: 2 of 2 serve; its records: so");
     answers(world, "dnsrecordsets", "True", "");
@@ -351,7 +351,7 @@ static void a_pool_is_not_ready_in_the_pass_that_changes_its_records(void **stat
     world_edit(world, WEB, change_ttl);
     assert_true(world_step(world, 0));
     assert_string_equal(readiness(world),
-                        "False Changing: 2 of 2 serve; its records: they have yet to be written");
+                        "False Updating: 2 of 2 serve; its records: they have yet to be written");
 }
 
 static void allow_time(struct tt_object *pool)

@@ -147,7 +147,7 @@ static inline void write_inner(struct tt_buf *to, const struct wish *wish, int i
                   "\"name\":\"m%d\",\"annotations\":{\"t\":\"%s\"}},\"spec\":{\"parameters\":{"
                   "\"t\":\"%s\"},\"failurePolicy\":\"%s\",\"progressDeadlineSeconds\":20,"
                   "\"resources\":[",
-                  i, text, text, wish->goes_back ? "rollback" : "keep");
+                  i, text, text, wish->goes_back ? "Rollback" : "Keep");
     for (int j = 0; j < INNERS; j++) {
         char name[NAME_SIZE];
         (void)snprintf(name, sizeof name, "n%d%d", i, j);
@@ -204,7 +204,7 @@ static inline void write_wish(struct tt_buf *to, const struct wish *wish)
     tt_buf_printf(to,
                   "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"failurePolicy\":\"%s\","
                   "\"progressDeadlineSeconds\":30,\"driftLimit\":2,\"resources\":[",
-                  wish->goes_back ? "rollback" : "keep");
+                  wish->goes_back ? "Rollback" : "Keep");
     for (int i = 0; i < PARTS; i++) {
         if (wish->parts[i].is.is_listed) {
             tt_buf_c(to, is_first ? "" : ",");

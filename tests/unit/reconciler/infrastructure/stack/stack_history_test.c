@@ -9,7 +9,7 @@ static void a_changed_spec_that_fails_gives_way_to_the_last_good_one(void **stat
     bring_up(world);
     assert_string_equal(text_at(world, first, "stack"), "shop");
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
-    respec(world, SPEC_THAT("rollback", LAST
+    respec(world, SPEC_THAT("Rollback", LAST
                             "," WEB "," CONFIG ",{\"name\":\"theirs\",\"object\":{\"apiVersion\":"
                             "\"v1\",\"kind\":\"ConfigMap\"}},{\"name\":\"new\",\"object\":{"
                             "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}"));
@@ -30,7 +30,7 @@ static void change_by_hand(struct tt_object *map)
 static void what_came_up_beside_reported_drift_outlasts_a_later_failure(void **state)
 {
 #define REPORTING(resources)                                                                       \
-    "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"driftPolicy\":\"report\",\"resources\":"        \
+    "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"driftPolicy\":\"Report\",\"resources\":"        \
     "[" resources "]}}"
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default", REPORTING(LINK("a", "1")));
@@ -59,7 +59,7 @@ static void a_change_has_its_own_time_to_come_up(void **state)
     world_edit(world, web_ref(), make_unready);
     world_settle(world);
     world->now_ms += 700000;
-    respec(world, SPEC_THAT("rollback", LAST "," WEB "," CONFIG "," LINK("new", "1")));
+    respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG "," LINK("new", "1")));
     assert_string_equal(steps(world), "config:Ready new:Ready web:Progressing last:Waiting");
     assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
     world->now_ms += 700000;

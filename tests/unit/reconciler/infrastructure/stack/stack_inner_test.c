@@ -24,7 +24,7 @@ static void what_an_inner_stack_took_over_stays_when_the_outer_one_goes_back(voi
         respec(world, spec);
         assert_string_equal(complaint(world), "");
         (void)snprintf(spec, sizeof spec,
-                       "{\"spec\":{\"failurePolicy\":\"rollback\",\"progressDeadlineSeconds\":10,"
+                       "{\"spec\":{\"failurePolicy\":\"Rollback\",\"progressDeadlineSeconds\":10,"
                        "\"resources\":[%s]}}",
                        WEB "," CONFIG "," INNER_OF(OLD) "," LINK("last", "${config.data.never}"));
         respec(world, spec);
@@ -47,7 +47,7 @@ static void an_inner_stack_with_something_protected_stays_on_the_way_back(void *
 {
     struct world *world = *state;
     bring_up(world);
-    respec(world, "{\"spec\":{\"failurePolicy\":\"rollback\",\"progressDeadlineSeconds\":10,"
+    respec(world, "{\"spec\":{\"failurePolicy\":\"Rollback\",\"progressDeadlineSeconds\":10,"
                   "\"resources\":[" WEB "," CONFIG
                   "," INNER_OF(SAFE) "," LINK("late", "${config.data.never}") "]}}");
     world->now_ms += 20000;
@@ -58,7 +58,7 @@ static void an_inner_stack_with_something_protected_stays_on_the_way_back(void *
 }
 
 #define GOES_BACK(resources)                                                                       \
-    "{\"spec\":{\"failurePolicy\":\"rollback\",\"progressDeadlineSeconds\":10,\"resources\":"      \
+    "{\"spec\":{\"failurePolicy\":\"Rollback\",\"progressDeadlineSeconds\":10,\"resources\":"      \
     "[" resources "]}}"
 #define NEVER LINK("never", "${config.data.never}")
 
@@ -99,7 +99,7 @@ static void every_stack_inside_knows_of_a_way_back_and_of_its_end(void **state)
     "{\"name\":\"outer\",\"object\":{\"apiVersion\":\"" STACK "\",\"kind\":\"Stack\",\"spec\":{"   \
     "\"resources\":[" INNER_OF("") "]}}}"
     struct world *world = *state;
-    struct tt_str mark = TT_STR("infra.tutti.dev/on-the-way-back");
+    struct tt_str mark = TT_STR("infra.tutti.dev/rolling-back");
     bring_up(world);
     respec(world, GOES_BACK(WEB "," CONFIG "," DEEP));
     assert_string_equal(complaint(world), "");

@@ -33,7 +33,7 @@ static struct tt_object_ref ref_of(unsigned part, char name[NAME_SIZE])
 /* Each resource has a text: a new one, that of an earlier resource, or that of an object beside. */
 static void write_spec(struct tt_buf *text)
 {
-    tt_buf_c(text, "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"failurePolicy\":\"keep\","
+    tt_buf_c(text, "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"failurePolicy\":\"Keep\","
                    "\"resources\":[");
     for (unsigned i = 0; i < PARTS; i++) {
         tt_buf_printf(

@@ -89,12 +89,12 @@ static void look_back(void)
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     bool is_there = view.item != NULL && !tt_view_is_deleting(&view);
     int64_t generation = tt_view_i64(&view, "metadata.generation", -1);
-    int64_t good = tt_view_i64(&view, "status.goodGeneration", 0);
+    int64_t good = tt_view_i64(&view, "status.lastReadyGeneration", 0);
     now->ledger.is_going_back =
         is_there && tt_view_i64(&view, "status.failedGeneration", 0) == generation;
     now->ledger.may_go_back = is_there && !now->ledger.is_going_back && good > 0 &&
                               good != generation &&
-                              tt_str_eq_c(tt_view_str(&view, "spec.failurePolicy"), "rollback");
+                              tt_str_eq_c(tt_view_str(&view, "spec.failurePolicy"), "Rollback");
     tt_pass_free(pass);
 }
 
@@ -333,7 +333,7 @@ static void tell_manner(struct tt_buf *to, const struct manner *is)
 static void tell_wish(void)
 {
     struct tt_buf *to = &now->world->notes;
-    tt_buf_printf(to, "the user: %s", now->wish.goes_back ? "rollback" : "keep");
+    tt_buf_printf(to, "the user: %s", now->wish.goes_back ? "Rollback" : "Keep");
     for (int i = 0; i < PARTS; i++) {
         const struct part *part = &now->wish.parts[i];
         if (!part->is.is_listed) {

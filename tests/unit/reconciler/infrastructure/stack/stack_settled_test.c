@@ -65,7 +65,7 @@ static yyjson_val *read_json(const struct play *play, struct tt_str text)
 /* A list of the Stack alone. */
 static yyjson_val *objects_of(const struct play *play, const struct wish *wish)
 {
-    static const char *const policies[] = {"repair", "repair", "report", "ignore"};
+    static const char *const policies[] = {"Repair", "Repair", "Report", "Ignore"};
     TT_AUTO_BUF struct tt_buf text;
     const char *comma = "";
     tt_buf_init(&text, TEXT_MAX);

@@ -126,7 +126,7 @@ static void only_so_much_is_put_back_at_once(void **state)
 /* Whatever is missing is made with the next change of the spec. */
 static void what_somebody_deleted_stays_gone_by_the_same_policy(void **state)
 {
-    static const char *const policies[] = {"report", "ignore"};
+    static const char *const policies[] = {"Report", "Ignore"};
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default",
                  "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[]}}");
@@ -171,7 +171,7 @@ static void drift_is_left_alone_when_it_is_to_be_ignored(void **state)
 {
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default",
-                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"driftPolicy\":\"ignore\","
+                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"driftPolicy\":\"Ignore\","
                  "\"resources\":[" CONFIG "]}}");
     world_settle(world);
     world_edit(world, map_ref("config"), change_size);
@@ -324,13 +324,13 @@ static void a_replacement_that_fails_leaves_the_old_object_at_work(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref second = world_ref("apps", "deployments", "default", "web-2");
-    world_create(world, STACK, "Stack", "default", SPEC_THAT("rollback", NEXT_WEB("b") "," CONFIG));
+    world_create(world, STACK, "Stack", "default", SPEC_THAT("Rollback", NEXT_WEB("b") "," CONFIG));
     world_settle(world);
     world_edit(world, web_ref(), make_ready);
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready web:Ready");
     uint64_t revision = revision_of(world, web_ref());
-    respec(world, SPEC_THAT("rollback", NEXT_WEB("c") "," CONFIG));
+    respec(world, SPEC_THAT("Rollback", NEXT_WEB("c") "," CONFIG));
     assert_true(exists(world, second));
     world->now_ms += 700000; /* it does not become ready in time */
     world_settle(world);
@@ -356,7 +356,7 @@ static void a_job_is_waited_for_until_it_ends(void **state)
     "\"image\":\"i\"}]}}}}}"
     struct world *world = *state;
     bring_up(world);
-    respec(world, SPEC_THAT("rollback", LAST "," WEB "," CONFIG "," JOB));
+    respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG "," JOB));
     world->now_ms += 700000;
     world_settle(world);
     assert_true(strstr(steps(world), "migrate:Progressing") != NULL);
@@ -391,9 +391,9 @@ static void what_waits_for_nothing_that_comes_fails(void **state)
     static const struct {
         const char *spec, *why;
     } cases[] = {
-        {SPEC_THAT("rollback", WEB "," CONFIG "," LINK("new", "${config.data.never}")),
+        {SPEC_THAT("Rollback", WEB "," CONFIG "," LINK("new", "${config.data.never}")),
          "new: still waits for config.data.never"},
-        {SPEC_THAT("rollback", WEB "," CONFIG ",{\"name\":\"far\",\"object\":{\"apiVersion\":"
+        {SPEC_THAT("Rollback", WEB "," CONFIG ",{\"name\":\"far\",\"object\":{\"apiVersion\":"
                                    "\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"namespace\":"
                                    "\"nowhere\"}}}"),
          "far: still waits for the namespace nowhere"},
@@ -442,7 +442,7 @@ static void outputs_are_those_of_the_spec_in_force(void **state)
     bring_up(world);
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
     respec(world,
-           "{\"spec\":{\"failurePolicy\":\"rollback\",\"parameters\":{\"p\":\"1\"},"
+           "{\"spec\":{\"failurePolicy\":\"Rollback\",\"parameters\":{\"p\":\"1\"},"
            "\"resources\":[" WEB "," CONFIG "," LINK("theirs", "1") "," LINK(
                "new",
                "1") "],"
@@ -466,13 +466,13 @@ static void a_way_back_deletes_nothing_that_was_there_or_is_protected(void **sta
     bring_up(world);
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"db\"}}");
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
-    respec(world, SPEC_THAT("rollback", LAST "," WEB "," CONFIG GUARDED PLAIN("theirs", "")));
+    respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED PLAIN("theirs", "")));
     assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
     assert_true(world_noted(world, "Normal Released ConfigMap db stays"));
     assert_true(exists(world, map_ref("db")));
     assert_true(exists(world, map_ref("safe")) && exists(world, map_ref("key")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready key:Ready safe:Ready");
-    respec(world, SPEC_THAT("rollback", LAST "," WEB "," CONFIG GUARDED));
+    respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED));
     assert_string_equal(steps(world),
                         "config:Ready db:Ready key:Ready web:Ready safe:Ready last:Ready");
     respec(world, SPEC(LAST "," WEB "," CONFIG)); /* that is asked for */
@@ -622,7 +622,7 @@ static void only_the_newest_revisions_are_kept(void **state)
 }
 
 #define MACHINE(state)                                                                             \
-    "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"failurePolicy\":\"rollback\",\"resources\":"    \
+    "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"failurePolicy\":\"Rollback\",\"resources\":"    \
     "[" CONFIG ",{\"name\":\"m\",\"object\":{\"apiVersion\":\"workflow.tutti.dev/v1\",\"kind\":"   \
     "\"StateMachine\",\"spec\":{\"definition\":\"{\\\"StartAt\\\":\\\"s\\\",\\\"States\\\":{"      \
     "\\\"s\\\":{" state "}}}\"}}}]}}"

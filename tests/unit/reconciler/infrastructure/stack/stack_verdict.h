@@ -164,7 +164,7 @@ static inline yyjson_val *spec_in_force(struct verdict *verdict)
         return yyjson_obj_get(verdict->stack.root, "spec");
     }
     (void)snprintf(name, sizeof name, "%.*s-%lld", TT_STR_ARG(verdict->id.name),
-                   (long long)tt_view_i64(&verdict->stack, "status.goodGeneration", 0));
+                   (long long)tt_view_i64(&verdict->stack, "status.lastReadyGeneration", 0));
     const struct tt_object_ref ref =
         world_ref("infra.tutti.dev", "stackrevisions", "default", name);
     assert_int_equal(tt_pass_get(verdict->pass, &ref, &revision, NULL), 0);

@@ -173,7 +173,7 @@ static inline void finish_deletion(struct world *world, struct tt_object_ref ref
 #define SPEC_THAT(policy, resources)                                                               \
     "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"failurePolicy\":\"" policy                      \
     "\",\"resources\":[" resources "],\"outputs\":{\"of\":\"${web.status.availableReplicas}\"}}}"
-#define SPEC(resources) SPEC_THAT("keep", resources)
+#define SPEC(resources) SPEC_THAT("Keep", resources)
 
 static inline void bring_up(struct world *world)
 {
