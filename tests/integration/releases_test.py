@@ -13,6 +13,7 @@ import shutil
 import sys
 import tarfile
 
+import renames
 from cluster import ROOT, Cluster, wait_for
 
 RELEASES = f"{ROOT}/tests/data/releases"
@@ -126,7 +127,12 @@ def read(archive_path):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--make", metavar="VERSION")
+    parser.add_argument("--make-renames", action="store_true", help="write the renames archive")
+    parser.add_argument("--previous", metavar="BUILD", help="also downgrade to this build")
     arguments = parser.parse_args()
+    if arguments.make_renames:
+        renames.make()
+        return
     if arguments.make:
         make(arguments.make)
         return
@@ -135,6 +141,8 @@ def main():
     for archive in archives:
         read(archive)
         print(f"ok: {os.path.basename(archive)}")
+    renames.check(arguments.previous)
+    print("ok: renames")
 
 
 if __name__ == "__main__":
