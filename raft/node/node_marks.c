@@ -39,8 +39,8 @@ void node_marks_tell(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *
     message->ballot = ballot(node);
     message->stored = node->own_stored;
     message->kept = node->own_kept;
-    message->heard_ballot = mark ? mark->ballot : 0;
-    message->heard_kept = mark ? mark->index : 0;
+    message->observed_ballot = mark ? mark->ballot : 0;
+    message->observed_kept = mark ? mark->index : 0;
 }
 
 static void end_forgetful(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message)
@@ -52,8 +52,8 @@ static void end_forgetful(struct tt_node *node, uint64_t peer_id, const Tt__Peer
                   " of term %" PRIu64 ", member %" PRIu64 " has heard %" PRIu64 " of term %" PRIu64
                   "; put the newest back, or remove %s, empty the directory and add it anew "
                   "(docs/ops/recovery.md)",
-                  node->own_stored, node->hard_term, peer_id, message->heard_kept,
-                  message->heard_ballot / 2, node->config.name);
+                  node->own_stored, node->hard_term, peer_id, message->observed_kept,
+                  message->observed_ballot / 2, node->config.name);
     node_fault(node, &err);
 }
 
@@ -74,7 +74,7 @@ bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Me
     bool look_away = NODE_FAULT(node, old_disk_unseen);
     look(node);
     if (!look_away &&
-        (message->heard_ballot > ballot(node) || message->heard_kept > node->own_stored)) {
+        (message->observed_ballot > ballot(node) || message->observed_kept > node->own_stored)) {
         end_forgetful(node, peer_id, message);
         return false;
     }

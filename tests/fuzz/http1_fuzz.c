@@ -105,7 +105,7 @@ static void on_request(void *ctx, struct tt_http_exchange *ex)
     TT_ASSERT(request->body.ptr[request->body.len] == '\0');
     if (choice == 's') {
         tt_http_stream_begin(ex, 200, NULL, 0, NULL);
-        (void)tt_http_stream_write(ex, &part, 1); /* a refusal is fine */
+        TT_IGNORE(tt_http_stream_write(ex, &part, 1)); /* a refusal is fine */
         tt_http_stream_end(ex);
     } else if (choice == 'a') {
         tt_http_stream_abort(ex);

@@ -61,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
     tt_buf_init(&buf, 4 << 20);
     uint32_t splice = 0;
     tt_issues_init(&issues, arena);
-    (void)tt_object_validate(&object, &issues, NULL); /* any verdict is fine */
+    TT_IGNORE(tt_object_validate(&object, &issues, NULL)); /* any verdict is fine */
     if (tt_object_encode(&object, &buf, &splice, NULL) == TT_OK) {
         TT_ASSERT(tt_object_stored(kind, arena, tt_buf_view(&buf), 0, &again, NULL) == TT_OK);
         TT_ASSERT(buf.ptr[splice - 1] == '{');

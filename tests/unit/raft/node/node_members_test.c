@@ -74,8 +74,8 @@ static void claim_to_know_better(struct server *to, uint64_t from)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__ReadIndex ask = TT__PEER__READ_INDEX__INIT;
-    message.heard_ballot = 2 * FAR;
-    message.heard_kept = FAR;
+    message.observed_ballot = 2 * FAR;
+    message.observed_kept = FAR;
     message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
     message.read_index = &ask;
     say(to, from, &message, "");
