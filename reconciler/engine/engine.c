@@ -374,7 +374,7 @@ static void webhooks_answered(struct tt_asking *asking)
     struct waiting *waiting = TT_CONTAINER_OF(asking, struct waiting, asking);
     struct tt_engine *engine = waiting->engine;
     struct tt_str key = waiting->key;
-    bool is_deceived = engine->is_listing && waiting->lane->controller->reset != NULL;
+    bool is_deceived = engine->is_listing && tt_controller_has_cache(waiting->lane->controller);
     TT_ASSERT(waiting->lane->asking_count > 0);
     waiting->lane->asking_count--;
     if (engine->term != waiting->term || is_deceived || asking->is_busy) {
