@@ -1,9 +1,10 @@
-/* The composition of an agent. Everything runs on one loop.
+/* Wires up the agent's components, which all run on one loop.
  *
- * Start: certificates → contexts → driver and client → refs, sync → informer of the node's pods →
- * node object, log server. Nothing is removed from the runtime before the servers have told all
- * pods once. Stop: informer → node → sync (begins no step) → driver (ends running steps) → events,
- * refs → client. */
+ * Startup order: certificates, TLS contexts, driver and client, refs and sync, pod informer, Node
+ * object and log server. Nothing is removed from the runtime until the informer has listed all pods
+ * once.
+ * Shutdown order: informer, node, sync (starts no new steps), driver (cancels running steps),
+ * events and refs, client. */
 #include "agent/agent.h"
 
 #include <malloc.h>
@@ -37,31 +38,31 @@
 enum { MAILBOX_MAX = 256, CONNECTIONS_MAX = 4, TICK_MS = 1000, TICKS_OF_MEMORY = 10, SIGNALS = 3 };
 
 struct agent {
-    struct agent_options options;      /* as told; the parts keep its strings */
-    struct tt_tls_context *client_tls; /* owned reference; for calls to the servers */
-    struct tt_tls_context *server_tls; /* owned reference; for the log server; same files */
+    struct agent_options options;      /* copy; components borrow its strings */
+    struct tt_tls_context *client_tls; /* owned reference; for API requests */
+    struct tt_tls_context *server_tls; /* owned reference; for the log server */
     struct tt_loop *loop;              /* owned; run by the main thread */
-    struct tt_api_client *client;      /* owned; NULL: not open, as all parts below */
-    struct rt_driver *driver;          /* of the CRI runtime; its close ends the steps of sync */
-    struct refs *refs;                 /* ConfigMaps, Secrets of pods; closes after the driver */
-    struct tokens *tokens;             /* owned; freed when the loop has ended */
-    struct claims *claims;             /* owned, likewise: the volumes of claims */
-    struct network *network;           /* owned, likewise; NULL: the runtime's own is used */
-    struct events *events;             /* recorder; closes after the driver */
-    struct sync *sync;                 /* closes after the node, together with the driver */
-    struct node *node;                 /* closes after the log server */
-    struct log_server *logs;           /* a service of the port; closes after it */
-    struct sessions *sessions;         /* likewise */
-    struct port *port;                 /* for the servers; closes after the pods' informer */
-    struct tt_informer *volumes;       /* informer of PersistentVolumes; the first to close */
-    struct tt_informer *pods;          /* informer of the pods bound here; the second */
-    struct identity_files files;       /* of identity */
-    struct identity identity;          /* as long as the client */
-    struct revoked revoked;            /* likewise */
+    struct tt_api_client *client;      /* owned; NULL if not open, as are those below */
+    struct rt_driver *driver;          /* CRI driver; closing it cancels sync's steps */
+    struct refs *refs;                 /* ConfigMaps and Secrets; closed after the driver */
+    struct tokens *tokens;             /* owned; freed after the loop exits */
+    struct claims *claims;             /* owned; freed after the loop exits */
+    struct network *network;           /* freed after the loop; NULL = runtime's network */
+    struct events *events;             /* closed after the driver */
+    struct sync *sync;                 /* closed after the node, with the driver */
+    struct node *node;                 /* closed after the log server */
+    struct log_server *logs;           /* closed after the port */
+    struct sessions *sessions;         /* closed after the port */
+    struct port *port;                 /* closed after the pod informer */
+    struct tt_informer *volumes;       /* PersistentVolumes; closed first */
+    struct tt_informer *pods;          /* pods bound to this node; closed second */
+    struct identity_files files;
+    struct identity identity;          /* same lifetime as the client */
+    struct revoked revoked;            /* same lifetime as the client */
     uv_signal_t signals[SIGNALS];      /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
-    struct tt_timer tick;              /* every TICK_MS: certificates are renewed and reloaded */
-    unsigned ticks;                    /* so far */
-    struct tt_err failure;             /* of the start on the loop */
+    struct tt_timer tick;              /* renews and reloads certificates */
+    unsigned ticks;
+    struct tt_err failure;             /* startup error raised on the loop */
 };
 
 /* ---- identity ---- */
@@ -82,7 +83,7 @@ static int open_tls(struct agent *agent, struct tt_err *err)
     return r;
 }
 
-/* The certificate must be this node's. */
+/* Verifies that the certificate was issued to this node. */
 static int check_identity(const struct agent *agent, struct tt_err *err)
 {
     const struct agent_options *o = &agent->options;
@@ -107,7 +108,7 @@ static int check_identity(const struct agent *agent, struct tt_err *err)
     return TT_OK;
 }
 
-/* Returns whether there was something new, and it is used now. */
+/* Reloads the context's files. Returns true if they changed and are now in use. */
 static bool reload_context(struct tt_tls_context *context)
 {
     struct tt_err err;
@@ -129,10 +130,10 @@ static void reload(struct agent *agent)
             identity_replaced(&agent->identity);
         }
     }
-    (void)reload_context(agent->server_tls); /* of the same files: said above */
+    (void)reload_context(agent->server_tls); /* same files; already logged */
 }
 
-/* ---- events of the parts ---- */
+/* ---- component callbacks ---- */
 
 static void runtime_changed(void *ctx)
 {
@@ -206,7 +207,7 @@ static void pod_changed(void *ctx, enum tt_informer_change change,
 static void pod_cached(void *ctx, struct tt_str uid, struct tt_str json)
 {
     struct agent *agent = ctx;
-    (void)uid; /* it is in the text */
+    (void)uid; /* also in the JSON */
     sync_pod_cached(agent->sync, json);
 }
 
@@ -218,7 +219,7 @@ static void pods_synced(void *ctx)
 
 static void pods_trouble(void *ctx, const struct tt_err *err)
 {
-    (void)ctx; /* the informer goes on by itself */
+    (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "agent", "the pods of this node cannot be watched now", TT_F_ERR(err));
 }
 
@@ -235,7 +236,7 @@ static void volume_changed(void *ctx, enum tt_informer_change change,
 
 static void volumes_trouble(void *ctx, const struct tt_err *err)
 {
-    (void)ctx; /* the informer goes on by itself */
+    (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "agent", "persistent volumes cannot be watched now", TT_F_ERR(err));
 }
 
@@ -258,7 +259,7 @@ static void tick_fired(struct tt_timer *timer)
     }
     reload(agent);
     if (++agent->ticks % TICKS_OF_MEMORY == 0) {
-        (void)malloc_trim(0); /* pods that start at the same time take some for a moment */
+        (void)malloc_trim(0); /* concurrent pod starts cause a brief memory spike */
     }
 }
 
@@ -349,7 +350,7 @@ static int open_network(struct agent *agent, struct tt_err *err)
     return network_new(&config, &agent->network, err);
 }
 
-/* What pods name besides themselves. */
+/* Creates the sources of what pods reference: ConfigMaps, Secrets, tokens and claims. */
 static void open_sources(struct agent *agent)
 {
     const struct tokens_config tokens = {.send = request_send,
@@ -385,7 +386,7 @@ static int open_parts(struct agent *agent, struct tt_err *err)
     agent->files = identity_files_of(o);
     identity_init(&agent->identity, &agent->files, agent->client);
     revoked_init(&agent->revoked, agent->client, agent->server_tls, agent->client_tls, o->root);
-    revoked_tick(&agent->revoked, tt_clock_ms(tt_clock_real())); /* its port waits for the answer */
+    revoked_tick(&agent->revoked, tt_clock_ms(tt_clock_real())); /* the port needs the list */
     node_read_limits(o->root, &limits);
     open_sources(agent);
     const struct events_config recorder = {.loop = agent->loop,
@@ -459,7 +460,7 @@ static void loop_started(void *ctx)
     }
 }
 
-/* ---- stop: each part when the one before is closed ---- */
+/* ---- stop: each component closes after the previous one ---- */
 
 static void client_closed(void *ctx)
 {
@@ -484,14 +485,14 @@ static void events_closed(void *ctx)
     agent->events = NULL;
 }
 
-/* No step runs any more that could tell something. */
+/* Closes the recorder and refs, now that no running step can use them. */
 static void driver_closed(void *ctx)
 {
     struct agent *agent = ctx;
     agent->driver = NULL;
     if (agent->events != NULL) {
         events_close(agent->events, events_closed,
-                     agent); /* the client's close ends its requests */
+                     agent); /* closing the client cancels its requests */
     }
     if (agent->refs != NULL) {
         refs_close(agent->refs, refs_closed, agent);
@@ -581,7 +582,7 @@ static void loop_stopping(void *ctx)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 int agent_new(const struct agent_options *options, struct agent **ret_agent, struct tt_err *err)
 {

@@ -1,4 +1,4 @@
-/* Parsing of `tuttid agent`'s command line; every default is said in the help text. */
+/* Parses the command line of `tuttid agent`. The help text documents every default. */
 #include "agent/agent_options.h"
 
 #include <errno.h>

@@ -1,7 +1,8 @@
-/* What `tuttid agent` is told: parsed and checked before anything starts.
+/* Options of `tuttid agent`, parsed and validated before anything starts.
  *
- * Ownership: strings point into argv, or into the text of --config. Thread: start-up. Errors:
- * TT_EBADREQUEST with the option's name and what to give instead. */
+ * Ownership: strings point into argv or into the contents of the --config file.
+ * Thread: startup only.
+ * Errors: TT_EBADREQUEST, naming the option and its valid values. */
 #ifndef AGENT_AGENT_OPTIONS_H
 #define AGENT_AGENT_OPTIONS_H
 
@@ -10,40 +11,40 @@
 #include "base/options.h"
 
 struct agent_options {
-    const char *name;             /* of this node, as in its certificate */
-    const char *server;           /* comma list of the servers' URLs */
-    const char *kubeconfig;       /* where the servers' URLs stand instead */
-    const char *cert, *key, *ca;  /* files; NULL: the usual names in data_dir */
-    const char *token_file;       /* its token gets cert, key and ca from a server first */
-    const char *data_dir;         /* required; made when absent */
-    const char *runtime_endpoint; /* unix:///… of a CRI runtime */
+    const char *name;             /* node name; must match the certificate */
+    const char *server;           /* comma-separated server URLs */
+    const char *kubeconfig;       /* alternative source of server URLs */
+    const char *cert, *key, *ca;  /* paths; NULL = default names in data_dir */
+    const char *token_file;       /* join token used to obtain cert, key and ca */
+    const char *data_dir;         /* required; created if missing */
+    const char *runtime_endpoint; /* unix:// URL of the CRI socket */
     const char *listen;           /* host:port of the log server */
-    const char *advertise;        /* address that servers and clients use; NULL = host of listen */
+    const char *advertise;        /* advertised address; NULL = host of listen */
     const char *node_labels;      /* a=b,c=d */
-    const char *unsafe_sysctls;   /* kernel.msg*,net.core.somaxconn: pods may set these, too */
-    const char *pod_network;      /* "tutti", or "runtime": as that is configured */
-    const char *log_level;        /* the name of `level` */
-    struct tt_option_file config; /* more options; freed by agent_options_free */
-    bool help;                    /* asked for: nothing below is filled in */
-    /* From the above: */
+    const char *unsafe_sysctls;   /* allowed, e.g. kernel.msg*,net.core.somaxconn */
+    const char *pod_network;      /* "tutti", or "runtime" for its own CNI setup */
+    const char *log_level;
+    struct tt_option_file config; /* --config file; freed by agent_options_free */
+    bool help;                    /* if set, the fields below are not filled in */
+    /* Derived from the options above: */
     struct tt_endpoint endpoint[TT_ENDPOINTS_MAX];
-    uint32_t endpoint_count; /* at least 1: first those of server, then of kubeconfig */
-    char listen_host[128];   /* first part of listen */
-    uint16_t listen_port;    /* second part of listen */
-    char address[128];       /* advertised */
-    char root[400];          /* data_dir, absolute; it exists */
-    /* As given, or agent.crt, agent.key, ca.crt in root. */
+    uint32_t endpoint_count; /* at least 1; from server, then kubeconfig */
+    char listen_host[128];
+    uint16_t listen_port;
+    char address[128];       /* advertised address */
+    char root[400];          /* absolute path of data_dir, which exists */
+    /* Paths as given, or agent.crt, agent.key and ca.crt in root. */
     char cert_path[512], key_path[512], ca_path[512];
-    enum tt_log_level level; /* log_level, parsed */
+    enum tt_log_level level; /* parsed log_level */
 };
 
-/* "URL,…", at most TT_ENDPOINTS_MAX of them with those that *count says are there already. option:
- * how the message calls it. */
+/* Parses a comma-separated list of URLs and appends them to `endpoints`, advancing *count, up to
+ * TT_ENDPOINTS_MAX in total. `option` is the option name used in error messages. */
 int agent_servers_parse(const char *list, const char *option, struct tt_endpoint *endpoints,
                         uint32_t *count, struct tt_err *err) TT_MUST_USE;
 int agent_options_parse(int argc, char **argv, struct agent_options *ret,
                         struct tt_err *err) TT_MUST_USE;
-void agent_options_free(struct agent_options *options); /* allocated; after their last use */
+void agent_options_free(struct agent_options *options); /* also frees `options` itself */
 void agent_options_help(struct tt_buf *buf);
 
 #endif

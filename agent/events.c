@@ -1,8 +1,9 @@
-/* note → book → (FLUSH_MS later) POST, or PATCH of count and time when it was written before.
+/* A recorded Event goes to the aggregator. FLUSH_MS later it is sent as a POST, or as a PATCH of
+ * its count and time if it was written before.
  *
- * Answers: done → written; a PATCH of one that is gone (or of a pod that left: the servers refuse
- * both alike) → written anew, once; a refused POST (the pod is gone) → dropped; no answer, or a
- * server's trouble → later. */
+ * A rejected PATCH (the Event was deleted or its pod left the node; the servers reject both alike)
+ * causes the Event to be recreated once. A rejected POST (the pod was deleted) drops the Event.
+ * After a server error or no response, the write is retried later. */
 #include "agent/events.h"
 
 #include <stdio.h>
@@ -15,20 +16,20 @@ enum { FLUSH_MS = 100, RETRY_MS = 2000, REQUESTS_MAX = 4, TEXT_MAX = 16 << 10 };
 #define COMPONENT "tutti-agent"
 
 struct events {
-    struct events_config config; /* copied; what it points to is kept */
+    struct events_config config; /* copy; its pointers are borrowed */
     struct tt_event_book *book;  /* owned */
-    struct tt_timer timer;       /* of the next flush, or of a retry */
-    size_t requests;             /* running */
-    bool is_armed;               /* the timer is set */
-    bool is_closing;             /* nothing is noted or begun any more */
-    bool timer_closed;           /* its close callback ran */
-    void (*closed)(void *ctx);   /* of close; called when nothing runs any more */
-    void *closed_ctx;            /* passed to closed */
+    struct tt_timer timer;       /* next flush or retry */
+    size_t requests;             /* number in flight */
+    bool is_armed;
+    bool is_closing;             /* no new Events or requests */
+    bool timer_closed;           /* the timer's close callback has run */
+    void (*closed)(void *ctx);   /* called once closing is complete */
+    void *closed_ctx;
 };
 struct writing {
-    struct events *events;        /* kept: freed after its last request */
-    const struct tt_event *event; /* taken from the book */
-    bool is_patch;                /* it was written before: only count and time go */
+    struct events *events;        /* borrowed; outlives its requests */
+    const struct tt_event *event; /* taken from the aggregator */
+    bool is_patch;                /* only count and time are sent */
 };
 
 static void free_when_done(struct events *events)
@@ -55,7 +56,7 @@ static enum tt_event_outcome outcome_of(const struct writing *writing, int statu
                                         const struct tt_err *err)
 {
     if (err == NULL || (status == 409 && !writing->is_patch)) {
-        return TT_EVENT_WRITTEN; /* 409: an earlier try arrived after all */
+        return TT_EVENT_WRITTEN; /* 409: an earlier attempt succeeded */
     }
     if (status >= 400 && status < 500 && status != 409 && status != 429) {
         return writing->is_patch ? TT_EVENT_GONE : TT_EVENT_DROPPED;
@@ -68,7 +69,7 @@ static void written(void *ctx, int status, struct tt_str answer, const struct tt
     struct writing *writing = ctx;
     struct events *events = writing->events;
     enum tt_event_outcome outcome = outcome_of(writing, status, err);
-    (void)answer; /* nothing in it is needed */
+    (void)answer; /* unused */
     if (outcome == TT_EVENT_DROPPED) {
         TT_LOG(TT_LOG_DEBUG, "events", "an Event is refused", TT_F_C("name", writing->event->name),
                TT_F_ERR(err));
@@ -180,7 +181,7 @@ void events_node(struct events *events, const char *uid, enum events_type type, 
     note(events, &what);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct events *events_new(const struct events_config *config)
 {

@@ -1,9 +1,12 @@
-/* The agent's recorder of Events: what happened to its pods and its node, told to the servers.
+/* The agent's Event recorder, which reports what happens to its pods and its node.
  *
- * Notes are counted and queued (model/kinds/core/event_aggregator.h) and written a moment later, a few requests
- * at a time. While the servers are away they wait; what is too much is dropped. Nothing ever waits
- * for an Event.
- * Ownership: keeps the client; notes are copied. Thread: that of the loop. Errors: none. */
+ * Events are aggregated and queued (model/kinds/core/event_aggregator.h) and written shortly
+ * afterwards, a few requests at a time. While the servers are unreachable, Events stay queued and
+ * any overflow is dropped. Recording an Event never blocks.
+ *
+ * Ownership: borrows the client; Event contents are copied.
+ * Thread: the loop thread.
+ * Errors: none. */
 #ifndef AGENT_EVENTS_H
 #define AGENT_EVENTS_H
 
@@ -14,26 +17,27 @@
 
 struct events;
 struct events_config {
-    struct tt_loop *loop;         /* keeps */
-    struct tt_api_client *client; /* keeps */
-    const struct tt_clock *clock; /* keeps; wall time of the notes */
-    const char *node_name;        /* keeps; the Events' source, and object of node Events */
-    uint64_t seed;                /* of the Events' names */
+    struct tt_loop *loop;         /* borrowed */
+    struct tt_api_client *client; /* borrowed */
+    const struct tt_clock *clock; /* borrowed; for Event timestamps */
+    const char *node_name;        /* borrowed; Event source and Node name */
+    uint64_t seed;                /* random seed for Event names */
 };
 struct events *events_new(const struct events_config *config);
-/* Frees itself when the running requests have ended (the client's close ends them). */
+/* Closes the recorder, which frees itself and calls `closed` once its in-flight requests have
+ * finished. Closing the client cancels those requests. */
 void events_close(struct events *events, void (*closed)(void *ctx), void *ctx);
 
 enum events_type { EVENTS_NORMAL, EVENTS_WARNING };
-/* A pod, or one of its containers (index < container_count). */
+/* The subject of an Event: a pod, or one of its containers (index < container_count). */
 struct events_about {
-    const struct pod *pod; /* borrowed; NULL: nothing is told */
-    size_t index;          /* of the container; SIZE_MAX: the pod as a whole */
+    const struct pod *pod; /* borrowed; NULL = record nothing */
+    size_t index;          /* container index; SIZE_MAX = the whole pod */
 };
-/* events may be NULL: nobody listens (tests). */
+/* Records an Event for a pod or container. Does nothing if `events` is NULL, as in tests. */
 void events_pod(struct events *events, struct events_about about, enum events_type type,
                 const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
-/* About the own node; uid "" while unknown. */
+/* Records an Event for this node. `uid` is "" while the Node's UID is unknown. */
 void events_node(struct events *events, const char *uid, enum events_type type, const char *reason,
                  const char *message);
 

@@ -1,7 +1,9 @@
-/* Join: without a certificate; the CA is recognised by the fingerprint in the token. The answer
- * carries the certificate and the CA, which from then on are trusted by file. Renewal: long before
- * its end, with a new key, over the present certificate. No server talks to one that has ended or
- * is revoked, so there is nothing to try then: people have to act, and each message says how. */
+/* Join runs without a client certificate and verifies the CA by the fingerprint in the token. The
+ * response contains the certificate and the CA, which is trusted from its file afterwards.
+ *
+ * Renewal happens long before expiry, uses a new key and authenticates with the current
+ * certificate. Servers reject expired and revoked certificates, so retrying those is pointless: an
+ * administrator must act, and the log message explains how. */
 #include "agent/identity.h"
 
 #include <stdio.h>
@@ -25,7 +27,7 @@ enum {
     KEY_MODE = 0600,
     JOIN_TIMEOUT_MS = 60000,
     TOKEN_FILE_MAX = 4096,
-    REMIND_MS = 600000, /* of what only people can mend */
+    REMIND_MS = 600000, /* log interval for errors needing an administrator */
 };
 
 struct identity_files identity_files_of(const struct agent_options *o)
@@ -37,8 +39,8 @@ struct identity_files identity_files_of(const struct agent_options *o)
                                    .ca_path = o->ca_path};
 }
 
-/* A site's people do not hear of a new authority at home: it is trusted beside the one that was,
- * whose servers tell of it. */
+/* Adds `ca` to the trusted bundle. A site's administrators are not notified when the hub rotates
+ * its CA, so the new CA is trusted alongside the old one, whose servers announce it. */
 static int add_authority(const struct identity_files *files, struct tt_str ca, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf known = {0};
@@ -111,7 +113,7 @@ static int ask(const struct agent_options *o, struct tt_tls_context *tls, struct
                       : r;
 }
 
-/* text: that of the token, which is sent as it is. */
+/* Joins the cluster. `text` is the token in text form and is sent unchanged. */
 static int join_with(const struct agent_options *o, const struct tt_join_token *token,
                      const char *text, struct tt_err *err)
 {
@@ -165,7 +167,7 @@ static int join_by_file(const struct agent_options *o, struct tt_err *err)
     return r;
 }
 
-/* What the certificate says of its end; 0: there is none, or none that can be read. */
+/* Reads a certificate and returns its expiry time, or 0 if it is missing or unreadable. */
 static uint64_t read_cert(const char *path, struct tt_pki_info *ret_info)
 {
     TT_AUTO_BUF struct tt_buf pem = {0};
@@ -234,7 +236,7 @@ void identity_fini(struct identity *identity)
     tt_pki_buf_wipe(&identity->key);
 }
 
-/* why: the first words, "… ended at …", "… is revoked". */
+/* Logs how to rejoin. `why` starts the message, e.g. "this certificate is revoked". */
 static void say_join_again(const struct identity *identity, const char *why)
 {
     const struct identity_files *files = identity->files;
@@ -259,7 +261,7 @@ static void say_not_renewed(struct identity *identity, const struct tt_err *err)
 {
     char text[160];
     char end[TT_TIME_TEXT_SIZE];
-    /* The servers say so, in an answer or, when they already refuse the connection, in an alert. */
+    /* Servers report revocation in a response, or in a TLS alert if they refuse the connection. */
     bool is_revoked = err->code == TT_EFORBIDDEN || err->code == TT_EUNAUTHORIZED ||
                       strstr(tt_err_cause(err), "alert certificate revoked") != NULL;
     if (is_revoked) {
@@ -279,7 +281,7 @@ static void renewed(void *ctx, int status, struct tt_str answer, const struct tt
     struct identity *identity = ctx;
     struct tt_err own;
     tt_err_init(&own);
-    (void)status; /* the error says more */
+    (void)status; /* err has more detail */
     identity->is_renewing = false;
     if (err == NULL && save(identity->files, answer, tt_buf_view(&identity->key), false, &own)) {
         err = &own;

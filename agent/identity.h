@@ -1,10 +1,14 @@
-/* A daemon's certificate: an agent gets it once with a join token; it is renewed before it ends.
+/* Manages a daemon's certificate. An agent obtains it once with a join token, and it is renewed
+ * before it expires.
  *
- * The key is made here and never leaves the machine; servers get a request and answer with a
- * certificate. Files are replaced atomically, the key first; whoever reloads in between keeps what
- * it has. A certificate that has ended is renewed by nobody: the log says how to join again.
- * Ownership: options and files are kept. Thread: join at start-up (blocks); the renewer on the
- * loop. Errors: join says what to do; a failed renewal is logged and tried again. */
+ * The private key is generated locally and never leaves the machine; the servers receive a CSR and
+ * return a certificate. Each file is replaced atomically, the key first; a reload between the two
+ * writes keeps the previous pair. An expired certificate cannot be renewed, so the log explains how
+ * to rejoin.
+ *
+ * Ownership: borrows the options and identity_files.
+ * Thread: identity_join blocks and runs at startup; renewal runs on the loop.
+ * Errors: join errors state the remedy; a failed renewal is logged and retried. */
 #ifndef AGENT_IDENTITY_H
 #define AGENT_IDENTITY_H
 
@@ -12,35 +16,37 @@
 #include "api/client/api_client.h"
 #include "lib/tls/identity.h"
 
-/* Whose certificate it is, and where it lies. Texts are kept. */
+/* The subject of a certificate and the paths of its files. Strings are borrowed. */
 struct identity_files {
     enum tt_role role;     /* agent, site or user */
-    const char *name;      /* the certificate says the same */
+    const char *name;      /* must match the certificate */
     const char *cert_path; /* PEM */
-    const char *key_path;  /* likewise; made here */
-    const char *ca_path;   /* whom it trusts, likewise */
+    const char *key_path;  /* PEM; generated locally */
+    const char *ca_path;   /* PEM; trusted CAs */
 };
-/* Of an agent: its node's name, and the paths of the options. */
+/* Returns an agent's identity_files: the node name and the paths from `options`. */
 struct identity_files identity_files_of(const struct agent_options *options);
-/* With --token-file and no certificate yet, or one that has ended: asks for one. Else does
- * nothing. One that has ended stays where none is given: the node goes on keeping its pods. */
+/* Requests a certificate if --token-file is set and the certificate is missing or expired;
+ * otherwise does nothing. If an expired certificate cannot be replaced, logs the error and
+ * succeeds, so that the node keeps running its pods. */
 int identity_join(const struct agent_options *options, struct tt_err *err) TT_MUST_USE;
 
 struct identity {
-    const struct identity_files *files; /* kept */
-    struct tt_api_client *client;       /* kept; carries the request */
-    struct tt_buf key;                  /* of the running request; wiped */
-    uint64_t renew_at_ms;               /* Unix time; 0: not known */
-    uint64_t ends_ms;                   /* Unix time of its end; 0: not known */
+    const struct identity_files *files; /* borrowed */
+    struct tt_api_client *client;       /* borrowed */
+    struct tt_buf key;                  /* key of the pending CSR; wiped after use */
+    uint64_t renew_at_ms;               /* Unix time; 0 = unknown */
+    uint64_t ends_ms;                   /* Unix time; 0 = unknown */
     uint64_t next_try_ms;               /* monotonic */
-    uint64_t retry_ms;                  /* between two tries */
-    bool is_renewing;                   /* a request is under way: at most one */
+    uint64_t retry_ms;                  /* retry interval */
+    bool is_renewing;                   /* a request is in flight (at most one) */
 };
 void identity_init(struct identity *identity, const struct identity_files *files,
                    struct tt_api_client *client);
-/* The files are others now. */
+/* Rereads the certificate and reschedules renewal after the files have been replaced. */
 void identity_replaced(struct identity *identity);
-/* Call about every second; renewed certificates are found by whoever reloads files. */
+/* Starts a renewal if one is due. Call about once a second. The caller must reload its TLS contexts
+ * to pick up the renewed certificate. */
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms);
 void identity_fini(struct identity *identity);
 

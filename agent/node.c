@@ -1,7 +1,7 @@
-/* States of the object: UNKNOWN → (POST: made or already there) → PRESENT → (deleted) UNKNOWN.
- * The status text is compared without its heartbeat times: only what means something is a change.
- * The lease is a merge patch without a resourceVersion: one writer, and a stale one harms nobody.
- */
+/* The Node goes from UNKNOWN to PRESENT when a POST creates it or finds that it exists, and back to
+ * UNKNOWN when it is deleted. Status comparison ignores heartbeat times, so only meaningful
+ * differences count as changes. The Lease is renewed by a merge patch without a resourceVersion: it
+ * has a single writer, and a stale write is harmless. */
 #include "agent/node.h"
 
 #include <stdio.h>
@@ -33,29 +33,29 @@ enum {
 #define AGENT_VERSION   "v0.1.0"
 
 struct node {
-    struct node_config config; /* copied; what it points to is kept */
+    struct node_config config; /* copy; its pointers are borrowed */
     struct utsname machine;    /* uname: kernel release, architecture */
-    char os_image[128];        /* PRETTY_NAME of os-release; "" unknown */
-    char machine_id[64];       /* of /etc/machine-id; "" unknown */
-    char boot_id[64];          /* of the running kernel; "" unknown */
-    char uid[64];              /* of the object; "" while unknown */
+    char os_image[128];        /* PRETTY_NAME in os-release; "" if unknown */
+    char machine_id[64];       /* from /etc/machine-id; "" if unknown */
+    char boot_id[64];          /* "" if unknown */
+    char uid[64];              /* Node UID; "" while unknown */
     char runtime_version[96];  /* "containerd://1.6.20"; "" while unknown */
-    char runtime_reason[256];  /* why it is not ready; "" when it is */
-    bool runtime_ready;        /* what the condition Ready says; false at first */
-    bool is_present;           /* the object is there */
-    bool is_creating;          /* POST runs */
-    bool is_writing;           /* status PATCH runs */
-    bool is_renewing;          /* lease call runs */
-    bool is_stale;             /* the stored status is not what it should be */
-    bool is_closing;           /* frees itself when nothing runs any more */
-    uint64_t ready_since_ms;   /* wall time of the last change of Ready */
-    uint64_t written_ms;       /* monotonic, of the last status written */
-    uint64_t renewed_ms;       /* monotonic, of the last try */
-    struct tt_informer *watch; /* owned; of the own object; NULL: it failed */
-    struct tt_timer tick;      /* within each TICK_MS: does what is due */
-    int open;                  /* timer and watch that are still closing */
-    void (*closed)(void *ctx); /* of close; called when nothing runs any more */
-    void *closed_ctx;          /* passed to closed */
+    char runtime_reason[256];  /* why the runtime is not ready; "" if ready */
+    bool runtime_ready;        /* Ready condition; initially false */
+    bool is_present;           /* the Node object exists */
+    bool is_creating;          /* POST in flight */
+    bool is_writing;           /* status PATCH in flight */
+    bool is_renewing;          /* Lease request in flight */
+    bool is_stale;             /* the stored status is out of date */
+    bool is_closing;           /* freed once nothing is in flight */
+    uint64_t ready_since_ms;   /* wall time of the last Ready transition */
+    uint64_t written_ms;       /* monotonic time of the last status write */
+    uint64_t renewed_ms;       /* monotonic time of the last renewal attempt */
+    struct tt_informer *watch; /* owned; watches this Node; NULL if it failed */
+    struct tt_timer tick;      /* fires at least once per TICK_MS */
+    int open;                  /* handles (timer, watch) still closing */
+    void (*closed)(void *ctx); /* called once closing is complete */
+    void *closed_ctx;
 };
 
 void node_read_limits(const char *root, struct sync_limits *ret_limits)
@@ -80,7 +80,7 @@ static uint64_t wall_ms(const struct node *node)
     return tt_clock_wall_ms(node->config.clock);
 }
 
-/* The first line of a small file, or after a prefix; "" when there is none. */
+/* Copies the rest of the first line that starts with `prefix`, or "" if there is none. */
 static void read_line(const char *path, const char *prefix, char *out, size_t out_size)
 {
     struct tt_buf text;
@@ -107,7 +107,7 @@ static const char *architecture(const struct node *node)
                                                            : node->machine.machine;
 }
 
-/* ---- texts ---- */
+/* ---- request bodies ---- */
 
 static void write_labels(const struct node *node, struct tt_json_writer *json)
 {
@@ -288,7 +288,7 @@ static bool send_request(struct node *node, const struct request *request, const
 static void created(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
     struct node *node = ctx;
-    (void)answer; /* the watch tells */
+    (void)answer; /* the watch delivers the object */
     node->is_creating = false;
     if (err == NULL || status == 409) {
         node->is_present = true;
@@ -317,7 +317,7 @@ static void create(struct node *node)
 static void status_written(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
     struct node *node = ctx;
-    (void)answer; /* the watch tells */
+    (void)answer; /* the watch delivers the object */
     node->is_writing = false;
     if (err != NULL && !node->is_closing) {
         node->is_stale = true;
@@ -369,7 +369,7 @@ static void send_lease(struct node *node, bool create_it)
 static void renewed(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
     struct node *node = ctx;
-    (void)answer; /* nothing in it is needed */
+    (void)answer; /* unused */
     node->is_renewing = false;
     if (err != NULL && status == 404 && !node->is_closing) {
         send_lease(node, true);
@@ -386,8 +386,9 @@ static bool says_ready(yyjson_val *object, bool wanted)
     return tt_condition_with_status(object, "Ready", wanted ? "True" : "False") != NULL;
 }
 
-/* Servers find the agent by what stands there, and others may write to it, too: a patch made from
- * Kubernetes' own types names all endpoints, with port 0. */
+/* Reports whether the stored Ready condition and agent port are correct. Servers locate the agent
+ * through this port, and other clients can overwrite it: a patch generated from Kubernetes' own
+ * types includes every endpoint, with port 0. */
 static bool says_what_is(const struct node *node, yyjson_val *object)
 {
     return says_ready(object, node->runtime_ready) &&
@@ -417,8 +418,8 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     }
 }
 
-/* Never at the same distance: nodes that were held up by the same thing would go on in step, and
- * their servers get a thousand heartbeats in one moment of each second. */
+/* Schedules the next tick with jitter. Otherwise nodes delayed by the same cause would stay
+ * synchronized and send a thousand heartbeats at the same instant of every second. */
 static void arm_tick(struct node *node)
 {
     tt_timer_start(&node->tick, TICK_MS / 2 + tt_random_u64() % (TICK_MS / 2), 0);
@@ -469,7 +470,7 @@ struct node *node_new(const struct node_config *config)
     struct tt_err err;
     tt_err_init(&err);
     node->config = *config;
-    (void)uname(&node->machine); /* it cannot fail with a valid pointer */
+    (void)uname(&node->machine); /* cannot fail with a valid pointer */
     read_line("/etc/os-release", "PRETTY_NAME=\"", node->os_image, sizeof node->os_image);
     node->os_image[strcspn(node->os_image, "\"")] = '\0';
     read_line("/etc/machine-id", "", node->machine_id, sizeof node->machine_id);

@@ -1,10 +1,13 @@
-/* This node's own object and heartbeat.
+/* Maintains this node's Node object and heartbeat.
  *
- *   create the Node (or adopt it) → write its status when it changed, and every 5 minutes
- *   renew the Lease kube-node-lease/NAME every 3 s (10 s valid)
- * A watch on the own object notices what others changed: a node that was marked lost and is back
- * says so at once, one that was deleted is made again.
- * Ownership: keeps loop and client. Thread: that of the loop. Errors: logged and tried again. */
+ * Creates or adopts the Node, and writes its status on every change and every 5 minutes. Renews the
+ * Lease kube-node-lease/NAME every 3 s (valid for 10 s). A watch on the Node detects external
+ * changes: a node that was marked unreachable reports its recovery immediately, and a deleted Node
+ * is recreated.
+ *
+ * Ownership: borrows the loop and the client.
+ * Thread: the loop thread.
+ * Errors: logged and retried. */
 #ifndef AGENT_NODE_H
 #define AGENT_NODE_H
 
@@ -13,22 +16,23 @@
 
 struct node;
 struct node_config {
-    struct tt_loop *loop;         /* keeps */
-    struct tt_api_client *client; /* keeps */
-    struct events *events;        /* keeps */
-    const struct tt_clock *clock; /* keeps */
-    const char *name;             /* all strings are kept */
-    const char *address;          /* other machines reach it there */
-    uint16_t port;                /* of the log server */
-    const char *labels;           /* "a=b,c=d" beyond the usual; NULL: none */
-    const char *root;             /* whose file system is its ephemeral storage */
-    struct sync_limits limits;    /* what pods may use */
+    struct tt_loop *loop;         /* borrowed */
+    struct tt_api_client *client; /* borrowed */
+    struct events *events;        /* borrowed */
+    const struct tt_clock *clock; /* borrowed */
+    const char *name;             /* borrowed, as are all strings */
+    const char *address;          /* advertised address */
+    uint16_t port;                /* log server port */
+    const char *labels;           /* extra labels, "a=b,c=d"; NULL = none */
+    const char *root;             /* its file system is the ephemeral storage */
+    struct sync_limits limits;    /* allocatable resources */
 };
-/* What this machine has. */
+/* Reads this machine's capacity: CPU, memory, the storage at `root` and the pod limit. */
 void node_read_limits(const char *root, struct sync_limits *ret_limits);
 struct node *node_new(const struct node_config *config);
-/* version: of the runtime; "" unknown. reason: why it is not ready. */
+/* Updates the Ready condition from the container runtime's state. `reason` explains why the runtime
+ * is not ready; `version` is the runtime's version, or "" if unknown. */
 void node_runtime_condition(struct node *node, bool ready, const char *reason, const char *version);
-void node_close(struct node *node, void (*closed)(void *ctx), void *ctx); /* frees itself */
+void node_close(struct node *node, void (*closed)(void *ctx), void *ctx); /* frees the node */
 
 #endif

@@ -1,4 +1,4 @@
-/* A call, its buffers and its callback in one allocation. */
+/* Keeps an API call, its buffers and its callback in one allocation. */
 #include "agent/request.h"
 
 enum { PATH_MAX_SIZE = 2048, BODY_MAX = 2 << 20, TIMEOUT_MS = 10000 };
@@ -9,12 +9,12 @@ const struct tt_api_resource request_leases = {"coordination.k8s.io", "v1", "lea
 const struct tt_api_resource request_events = {"", "v1", "events"};
 
 struct running {
-    struct tt_api_call call; /* its path and body are views of the buffers */
+    struct tt_api_call call; /* its path and body point into the buffers */
     struct tt_buf path;      /* owned; at most PATH_MAX_SIZE */
     struct tt_buf body;      /* owned; at most BODY_MAX */
-    /* The caller's; all is freed after it. */
+    /* The caller's callback; the request is freed after it returns. */
     void (*done)(void *ctx, int status, struct tt_str answer, const struct tt_err *err);
-    void *ctx; /* of done */
+    void *ctx;
 };
 
 static void running_free(struct running *running)

@@ -1,9 +1,11 @@
-/* Happy path: ask for what is newer than the revision known → "unchanged", or the whole list → both
- * contexts take it over, then the disk. Failure: the next tick asks again; a file that cannot be
- * read counts as none, so that nobody is let in on half a list.
+/* Each poll asks for changes since the known revision. The response is either "unchanged" or the
+ * full list, which is applied to both TLS contexts and then written to disk. A failed poll is
+ * retried on a later tick. An unreadable file is treated as missing, so no client is admitted based
+ * on a partial list.
  *
- * The cluster may have been restored since: its servers then show certificates of a store that this
- * list does not know, and only they can tell the new one. So the client goes by revisions alone. */
+ * If the cluster was restored from a backup, its servers present certificates of a store that this
+ * list does not know, and only they can supply the new list. The client context therefore compares
+ * revisions only. */
 #include "agent/revoked.h"
 
 #include <inttypes.h>
@@ -21,17 +23,17 @@ enum {
     ASK_MS = 2000,
     LIST_SIZE_MAX = 16 << 20,
     ARENA_CHUNK = 64 << 10,
-    ARENA_MAX = 256 << 20, /* a list of the largest size, parsed */
+    ARENA_MAX = 256 << 20, /* fits the largest list once parsed */
     FILE_MODE = 0600,
     PATH_SIZE = 512,
 };
 static const char FILE_NAME[] = "revoked.json";
 
-/* The list as the contexts want it; texts borrow from the document or live in the arena. */
+/* The list as the TLS contexts need it. Strings point into the document or the arena. */
 struct list {
     struct tt_revocation *items; /* in the arena */
-    size_t count;                /* filled so far */
-    struct tt_str store_id;      /* of those that name none */
+    size_t count;
+    struct tt_str store_id;      /* default for entries without one */
 };
 
 static int read_identity(struct tt_arena *arena, yyjson_val *entry, struct list *list,
@@ -80,7 +82,7 @@ static int read_list(struct tt_arena *arena, yyjson_val *root, struct list *list
     return r;
 }
 
-/* *ret_changed: it was a list, and it counts from now on. */
+/* Applies a response or the stored file. Sets *ret_changed if it contained a list. */
 static int take_over(struct revoked *revoked, struct tt_str text, bool *ret_changed,
                      struct tt_err *err)
 {
@@ -99,8 +101,7 @@ static int take_over(struct revoked *revoked, struct tt_str text, bool *ret_chan
     }
     *ret_changed = !yyjson_get_bool(yyjson_obj_get(root, "unchanged"));
     bool same_store = tt_str_eq_c(store_id, revoked->store_id);
-    if (!*ret_changed) { /* of another store that says nothing: the next question is for all of it
-                          */
+    if (!*ret_changed) { /* meaningless if from another store: request the full list next */
         revoked->revision = same_store ? tt_u64_max(revoked->revision, (uint64_t)revision) : 0;
         return TT_OK;
     }
@@ -128,7 +129,7 @@ static void told(void *ctx, int status, struct tt_str answer, const struct tt_er
     struct tt_err own;
     char path[PATH_SIZE];
     bool changed = false;
-    (void)status; /* the error says more */
+    (void)status; /* err has more detail */
     tt_err_init(&own);
     revoked->is_asking = false;
     if (err == NULL && take_over(revoked, answer, &changed, &own) != TT_OK) {

@@ -6,11 +6,9 @@
 #include "base/intmath.h"
 #include "base/mem.h"
 
-/* Happy path: appends double the capacity until size_max, a NUL always follows the bytes.
- *
- * Failure modes: an append that does not fit changes nothing but `failed`, and stays failed until
- * the buffer is reset, so that a caller checks once at the end and never sees a text with a hole.
- */
+/* Happy path: appends double the capacity up to size_max, and the bytes are always NUL-terminated.
+ * Failure modes: an append that does not fit only sets `failed`. The flag stays set until the
+ * buffer is reset, so a caller can check once at the end and never sees text with a gap. */
 
 enum { BUF_FIRST_CAP = 128 };
 
@@ -102,7 +100,7 @@ void tt_buf_vprintf(struct tt_buf *buf, const char *fmt, va_list args)
     int len = vsnprintf(room > 0 ? buf->ptr + buf->len : NULL, room, fmt, args);
     TT_ASSERT(len >= 0);
     if (buf->failed || (size_t)len >= room) {
-        /* Did not fit in what there is: undo the cut text, grow, print again. */
+        /* The text did not fit: discard the truncated output, grow the buffer and format again. */
         if (buf->ptr) {
             buf->ptr[buf->len] = '\0';
         }
@@ -134,12 +132,12 @@ char *tt_buf_take(struct tt_buf *buf, size_t *ret_size)
     return bytes;
 }
 
-/* tt_bytes: the count of references precedes what callers see. A slice's owner is never a slice
- * itself, so that chains of them cannot grow. */
+/* The allocation behind a tt_bytes. A slice's owner is never itself a slice, so chains cannot
+ * form. */
 struct bytes_block {
-    _Atomic size_t ref_count;  /* free at 0 */
-    struct bytes_block *owner; /* of a slice: whose bytes they are, a reference; else NULL */
-    struct tt_bytes view;      /* what callers hold; ptr: behind us, of a slice behind the owner */
+    _Atomic size_t ref_count;  /* the block is freed at 0 */
+    struct bytes_block *owner; /* reference to the backing block; NULL unless a slice */
+    struct tt_bytes view;      /* public part; ptr points past this block or its owner */
 };
 
 static struct bytes_block *block_of(struct tt_bytes *bytes)
@@ -220,7 +218,7 @@ void tt_bytes_unref(struct tt_bytes *bytes)
         if (before > 1) {
             return;
         }
-        struct bytes_block *owner = block->owner; /* the slice held a reference on it */
+        struct bytes_block *owner = block->owner; /* the slice held a reference to it */
         tt_free(block);
         block = owner;
     }

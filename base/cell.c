@@ -1,4 +1,4 @@
-/* A mutex around a memcpy: small structs, read seldom. */
+/* A mutex around a memcpy, which suffices for small structs that are rarely read. */
 #include "base/cell.h"
 
 #include <pthread.h>
@@ -6,8 +6,8 @@
 
 struct tt_cell {
     pthread_mutex_t mutex; /* guards bytes */
-    size_t size;           /* of bytes; fixed at new */
-    unsigned char bytes[]; /* the newest value written */
+    size_t size;           /* in bytes; constant */
+    unsigned char bytes[]; /* the latest value written */
 };
 
 struct tt_cell *tt_cell_new(size_t size)

@@ -1,7 +1,9 @@
-/* A cell holds the newest copy of a plain struct for any thread to read: status pages, metrics.
+/* A cell holds the latest copy of a plain struct for any thread to read, for example for status
+ * pages and metrics.
  *
- * Ownership: owns its bytes; both sides copy. Thread: any; a reader never waits longer than one
- * copy. Errors: none. */
+ * Ownership: the cell owns its bytes; reads and writes both copy.
+ * Thread: any; a reader never waits longer than one copy takes.
+ * Errors: none. */
 #ifndef BASE_CELL_H
 #define BASE_CELL_H
 
@@ -12,7 +14,7 @@
 struct tt_cell;
 struct tt_cell *tt_cell_new(size_t size); /* zeroed; size in bytes */
 void tt_cell_free(struct tt_cell *cell);
-void tt_cell_write(struct tt_cell *cell, const void *value); /* size bytes */
-void tt_cell_read(struct tt_cell *cell, void *ret_value);    /* size bytes */
+void tt_cell_write(struct tt_cell *cell, const void *value); /* copies the cell's size in bytes */
+void tt_cell_read(struct tt_cell *cell, void *ret_value);    /* copies the cell's size in bytes */
 
 #endif

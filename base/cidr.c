@@ -1,4 +1,4 @@
-/* Text is read strictly: "010.0.0.1" means different addresses to different programs. */
+/* Parsing is strict because different programs interpret "010.0.0.1" as different addresses. */
 #include "base/cidr.h"
 
 #include <stdio.h>

@@ -3,9 +3,10 @@
 #include <stdio.h>
 #include <time.h>
 
-/* Calendar arithmetic is done here (proleptic Gregorian, days since 1970-01-01) because libc's
- * depends on the time zone and its inverse is not portable. Failure modes: the kernel's clocks
- * cannot fail with these ids (asserted); a text that is not RFC 3339 is refused. */
+/* Implements its own calendar arithmetic (proleptic Gregorian, days since 1970-01-01), because
+ * libc's depends on the time zone and has no portable inverse.
+ * Failure modes: the kernel clocks used here cannot fail (asserted). Text that is not RFC 3339 is
+ * rejected. */
 
 static const int64_t day_s = 86400;
 static const int64_t days_before_1970 = 719468; /* since 0000-03-01 */
@@ -80,8 +81,8 @@ static void put_two_digits(char *out, unsigned value)
     out[1] = (char)('0' + value % 10);
 }
 
-/* "2026-01-02T03:04:05", no zone. Each object that is written has one: printf takes longer than all
- * the rest of it. */
+/* Formats "2026-01-02T03:04:05" without a zone. Avoids printf, which would dominate the cost of
+ * encoding an object, because every object has a timestamp. */
 static size_t format_seconds(int64_t wall_s, char out[TT_TIME_TEXT_SIZE])
 {
     int64_t since_s = wall_s + days_before_1970 * day_s;
@@ -134,7 +135,7 @@ size_t tt_time_format_ms(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE])
                        (unsigned)(wall_ms % 1000));
 }
 
-/* Takes exactly `digits` digits and, unless after is 0, the character that must follow. */
+/* Consumes exactly `digits` digits, followed by the character `after` unless that is 0. */
 static bool take_number(struct tt_str *s, size_t digits, char after, unsigned max, unsigned *ret)
 {
     uint64_t value;
@@ -152,7 +153,7 @@ static bool take_number(struct tt_str *s, size_t digits, char after, unsigned ma
     return true;
 }
 
-/* ".123456789": milliseconds, the rest cut. */
+/* Consumes an optional fraction such as ".123456789" and truncates it to milliseconds. */
 static bool take_fraction(struct tt_str *s, unsigned *ret_ms)
 {
     unsigned ms = 0;
@@ -172,7 +173,7 @@ static bool take_fraction(struct tt_str *s, unsigned *ret_ms)
     return digits > 0;
 }
 
-/* "Z" or "+hh:mm": how far local time is ahead of UTC. */
+/* Parses "Z" or "+hh:mm" and returns the offset of local time from UTC in seconds. */
 static bool take_offset(struct tt_str *s, int64_t *ret_s)
 {
     if (tt_str_eq_nocase(*s, TT_STR("Z"))) {
@@ -237,7 +238,7 @@ bool tt_time_parse(struct tt_str rfc3339, uint64_t *ret_wall_ms)
 {
     struct tt_time time;
     if (!tt_time_read(rfc3339, &time) || time.wall_s < 0) {
-        return false; /* before 1970: nothing of ours is */
+        return false; /* no tutti timestamp precedes 1970 */
     }
     *ret_wall_ms = (uint64_t)time.wall_s * 1000 + time.fraction;
     return true;

@@ -1,18 +1,19 @@
-/* Time. The only place that reads a clock; simulation passes its own struct tt_clock.
+/* Time. This is the only module that reads a clock; a simulation supplies its own struct tt_clock.
+ * Monotonic time drives timers and timeouts. Wall time is only used for human-readable timestamps,
+ * and correctness never depends on it.
  *
- * Monotonic time drives timers and timeouts; wall time only stamps things people read (no
- * correctness depends on it). Ownership: a clock is borrowed by whoever uses it. Thread: the real
- * clock from any; a virtual one from its simulation. Errors: none.
- */
+ * Ownership: a clock is borrowed by its users.
+ * Thread: any for the real clock; the simulation's thread for a virtual clock.
+ * Errors: none. */
 #ifndef BASE_CLOCK_H
 #define BASE_CLOCK_H
 
 #include "base/str.h"
 
 struct tt_clock {
-    uint64_t (*monotonic_ns)(void *ctx); /* arbitrary origin, never backwards */
+    uint64_t (*monotonic_ns)(void *ctx); /* arbitrary origin; never decreases */
     uint64_t (*wall_ms)(void *ctx);      /* Unix time */
-    void *ctx;                           /* passed to both */
+    void *ctx;
 };
 const struct tt_clock *tt_clock_real(void);
 static inline uint64_t tt_clock_ns(const struct tt_clock *c)
@@ -28,7 +29,7 @@ static inline uint64_t tt_clock_wall_ms(const struct tt_clock *c)
     return c->wall_ms(c->ctx);
 }
 
-/* Time for which the calling thread has had a core: neither waiting for one nor sleeping counts. */
+/* Returns the CPU time of the calling thread, which excludes sleeping and waiting for a core. */
 uint64_t tt_clock_thread_ns(void);
 
 /* A date in the proleptic Gregorian calendar. */
@@ -44,18 +45,18 @@ enum { TT_TIME_TEXT_SIZE = 40 };
 size_t tt_time_format(uint64_t wall_ms,
                       char out[TT_TIME_TEXT_SIZE]); /* "2026-01-02T03:04:05Z" (metav1.Time) */
 size_t tt_time_format_micro(uint64_t wall_us,
-                            char out[TT_TIME_TEXT_SIZE]); /* "…05.000006Z" (metav1.MicroTime) */
-size_t tt_time_format_ms(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]); /* "…05.004Z" (logs) */
+                            char out[TT_TIME_TEXT_SIZE]); /* "...05.000006Z" (metav1.MicroTime) */
+size_t tt_time_format_ms(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]); /* "...05.004Z" (logs) */
 bool tt_time_parse(struct tt_str rfc3339,
-                   uint64_t *ret_wall_ms); /* fractions and offsets accepted */
+                   uint64_t *ret_wall_ms); /* accepts fractions and offsets */
 
-/* What users write may lie before 1970: seconds from then, and what follows their point. */
+/* A timestamp that may precede 1970, as user-supplied timestamps can. */
 struct tt_time {
-    int64_t wall_s;    /* of the years 1 to 9999 */
-    uint32_t fraction; /* of a second: digits of it */
+    int64_t wall_s;    /* Unix time, years 1 to 9999 */
+    uint32_t fraction; /* fractional second, as `digits` decimal digits */
     int digits;        /* 0, 3 or 6 */
 };
 size_t tt_time_write(const struct tt_time *time, char out[TT_TIME_TEXT_SIZE]);
-bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time); /* to the millisecond */
+bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time); /* millisecond precision */
 
 #endif

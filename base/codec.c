@@ -1,9 +1,9 @@
 #include "base/str.h"
 
-/* Text codecs of base/str.h: hexadecimal, base64 (RFC 4648, standard alphabet) and UTF-8.
- *
- * Failure modes: decoders are for outside input, so they are strict: anything but the canonical
- * encoding is refused, and nothing is written behind out_size. */
+/* Implements the text codecs of base/str.h: hexadecimal, base64 (RFC 4648, standard alphabet) and
+ * UTF-8.
+ * Failure modes: the decoders handle untrusted input, so they reject non-canonical encodings and
+ * never write beyond out_size. */
 
 size_t tt_hex_encode(const void *bytes, size_t size, char *out)
 {
@@ -90,7 +90,8 @@ static int base64_digit(char c)
     return c == '/' ? 63 : -1;
 }
 
-/* Decodes four characters of which `padding` are '='. False unless canonical. */
+/* Decodes four characters, of which the last `padding` are '='. Returns false unless the encoding
+ * is canonical. */
 static bool base64_group(const char *text, size_t padding, uint8_t out[3])
 {
     uint32_t group = 0;
@@ -104,7 +105,7 @@ static bool base64_group(const char *text, size_t padding, uint8_t out[3])
     out[0] = (uint8_t)(group >> 16);
     out[1] = (uint8_t)(group >> 8);
     out[2] = (uint8_t)group;
-    /* Bits under the padding must be zero, or two texts would mean the same bytes. */
+    /* The padding bits must be zero, or two encodings would decode to the same bytes. */
     return (padding < 1 || out[2] == 0) && (padding < 2 || out[1] == 0);
 }
 
@@ -151,7 +152,7 @@ size_t tt_base64url_encode(const void *bytes, size_t size, char *out)
     return len;
 }
 
-/* '+' and '/' of the other alphabet become what no text has. */
+/* Maps a base64url character to the standard alphabet. '+' and '/' map to an invalid digit. */
 static char base64url_standard(char c)
 {
     if (c == '-') {
@@ -187,7 +188,7 @@ ptrdiff_t tt_base64url_decode(struct tt_str text, void *out, size_t out_size)
     return (ptrdiff_t)size;
 }
 
-/* Length the first byte announces; 0 for continuation bytes and for what no valid text has. */
+/* Returns the sequence length that a lead byte encodes, or 0 for a continuation or invalid byte. */
 static size_t utf8_announced(uint8_t first)
 {
     if (first < 0x80) {
@@ -202,8 +203,8 @@ static size_t utf8_announced(uint8_t first)
     return first < 0xf0 ? 3 : 4;
 }
 
-/* The range of the second byte keeps out overlong forms, surrogates and values over U+10FFFF (RFC
- * 3629, table 3-7 of Unicode). */
+/* Checks the range of the second byte, which excludes overlong forms, surrogates and values above
+ * U+10FFFF (RFC 3629; Unicode table 3-7). */
 static bool utf8_second_fits(uint8_t first, uint8_t second)
 {
     uint8_t low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
@@ -230,7 +231,7 @@ size_t tt_utf8_count(struct tt_str s)
 {
     size_t count = 0;
     for (size_t i = 0; i < s.len; i++) {
-        count += ((uint8_t)s.ptr[i] & 0xc0) != 0x80; /* not the rest of one */
+        count += ((uint8_t)s.ptr[i] & 0xc0) != 0x80; /* not a continuation byte */
     }
     return count;
 }

@@ -1,16 +1,13 @@
-/* Life of an extent:
- *
- *   open ──▶ full ──▶ written: memory of the file's ──▶ dead: unmapped, its place in the file free
- *     └────────┴──────────────▶ dead: nothing in it is needed, so it is never written
- *
- * Whoever puts writes to ordinary memory and never waits for a disk. The rest is one piece of work
- * in the pool, which runs while there is something to do: it writes the oldest full extent, waits
- * until the disk has it (a later failure would go unseen), maps the file elsewhere and moves that
- * mapping over the old one in one step.
- *
- * Failure modes: the disk is full or fails → the extent stays as it is, nothing more is put until a
- * try succeeds, which is made every second as long as somebody wants to put. A disk that cannot
- * read what it has taken ends the process (SIGBUS), as a log that cannot be read would. */
+/* Lifecycle of an extent:
+ *   open ──▶ full ──▶ written: file-backed ──▶ dead: unmapped, its file slot is free
+ *     └────────┴──────────────▶ dead: all values were dropped, so it is never written
+ * tt_cold_put writes to anonymous memory and never waits for the disk. A single work item in the
+ * pool does the rest and runs until it is idle. It writes the oldest full extent, waits for the
+ * write to complete (a later failure would go unnoticed), maps the file at a new address and
+ * atomically moves that mapping over the old one.
+ * Failure modes: if the disk is full or fails, the extent stays in memory and puts are rejected
+ * until a retry succeeds. Retries happen once a second while puts are attempted. A read error on
+ * written data kills the process (SIGBUS), as an unreadable log would. */
 #include "base/cold.h"
 
 #include <errno.h>
@@ -27,54 +24,53 @@
 
 enum {
     EXTENT_SIZE = 1 << 20,
-    EXTENTS_MAX = 16384, /* each is a mapping, and Linux gives a process 65,530 of them */
-    BEHIND_MAX = 64,     /* extents that wait for the disk: with more there is no rest */
-    RETRY_MS = 1000,     /* after the disk took nothing */
-    SLOT_BITS = 64,      /* in a word of `slots` */
+    EXTENTS_MAX = 16384, /* one mapping each; Linux allows 65,530 per process */
+    BEHIND_MAX = 64,     /* backlog of extents above which throttling stops */
+    RETRY_MS = 1000,     /* delay after a failed write */
+    SLOT_BITS = 64,      /* bits per word of `slots` */
 };
 
 struct tt_cold_extent {
-    struct tt_cold *cold;        /* that it belongs to */
-    struct tt_list link;         /* cold->full, then cold->written */
+    struct tt_cold *cold;
+    struct tt_list link;         /* in cold->full, then cold->written */
     struct tt_cold_extent *next; /* in cold->dead */
-    char *bytes;                 /* EXTENT_SIZE of them, mapped */
-    size_t used;                 /* of these; does not change once it is full */
-    atomic_uint uses;            /* times it was given out, and one for who fills or writes it */
-    bool is_written;             /* the work's: its bytes are the file's */
-    size_t slot;                 /* its place there */
+    char *bytes;                 /* mapping of EXTENT_SIZE bytes */
+    size_t used;                 /* bytes; constant once the extent is full */
+    atomic_uint uses;            /* one per value, plus one until it is written */
+    bool is_written;             /* file-backed; worker only */
+    size_t slot;                 /* position in the file */
 };
 
 struct tt_cold {
-    struct tt_pool *pool;           /* kept */
-    struct tt_pace *pace;           /* kept; NULL: no rests */
-    char *path;                     /* of the file while it has a name; owned */
+    struct tt_pool *pool;           /* retained */
+    struct tt_pace *pace;           /* retained; NULL: unthrottled */
+    char *path;                     /* owned; the file's path until it is unlinked */
     uint64_t disk_spare;            /* bytes */
-    struct tt_cold_extent *open;    /* whoever puts has it; NULL: none yet */
-    atomic_uint_least64_t retry_ms; /* monotonic: the disk took nothing, not again before; 0: it
-                                       does */
+    struct tt_cold_extent *open;    /* used only by tt_cold_put; NULL: none yet */
+    atomic_uint_least64_t retry_ms; /* monotonic time of the next retry; 0: disk is healthy */
     atomic_uint_least64_t size;     /* bytes in the file */
-    pthread_mutex_t lock;           /* guards all up to `holders` */
-    struct tt_work work;            /* in the pool while is_out */
-    bool is_out;                    /* it was submitted, and goes on until nothing is left to do */
-    bool is_closed;                 /* the owner has left: what dies is freed where it dies */
-    bool is_trimming;               /* the work has to let go what was read */
-    struct tt_list full;            /* extents that wait for the disk, the oldest first */
-    size_t full_count;              /* of them */
-    struct tt_cold_extent *dead;    /* to be freed by the work */
-    size_t holders;                 /* extents, and the owner: the last one frees all */
-    /* Of the work: */
-    int fd;                                  /* -1: the file is not there yet */
-    bool is_ending;                          /* the server stops: nothing is written any more */
-    struct tt_list written;                  /* extents */
-    uint64_t slots[EXTENTS_MAX / SLOT_BITS]; /* a bit for each place that is taken */
+    pthread_mutex_t lock;           /* guards the members through `ref_count` */
+    struct tt_work work;            /* in the pool while is_scheduled */
+    bool is_out;                    /* the work item is queued or running */
+    bool is_closed;                 /* after tt_cold_free: dead extents are freed inline */
+    bool is_trimming;               /* a trim was requested */
+    struct tt_list full;            /* extents waiting to be written, oldest first */
+    size_t full_count;
+    struct tt_cold_extent *dead;    /* to be freed by the worker */
+    size_t holders;                 /* one per extent, plus one for the owner */
+    /* Used only by the worker: */
+    int fd;                                  /* -1: the file does not exist yet */
+    bool is_ending;                          /* the server is stopping; no more writes */
+    struct tt_list written;                  /* list of extents */
+    uint64_t slots[EXTENTS_MAX / SLOT_BITS]; /* bitmap of used file slots */
 };
 
-/* What the work does next. */
+/* The tasks for one iteration of the worker. */
 struct turn {
     struct tt_cold_extent *dead; /* NULL: none */
     struct tt_cold_extent *full; /* NULL: none */
-    bool is_behind;              /* many more are full */
-    bool is_trimming;            /* see above */
+    bool is_behind;              /* the backlog exceeds BEHIND_MAX */
+    bool is_trimming;
 };
 
 static uint64_t now_ms(void)
@@ -88,7 +84,7 @@ static void leave(struct tt_cold *cold)
     bool is_last = --cold->holders == 0;
     pthread_mutex_unlock(&cold->lock);
     if (is_last) {
-        (void)pthread_mutex_destroy(&cold->lock); /* fails only when it is held */
+        (void)pthread_mutex_destroy(&cold->lock); /* fails only if locked */
         tt_free(cold->path);
         tt_free(cold);
     }
@@ -103,7 +99,7 @@ static void extent_free(struct tt_cold_extent *extent)
     leave(cold);
 }
 
-/* A pool that is full takes the work from whoever comes next. */
+/* Schedules the worker. If the pool is full, the next call retries. */
 static void wake(struct tt_cold *cold)
 {
     pthread_mutex_lock(&cold->lock);
@@ -111,9 +107,10 @@ static void wake(struct tt_cold *cold)
     pthread_mutex_unlock(&cold->lock);
 }
 
-/* ---- the file ---- */
+/* ---- backing file ---- */
 
-/* A process that dies in between leaves an empty file, which the next one takes. */
+/* Creates and unlinks the backing file. A crash between the two steps leaves an empty file, which
+ * the next process reuses. */
 static int open_file(struct tt_cold *cold, struct tt_err *err)
 {
     if (cold->fd >= 0) {
@@ -126,8 +123,8 @@ static int open_file(struct tt_cold *cold, struct tt_err *err)
     return TT_OK;
 }
 
-/* Snapshots hold what the file does, and a server has up to three of them while it writes the next
- * or is sent one: the file never takes more than it leaves. */
+/* Checks that the file would leave at least its own size free on the disk. Snapshots contain the
+ * same data, and a server keeps up to three while it writes or receives the next one. */
 static int check_room(const struct tt_cold *cold, struct tt_err *err)
 {
     struct statvfs fs;
@@ -143,7 +140,7 @@ static int check_room(const struct tt_cold *cold, struct tt_err *err)
                : TT_OK;
 }
 
-/* There are no more extents than slots. */
+/* Allocates a file slot. One is always free, because there are never more extents than slots. */
 static size_t take_slot(struct tt_cold *cold)
 {
     size_t word = 0;
@@ -156,7 +153,7 @@ static size_t take_slot(struct tt_cold *cold)
     return word * SLOT_BITS + bit;
 }
 
-/* The disk gets the room back; a file system that cannot keeps it for the next extent. */
+/* Frees a file slot and punches a hole. Without hole support, a later extent reuses the space. */
 static void give_slot(struct tt_cold *cold, size_t slot)
 {
     TT_IGNORE(fallocate(cold->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
@@ -164,7 +161,8 @@ static void give_slot(struct tt_cold *cold, size_t slot)
     cold->slots[slot / SLOT_BITS] &= ~(UINT64_C(1) << slot % SLOT_BITS);
 }
 
-/* On the disk, but not durable: nobody reads it after this process. */
+/* Writes an extent and waits for the disk. Durability is unnecessary because the data does not
+ * outlive the process. */
 static int write_bytes(const struct tt_cold *cold, const struct tt_cold_extent *extent, off_t at,
                        struct tt_err *err)
 {
@@ -196,9 +194,9 @@ static int map_bytes(const struct tt_cold *cold, const struct tt_cold_extent *ex
     if (mremap(there, EXTENT_SIZE, EXTENT_SIZE, MREMAP_MAYMOVE | MREMAP_FIXED, extent->bytes) ==
         MAP_FAILED) {
         int why = errno;
-        (void)munmap(there, EXTENT_SIZE); /* it was just made */
+        (void)munmap(there, EXTENT_SIZE); /* the mapping was just created */
         int r = msync(extent->bytes, EXTENT_SIZE, MS_ASYNC);
-        TT_ASSERT(r == 0); /* what it was to replace is still there */
+        TT_ASSERT(r == 0); /* the original mapping must still exist */
         return TT_FAIL_ERRNO(err, why, "map %s", cold->path);
     }
     return TT_OK;
@@ -226,7 +224,7 @@ static int write_out(struct tt_cold *cold, struct tt_cold_extent *extent, struct
     return TT_OK;
 }
 
-/* ---- the work ---- */
+/* ---- worker ---- */
 
 static void bury(struct tt_cold *cold, struct tt_cold_extent *dead)
 {
@@ -244,12 +242,13 @@ static void bury(struct tt_cold *cold, struct tt_cold_extent *dead)
     }
 }
 
-/* They come again from the file, or from what the kernel still has of it. */
+/* Releases the resident pages of written extents. They are reloaded from the page cache or the file
+ * on access. */
 static void let_go(const struct tt_cold *cold)
 {
     for (const struct tt_list *at = cold->written.next; at != &cold->written; at = at->next) {
         const struct tt_cold_extent *extent = TT_CONTAINER_OF(at, struct tt_cold_extent, link);
-        (void)madvise(extent->bytes, EXTENT_SIZE, MADV_DONTNEED); /* a hint */
+        (void)madvise(extent->bytes, EXTENT_SIZE, MADV_DONTNEED); /* only a hint */
     }
 }
 
@@ -267,7 +266,7 @@ static void put_away(struct tt_cold *cold, struct tt_cold_extent *extent, bool i
 {
     struct tt_err err;
     uint64_t begin_ns = tt_clock_ns(tt_clock_real());
-    if (atomic_load(&extent->uses) == 1) { /* ours */
+    if (atomic_load(&extent->uses) == 1) { /* only the worker's reference is left */
         tt_cold_drop(extent);
         return;
     }
@@ -276,7 +275,7 @@ static void put_away(struct tt_cold *cold, struct tt_cold_extent *extent, bool i
     note_result(cold, r, &err);
     if (r != TT_OK) {
         pthread_mutex_lock(&cold->lock);
-        tt_list_push_back(cold->full.next, &extent->link); /* the first again */
+        tt_list_push_back(cold->full.next, &extent->link); /* requeue at the front */
         cold->full_count++;
         pthread_mutex_unlock(&cold->lock);
         return;
@@ -287,7 +286,7 @@ static void put_away(struct tt_cold *cold, struct tt_cold_extent *extent, bool i
     }
 }
 
-/* False: there is nothing to do, and the work is over. */
+/* Collects the worker's next tasks. Returns false and marks the worker idle if there are none. */
 static bool next_turn(struct tt_cold *cold, struct turn *ret)
 {
     bool writes = !cold->is_ending && atomic_load(&cold->retry_ms) <= now_ms();
@@ -305,7 +304,7 @@ static bool next_turn(struct tt_cold *cold, struct turn *ret)
     cold->is_out = goes_on;
     pthread_mutex_unlock(&cold->lock);
     if (writes && full == NULL) {
-        atomic_store(&cold->retry_ms, 0); /* nothing waits: what comes next is the next try */
+        atomic_store(&cold->retry_ms, 0); /* no backlog: the next extent is the retry */
     }
     return goes_on;
 }
@@ -325,9 +324,10 @@ static void run(struct tt_work *work)
     }
 }
 
-/* ---- putting ---- */
+/* ---- insertion ---- */
 
-/* The one before is full. NULL: there are as many as may be, or memory has no mapping left. */
+/* Opens a new extent and queues the previous one for writing. Returns NULL if EXTENTS_MAX is
+ * reached or mmap fails. */
 static struct tt_cold_extent *open_extent(struct tt_cold *cold)
 {
     struct tt_cold_extent *full = cold->open;
@@ -385,7 +385,7 @@ const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
     char *at = extent->bytes + extent->used;
     memcpy(at, bytes.ptr, bytes.len);
     extent->used += bytes.len;
-    (void)atomic_fetch_add_explicit(&extent->uses, 1, memory_order_relaxed); /* we have one */
+    (void)atomic_fetch_add_explicit(&extent->uses, 1, memory_order_relaxed); /* a reference is already held */
     *ret_extent = extent;
     return at;
 }
@@ -425,7 +425,7 @@ uint64_t tt_cold_size(struct tt_cold *cold)
     return atomic_load(&cold->size);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct tt_cold *tt_cold_new(const struct tt_cold_config *config)
 {
@@ -459,7 +459,7 @@ void tt_cold_free(struct tt_cold *cold)
         tt_cold_drop(TT_TAKE(cold->open));
     }
     if (cold->fd >= 0) {
-        (void)close(cold->fd); /* what is mapped stays */
+        (void)close(cold->fd); /* existing mappings stay valid */
     }
     leave(cold);
 }

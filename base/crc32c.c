@@ -2,15 +2,14 @@
 
 #include <string.h>
 
-/* Two ways to one result: the CPU's CRC32 instruction, eight bytes at a time, or a table, one byte
- * at a time. Which one is asked of the CPU at every call: the answer is a load and a test.
- *
- * The instruction takes three cycles, but a new one can start in each: so longer inputs are cut
- * into blocks of three stripes, whose sums are computed side by side and then put together. A sum
- * is a remainder of polynomials, and a stripe that is followed by n bytes counts x^8n times: that
- * factor is a constant per stripe length, and the product one carry-less multiplication
- * (Gopal et al., "Fast CRC Computation for iSCSI Polynomial Using CRC32 Instruction", Intel 2011).
- * Two stripe lengths: one for the log's sectors, one for what is long. */
+/* There are two implementations: the CPU's CRC32 instruction (eight bytes at a time) and a table
+ * (one byte at a time). Every call checks the CPU features, which costs one load and one test.
+ * The instruction has a latency of three cycles but can start every cycle, so long inputs are split
+ * into blocks of three stripes whose CRCs are computed in parallel and then combined. A CRC is a
+ * polynomial remainder, so a stripe followed by n bytes is weighted by x^8n. That factor is
+ * constant for a stripe length, and applying it takes one carry-less multiplication (Gopal et al.,
+ * "Fast CRC Computation for iSCSI Polynomial Using CRC32 Instruction", Intel 2011). There is one
+ * stripe length for log sectors and one for long inputs. */
 
 /* Remainders of all bytes for the reflected polynomial 0x82f63b78. */
 static const uint32_t crc_table[256] = {
@@ -66,14 +65,15 @@ static uint32_t crc_by_table(uint32_t crc, const uint8_t *bytes, size_t size)
 
 enum { SHORT_STRIPE = 168, LONG_STRIPE = 1024 };
 
-/* x^(8n - 33) modulo the polynomial, bits reflected, for the n bytes from the end of the first and
- * of the second stripe to the end of the block: the product of two reflected numbers is one bit
- * short, and the instruction that takes it in multiplies by x^32 more. Each is 0x80000000 (which
- * is 1), 8n - 33 times shifted right by one and, where a one fell out, XORed with 0x82f63b78. */
+/* Factors for combining stripes: x^(8n - 33) modulo the polynomial, bit-reflected, where n is the
+ * number of bytes from the end of the first or second stripe to the end of the block. The 33
+ * compensates for the product of two reflected numbers being one bit short and for the CRC32
+ * instruction multiplying by x^32. To compute a factor, start with 0x80000000 (which represents 1)
+ * and shift right 8n - 33 times, XORing with 0x82f63b78 whenever a one is shifted out. */
 struct stripes {
-    size_t size;    /* bytes of each stripe */
-    int64_t first;  /* n = 2 size */
-    int64_t second; /* n = size */
+    size_t size;    /* bytes per stripe */
+    int64_t first;  /* factor for n = 2 * size */
+    int64_t second; /* factor for n = size */
 };
 static const struct stripes short_stripes = {SHORT_STRIPE, 0xa60ce07b, 0x1b3d8f29};
 static const struct stripes long_stripes = {LONG_STRIPE, 0xa51b6135, 0x170076fa};

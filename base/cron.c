@@ -1,5 +1,5 @@
-/* A field becomes a set of bits; a search goes from day to day, and through the minutes of the
- * first that fits. */
+/* Each field is parsed into a bit set. A search steps through the days, then through the minutes of
+ * the first matching day. */
 #include "base/cron.h"
 
 #include "base/clock.h"
@@ -7,8 +7,8 @@
 enum { MINUTES_A_DAY = 1440, DAYS_MAX = 8 * 366 };
 
 struct range {
-    unsigned low, high;       /* values that the field may have */
-    const char *const *names; /* of them, from low on; NULL: numbers only */
+    unsigned low, high;       /* allowed values, inclusive */
+    const char *const *names; /* value names, starting at low; NULL: numbers only */
 };
 static const char *const month_names[] = {"jan", "feb", "mar", "apr", "may", "jun",
                                           "jul", "aug", "sep", "oct", "nov", "dec"};
@@ -40,7 +40,7 @@ static bool read_value(struct tt_str text, const struct range *range, unsigned *
     return true;
 }
 
-/* "5", "1-5", "*", each with "/2" behind it. */
+/* Parses "5", "1-5" or "*", each with an optional step such as "/2". */
 static bool read_part(struct tt_str part, const struct range *range, uint64_t *bits)
 {
     uint64_t step = 1;
@@ -125,7 +125,7 @@ bool tt_cron_parse(struct tt_str text, struct tt_cron *ret)
     cron.hours = (uint32_t)bits[1];
     cron.days = (uint32_t)bits[2];
     cron.months = (uint32_t)bits[3];
-    cron.weekdays = (uint32_t)((bits[4] | bits[4] >> 7) & 0x7f); /* 7 is Sunday, too */
+    cron.weekdays = (uint32_t)((bits[4] | bits[4] >> 7) & 0x7f); /* 7 also means Sunday */
     *ret = cron;
     return true;
 }
@@ -133,7 +133,7 @@ bool tt_cron_parse(struct tt_str text, struct tt_cron *ret)
 static bool is_day(const struct tt_cron *cron, int64_t days)
 {
     const struct tt_date date = tt_date_of_days(days);
-    unsigned weekday = (unsigned)(((days + 4) % 7 + 7) % 7); /* 1970 began with a Thursday */
+    unsigned weekday = (unsigned)(((days + 4) % 7 + 7) % 7); /* 1970-01-01 was a Thursday */
     bool has_day = (cron->days >> date.day & 1) != 0;
     bool has_weekday = (cron->weekdays >> weekday & 1) != 0;
     return (cron->months >> date.month & 1) != 0 &&
@@ -141,7 +141,8 @@ static bool is_day(const struct tt_cron *cron, int64_t days)
                                                      : has_day || has_weekday);
 }
 
-/* From this minute since 1970 on, forwards or backwards. */
+/* Searches for a scheduled time from `minute` (since 1970), forwards or backwards according to
+ * `step`. */
 static int64_t seek(const struct tt_cron *cron, int64_t minute, int64_t step)
 {
     int64_t day = minute >= 0 ? minute / MINUTES_A_DAY : -1;

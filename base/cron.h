@@ -1,9 +1,12 @@
-/* Schedules as cron has them: "m h day month weekday", with names, lists, ranges and steps, and
- * @hourly, @daily (@midnight), @weekly, @monthly, @yearly (@annually).
+/* Cron schedules: "m h day month weekday" with names, lists, ranges and steps, and @hourly, @daily
+ * (@midnight), @weekly, @monthly and @yearly (@annually).
  *
- * Times are seconds since 1970 of the clock that the schedule is meant for. When both days are
- * restricted, either is enough, as everywhere. Pure. Ownership: plain values. Thread: any. Errors:
- * false for what is no schedule. */
+ * Times are seconds since 1970 on the clock that the schedule refers to. As in standard cron, if
+ * both day and weekday are restricted, a match on either suffices. All functions are pure.
+ *
+ * Ownership: plain values.
+ * Thread: any.
+ * Errors: tt_cron_parse returns false for an invalid schedule. */
 #ifndef BASE_CRON_H
 #define BASE_CRON_H
 
@@ -11,13 +14,13 @@
 
 struct tt_cron {
     uint64_t minutes;                /* bit i: minute i */
-    uint32_t hours, days, months;    /* likewise; days and months from 1 on */
+    uint32_t hours, days, months;    /* bit sets; days and months start at 1 */
     uint32_t weekdays;               /* bit 0: Sunday */
-    bool is_any_day, is_any_weekday; /* written as a star */
+    bool is_any_day, is_any_weekday; /* the field is a wildcard */
 };
 bool tt_cron_parse(struct tt_str text, struct tt_cron *ret);
-/* The first time behind `after`, and the newest one not behind `until`; INT64_MIN: none in eight
- * years. */
+/* tt_cron_next returns the first scheduled time after `after`, and tt_cron_last the latest one at
+ * or before `until`. Both return INT64_MIN if there is none within eight years. */
 int64_t tt_cron_next(const struct tt_cron *cron, int64_t after);
 int64_t tt_cron_last(const struct tt_cron *cron, int64_t until);
 

@@ -13,7 +13,7 @@ bool tt_egress_is_plain(struct tt_str url)
     return tt_str_starts(url, TT_STR(PLAIN));
 }
 
-/* Nothing but names, numbers and a port. */
+/* Accepts only host names, numeric addresses and a port. */
 struct tt_str tt_egress_host(struct tt_str url)
 {
     bool is_plain = tt_egress_is_plain(url);
@@ -30,7 +30,7 @@ struct tt_str tt_egress_host(struct tt_str url)
 
 static bool fits(struct tt_str host, struct tt_str allowed)
 {
-    struct tt_str tail = tt_str_skip(allowed, 1); /* of "*.example.com" */
+    struct tt_str tail = tt_str_skip(allowed, 1); /* ".example.com" for "*.example.com" */
     bool is_any = tt_str_starts(allowed, TT_STR("*."));
     return is_any ? host.len > tail.len &&
                         tt_str_eq_nocase(tt_str_skip(host, host.len - tail.len), tail)

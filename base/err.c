@@ -9,20 +9,19 @@
 
 #include "base/clock.h"
 
-/* Happy path: the innermost failure writes frame 0, every caller that adds knowledge appends a
- * frame, the one that finally logs or answers joins them outermost first.
- *
- * Failure modes: a message longer than a frame is cut; frames beyond the maximum are dropped (the
- * cause and its nearest callers are worth more than the outermost ones). Nothing here allocates, so
- * an error can be reported when memory is out. */
+/* Happy path: the root cause writes frame 0, and each caller that adds context appends a frame. The
+ * code that finally logs or responds joins the frames, outermost first.
+ * Failure modes: a message longer than a frame is truncated. Frames beyond the limit are dropped,
+ * because the cause and its nearest callers are more useful than the outermost ones. Nothing here
+ * allocates, so errors can be reported when memory is exhausted. */
 
 struct err_code_info {
     int code;           /* TT_OK or negative; never reused */
-    const char *name;   /* "TT_E…"; static, as reason */
-    int http_status;    /* of the response */
-    const char *reason; /* of a Kubernetes Status; "" for TT_OK */
-    bool retryable;     /* the same request may succeed later, unchanged */
-    int exit_code;      /* of tuttictl */
+    const char *name;   /* static; "TT_E..." */
+    int http_status;
+    const char *reason; /* static; Kubernetes Status reason; "" for TT_OK */
+    bool retryable;     /* the unchanged request may succeed later */
+    int exit_code;      /* tuttictl exit code */
 };
 
 static const struct err_code_info err_codes[] = {{TT_OK, "TT_OK", 200, "", false, 0},
@@ -32,7 +31,7 @@ static const struct err_code_info err_codes[] = {{TT_OK, "TT_OK", 200, "", false
 #undef ERR_ROW
 };
 
-/* What an unknown code (a newer peer's) is taken for. */
+/* The fallback for an unknown code, such as one from a newer peer. */
 static const struct err_code_info err_unknown = {0, "TT_E?", 500, "InternalError", false, 1};
 
 static const struct err_code_info *find_code(int code)
@@ -210,7 +209,8 @@ int tt_err_exit_code(int code)
     return find_code(code)->exit_code;
 }
 
-/* Copies text for a JSON string; what would need an escape becomes an apostrophe or a space. */
+/* Copies text for use in a JSON string, replacing characters that need escaping with an apostrophe
+ * or a space. */
 static void copy_plain(char *out, size_t out_size, const char *text)
 {
     size_t len = 0;
@@ -226,7 +226,7 @@ static void copy_plain(char *out, size_t out_size, const char *text)
 
 _Noreturn void tt_assert_failed(const char *file, int line, const char *expr)
 {
-    /* Not through the log: it may be what failed, and nothing here may allocate. */
+    /* Bypass the logger: it may be what failed, and this path must not allocate. */
     char plain[512];
     char when[TT_TIME_TEXT_SIZE];
     char text[800];

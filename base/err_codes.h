@@ -1,9 +1,13 @@
-/* Every error code of tutti in one table: what clients, the ctl and retry loops make of a failure.
+/* The table of all error codes, which defines how clients, tuttictl and retry loops treat a
+ * failure.
  *
- * Columns: code name, value (negative, never reused: it crosses the peer link), HTTP status,
- * Kubernetes Status reason, 1 if the same request may succeed later without a change, exit code of
- * tuttictl. Source of the reasons: Kubernetes API conventions, "Response Status Kind".
- * Ownership: constants. Thread: any. Errors: these are they. */
+ * Columns: name, value (negative and never reused, because it is sent to peers), HTTP status,
+ * Kubernetes Status reason, 1 if the unchanged request may succeed later, and tuttictl exit code.
+ * The reasons come from the Kubernetes API conventions, "Response Status Kind".
+ *
+ * Ownership: constants.
+ * Thread: any.
+ * Errors: none. */
 #ifndef BASE_ERR_CODES_H
 #define BASE_ERR_CODES_H
 

@@ -12,24 +12,23 @@
 #include "base/mem.h"
 #include "base/rng.h"
 
-/* Happy path of a replacement: temporary file beside the target, write, fsync, rename, fsync of the
- * directory. A reader sees the old file or the new one, also after a crash.
- *
- * Failure modes: any step fails → the temporary file is removed, the old file stays. The rename is
- * done but the directory cannot be synced → an error, although the new file is in place. A removal
- * that fails somewhere removes the rest, and may leave deep directories as `.removing-…` in the
- * root of the tree: the next call takes them like anything else. What is mounted in the tree is
- * somebody else's: the kernel is told not to go there, and the removal fails at that place. */
+/* Happy path of a replacement: create a temporary file next to the target, write, fsync, rename and
+ * fsync the directory. A reader sees either the old or the new file, even after a crash.
+ * Failure modes: if a step fails, the temporary file is removed and the old file remains. If only
+ * the directory fsync fails, an error is returned although the new file is in place. A tree removal
+ * continues after a failure and may leave deep directories as `.removing-*` in the root of the
+ * tree, which the next call removes like any other entry. Mounts inside the tree are never entered
+ * (the kernel enforces this), and the removal fails at the mount point. */
 
 enum {
-    DIR_DEPTH_MAX = 32,          /* levels that are open at a time */
-    REMOVAL_ROUNDS_MAX = 1 << 16 /* a tree that grows faster is left to a later call */
+    DIR_DEPTH_MAX = 32,          /* directory levels open at once */
+    REMOVAL_ROUNDS_MAX = 1 << 16 /* a tree that keeps growing is left for a later call */
 };
 
 static void close_quietly(int fd)
 {
     if (fd >= 0) {
-        (void)close(fd); /* nothing was written through it, or fsync has told already */
+        (void)close(fd); /* read-only, or fsync already reported any error */
     }
 }
 
@@ -85,7 +84,7 @@ static int write_all(int fd, const char *path, struct tt_str bytes, struct tt_er
     return TT_OK;
 }
 
-/* A new file of exactly this mode (whatever the umask) with these bytes, on disk. */
+/* Creates a file with exactly `mode`, regardless of the umask, then writes and syncs `bytes`. */
 static int write_new(const char *path, struct tt_str bytes, unsigned mode, struct tt_err *err)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -100,7 +99,7 @@ static int write_new(const char *path, struct tt_str bytes, unsigned mode, struc
     return r;
 }
 
-/* The directory part of path: "." when there is none. */
+/* Returns the directory part of `path`, or "." if there is none. */
 static char *parent_of(const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -169,14 +168,15 @@ int tt_dir_sync(const char *path, struct tt_err *err)
 
 /* ---- removal ---- */
 
-/* One removal. What lies deeper than DIR_DEPTH_MAX is moved up into the root of the tree and taken
- * in the next round, so a tree of any depth (a container may make one) costs as many descriptors
- * and as much stack as a shallow one. Each move takes levels away, so rounds come to an end. */
+/* The state of one tree removal. Directories deeper than DIR_DEPTH_MAX are moved to the root of the
+ * tree and removed in the next round, so a tree of any depth (a container can create one) needs a
+ * bounded number of descriptors and stack frames. Each move reduces the depth, so the rounds
+ * terminate. */
 struct removal {
-    int root_fd;        /* the directory that is removed */
-    bool has_moved;     /* in this round: another one is needed */
-    int result;         /* of the first failure, or TT_OK */
-    struct tt_err *err; /* borrowed; told the first failure only */
+    int root_fd;        /* the directory being removed */
+    bool has_moved;     /* a directory was moved, so another round is needed */
+    int result;         /* first error, or TT_OK */
+    struct tt_err *err; /* borrowed; receives only the first error */
 };
 
 static void removal_failed(struct removal *removal, int cause, const char *what, const char *name)
@@ -197,7 +197,8 @@ static void move_up(struct removal *removal, int dir_fd, const char *name)
     }
 }
 
-/* Fails with EXDEV where something is mounted, also a directory of the same file system. */
+/* Opens a directory. Fails with EXDEV at a mount point, including a bind mount of the same file
+ * system. */
 static int open_on_mount(int dir_fd, const char *name, uint64_t flags)
 {
     const struct open_how how = {.flags = flags | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC,
@@ -213,7 +214,7 @@ static int is_mounted(struct tt_err *err, const char *name)
 
 static void empty_dir(struct removal *removal, int dir_fd, const char *name, unsigned depth);
 
-/* Removes one entry of a directory, with what is below it. */
+/* Removes one directory entry recursively. */
 static void remove_entry(struct removal *removal, int dir_fd, const char *name, unsigned depth)
 {
     if (unlinkat(dir_fd, name, 0) == 0 || errno == ENOENT) {
@@ -236,8 +237,8 @@ static void remove_entry(struct removal *removal, int dir_fd, const char *name, 
     }
 }
 
-/* A failure does not keep the other entries: what can go goes. Recursion is bounded by
- * DIR_DEPTH_MAX, as is the number of open directories. */
+/* Removes all entries of a directory, continuing after failures. DIR_DEPTH_MAX bounds both the
+ * recursion and the number of open directories. */
 static void empty_dir(struct removal *removal, int dir_fd, const char *name, unsigned depth)
 {
     int fd = open_on_mount(dir_fd, name, O_RDONLY);
@@ -257,7 +258,7 @@ static void empty_dir(struct removal *removal, int dir_fd, const char *name, uns
             remove_entry(removal, fd, entry->d_name, depth + 1);
         }
     }
-    (void)closedir(dir); /* closes fd too; it was only read */
+    (void)closedir(dir); /* also closes fd, which is read-only */
 }
 
 static int remove_dir(const char *path, struct tt_err *err)
@@ -266,7 +267,7 @@ static int remove_dir(const char *path, struct tt_err *err)
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "open directory %s", path);
     }
-    int parent = open_on_mount(fd, "..", O_PATH); /* from a mount's top it is out of reach */
+    int parent = open_on_mount(fd, "..", O_PATH); /* fails with EXDEV if path is a mount point */
     if (parent < 0 && errno == EXDEV) {
         close_quietly(fd);
         return is_mounted(err, path);

@@ -2,7 +2,7 @@
 
 #include <arpa/inet.h>
 
-enum { HOST_SIZE = 254 }; /* of a name in DNS, with the NUL */
+enum { HOST_SIZE = 254 }; /* longest DNS name, including the NUL */
 
 int tt_host_port(const char *text, char *ret_host, size_t host_size, uint16_t *ret_port,
                  struct tt_err *err)
@@ -29,7 +29,8 @@ int tt_host_port(const char *text, char *ret_host, size_t host_size, uint16_t *r
     return TT_OK;
 }
 
-/* Letters, digits, '-' and '_' in labels of 1 to 63, as resolvers take them. */
+/* Reports whether `host` consists of labels of 1 to 63 letters, digits, '-' and '_', as resolvers
+ * accept. */
 static bool is_host_name(struct tt_str host)
 {
     size_t label_size = 0;
@@ -47,7 +48,8 @@ static bool is_host_name(struct tt_str host)
     return host.len > 0 && host.len < HOST_SIZE;
 }
 
-/* NULL: a server can be reached there, as far as one can see; else why not. */
+/* Returns the reason why clients cannot connect to `host`, or NULL if it is syntactically
+ * usable. */
 static const char *host_fault(const char *host, bool bracketed)
 {
     struct in6_addr v6;

@@ -1,19 +1,19 @@
-/* "HOST:PORT", as people write where a server listens or is reached.
+/* Parses and validates "HOST:PORT" listen and connect addresses.
  *
- * Ownership: plain text, copied. Thread: any. Errors: TT_EBADREQUEST, with the text and what is
- * wrong.
- */
+ * Ownership: plain text, copied.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST, with the input and the reason. */
 #ifndef BASE_HOST_PORT_H
 #define BASE_HOST_PORT_H
 
 #include "base/buf.h"
 
-/* "host:port" or "[v6]:port": host is written to ret_host (without brackets). Good enough to
- * listen: the port may be 0, the host any text. */
+/* Splits "host:port" or "[v6]:port" and writes the host, without brackets, to `ret_host`. Validates
+ * only enough for a listen address: the port may be 0 and the host any text. */
 int tt_host_port(const char *text, char *ret_host, size_t host_size, uint16_t *ret_port,
                  struct tt_err *err) TT_MUST_USE;
-/* Can others reach a server there, as far as the text tells? A port, and a host's name or address
- * that is not "every address" (0.0.0.0). */
+/* Checks that `text` is syntactically an address that clients can connect to: a nonzero port and a
+ * host name or IP address other than the unspecified address (0.0.0.0). */
 int tt_host_port_check(const char *text, struct tt_err *err) TT_MUST_USE;
 
 #endif

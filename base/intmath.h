@@ -1,8 +1,8 @@
 /* Overflow-checked arithmetic and narrowing.
  *
- * Ownership: values only. Thread: any. Errors: false means it would not fit; *ret is untouched
- * then.
- */
+ * Ownership: values only.
+ * Thread: any.
+ * Errors: functions return false on overflow and leave *ret unchanged. */
 #ifndef BASE_INTMATH_H
 #define BASE_INTMATH_H
 
@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* No C standard has them; gcc and clang do on every 64-bit machine. */
+/* 128-bit integers are not standard C, but gcc and clang provide them on all 64-bit targets. */
 __extension__ typedef __int128 tt_i128;
 __extension__ typedef unsigned __int128 tt_u128;
 
@@ -48,7 +48,7 @@ static inline uint64_t tt_u64_max(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
 }
-/* Little-endian fields of disk and wire formats. */
+/* Write and read the little-endian fields of disk and wire formats. */
 static inline void tt_le32_put(uint8_t *p, uint32_t v)
 {
     for (unsigned i = 0; i < 4; i++) {

@@ -3,15 +3,13 @@
 #include <inttypes.h>
 #include <math.h>
 
-/* Happy path: begin, values and containers in order, every container ended.
- *
- * Failure modes: wrong nesting is a bug and asserts; text that is not UTF-8 is repaired, because a
- * log line with a strange name must still be a JSON line; numbers JSON has no word for become null.
- */
+/* Happy path: begin, write values and containers in order, and end every container.
+ * Failure modes: incorrect nesting is a bug and asserts. Invalid UTF-8 is replaced, so that a log
+ * line with an unusual name is still valid JSON. NaN and infinities are written as null. */
 
 enum { JSON_DEPTH_MAX = 63 };
 
-/* Length of the run at the front that needs no escape (plain ASCII). */
+/* Returns the length of the leading run of ASCII characters that need no escaping. */
 static size_t plain_run(struct tt_str s)
 {
     size_t i = 0;
@@ -78,7 +76,7 @@ void tt_json_begin(struct tt_json_writer *w, struct tt_buf *buf)
     *w = (struct tt_json_writer){.buf = buf};
 }
 
-/* Comma and key, whatever is due before the next value. */
+/* Writes the comma and key that precede the next value, where needed. */
 static void lead_in(struct tt_json_writer *w, const char *key)
 {
     uint64_t bit = UINT64_C(1) << w->depth;

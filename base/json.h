@@ -1,28 +1,30 @@
-/* Writing JSON text into a tt_buf: enough for logs and small bodies. Parsing is lib/json (yyjson).
+/* Writes JSON into a tt_buf, for logs and small bodies. A writer tracks nesting and commas. For
+ * parsing, see lib/json (yyjson).
  *
- * A writer tracks nesting and commas. Ownership: borrows the buffer. Thread: one. Errors: those of
- * the buffer. */
+ * Ownership: the writer borrows the buffer.
+ * Thread: one.
+ * Errors: reported through the buffer. */
 #ifndef BASE_JSON_H
 #define BASE_JSON_H
 
 #include "base/buf.h"
 
-/* Appends s as a quoted JSON string: control characters escaped, invalid UTF-8 replaced by U+FFFD.
- */
+/* Appends `s` as a quoted JSON string. Escapes control characters and replaces invalid UTF-8 with
+ * U+FFFD. */
 void tt_json_quote(struct tt_buf *buf, struct tt_str s);
 
 struct tt_json_writer {
-    struct tt_buf *buf; /* borrowed; what is appended to */
-    uint64_t has_item;  /* bit per depth: a comma is due */
+    struct tt_buf *buf; /* borrowed */
+    uint64_t has_item;  /* one bit per depth: the next item needs a comma */
     unsigned depth;     /* at most 63 */
 };
 void tt_json_begin(struct tt_json_writer *w, struct tt_buf *buf);
-/* key is NULL inside arrays and at the top. */
+/* In all of the following functions, `key` is NULL inside arrays and at the top level. */
 void tt_json_object(struct tt_json_writer *w, const char *key);
 void tt_json_object_end(struct tt_json_writer *w);
 void tt_json_array(struct tt_json_writer *w, const char *key);
 void tt_json_array_end(struct tt_json_writer *w);
-/* A whole array of strings. */
+/* Writes a complete array of strings. */
 void tt_json_strs(struct tt_json_writer *w, const char *key, const struct tt_str *list,
                   size_t count);
 void tt_json_str(struct tt_json_writer *w, const char *key, struct tt_str value);

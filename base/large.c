@@ -1,16 +1,12 @@
-/* A range of addresses, divided into units of a page.
- *
- *   own data │ block │ free │ block │ block │ free │ end: from here on nothing was ever taken
- *
- * Free units that lie together are one span. It is in a list with others of about its size, so that
- * taking and giving cost the same however many blocks there are; the last one given is the first
- * one taken.
- *
- * A fresh page costs a page fault, so some free units stay warm: whoever takes and frees large
- * blocks all the time gets the same ones again. When there are too many, the kernel has those back
- * that were free the longest. A program that rests needs few; one that keeps giving pages back and
- * taking them again may keep more (warm_max), until it rests again. Failure: without the range, or
- * when it is full, the heap serves. */
+/* The allocator manages one address range, divided into page-sized units:
+ *   metadata │ block │ free │ block │ block │ free │ end: never allocated from here on
+ * Adjacent free units form a span. Spans are kept in LIFO lists by size class, so the cost of
+ * allocating and freeing is independent of the number of blocks.
+ * A fresh page costs a page fault, so some free units stay warm (resident), and a workload that
+ * keeps allocating and freeing large blocks reuses them. Above warm_max, the units that have been
+ * free the longest are returned to the kernel. An idle process keeps few warm units. A process that
+ * keeps releasing and reusing pages gets a higher warm_max until it is idle again.
+ * Failure modes: if the range cannot be mapped or is full, callers fall back to the heap. */
 #include "base/large.h"
 
 #include <pthread.h>
@@ -23,45 +19,46 @@
 
 enum {
     UNIT_SIZE = TT_LARGE_ALIGN,
-    UNIT_COUNT = 1 << 22, /* 16 GiB of addresses, not of memory */
-    WARM_MIN = 1 << 5,    /* units: 128 KiB; what warm_max begins with */
-    WARM_MAX = 1 << 10,   /* 4 MiB; what it is while the program has work */
-    COOLED_MAX = 1 << 13, /* 32 MiB; that is when so many units have gone back */
-    BUSY_MIN = 1 << 8,    /* 1 MiB; who frees less in a second rests: 256 page faults at most */
-    SIZE_COUNT = 88,      /* lists by size: four for each power of two up to UNIT_COUNT */
-    AGED = SIZE_COUNT,    /* the list by age */
-    SPARSE_MIN = 16,      /* units: a zeroed block of this size has pages that are not used soon */
-    TRIES = 4,            /* spans looked at in a list in which some are too small */
+    UNIT_COUNT = 1 << 22, /* 16 GiB of address space, not of memory */
+    WARM_MIN = 1 << 5,    /* units (128 KiB): warm_max while idle */
+    WARM_MAX = 1 << 10,   /* 4 MiB: warm_max while busy */
+    COOLED_MAX = 1 << 13, /* 32 MiB: releasing this much switches to WARM_MAX */
+    BUSY_MIN = 1 << 8,    /* 1 MiB: freeing less per second (at most 256 page faults) counts as idle */
+    SIZE_COUNT = 88,      /* size classes: four per power of two up to UNIT_COUNT */
+    AGED = SIZE_COUNT,    /* head of the list ordered by age */
+    SPARSE_MIN = 16,      /* units: zeroed blocks this large are assumed to be sparsely used */
+    TRIES = 4,            /* spans to try in a size class that may have too small ones */
 };
 enum order { BY_SIZE, BY_AGE, ORDERS };
 
 struct link {
-    uint32_t next, prev; /* in a ring with its list's head */
+    uint32_t next, prev; /* circular, including the list head */
 };
 
-/* A block, or free units that lie together. Told where its first unit is; count and is_free also
- * where its last one is, for whoever is given behind it. */
+/* An allocated block or a run of free units. It is described at the index of its first unit. count
+ * and is_free are repeated at its last unit, for coalescing with the following block. */
 struct span {
-    uint32_t count;            /* of units */
-    bool is_free;              /* in the lists, and not a block */
-    struct link links[ORDERS]; /* of a free one; by age only if it may be warm */
+    uint32_t count;            /* in units */
+    bool is_free;              /* free spans are in the lists */
+    struct link links[ORDERS]; /* free spans only; BY_AGE only if possibly warm */
 };
 
 struct range {
-    pthread_mutex_t lock;          /* guards all below */
-    uint32_t end;                  /* of the units from here on none was ever taken */
-    uint32_t warm_count;           /* of free units */
-    uint32_t warm_max;             /* so many may be */
-    uint64_t cooled;               /* units that have gone back since it last rested */
-    uint64_t given;                /* units that were freed since the last tick */
-    struct span spans[UNIT_COUNT]; /* by unit; those of the first ones are heads of lists */
-    /* By unit: its page may be there, with anything in it. Of a block: when it was taken. */
+    pthread_mutex_t lock;          /* guards all members below */
+    uint32_t end;                  /* first unit that has never been allocated */
+    uint32_t warm_count;           /* number of warm free units */
+    uint32_t warm_max;             /* limit of warm_count */
+    uint64_t cooled;               /* units returned to the kernel since last idle */
+    uint64_t given;                /* units freed since the last tick */
+    struct span spans[UNIT_COUNT]; /* by unit; the first entries are list heads */
+    /* By unit: the page may be resident, with arbitrary contents. For an allocated block, this is
+     * the state at allocation. */
     bool is_warm[UNIT_COUNT];
 };
 enum { OWN_COUNT = (sizeof(struct range) + UNIT_SIZE - 1) / UNIT_SIZE };
 _Static_assert((int)OWN_COUNT > (int)AGED, "each list has a head");
 
-/* Lies in the first units of the range itself; NULL: there is none. */
+/* Stored in the first units of the range itself; NULL if there is no range. */
 static struct range *range;
 
 static void leave(uint32_t unit, enum order order)
@@ -90,7 +87,7 @@ void tt_large_start(void)
         return;
     }
     (void)madvise(start, size,
-                  MADV_NOHUGEPAGE); /* kernels without huge pages know no such advice */
+                  MADV_NOHUGEPAGE); /* may fail on kernels without huge pages */
     range = start;
     int r = pthread_mutex_init(&range->lock, NULL);
     TT_ASSERT(r == 0);
@@ -119,21 +116,22 @@ static uint32_t unit_of(const void *block)
     return (uint32_t)(offset / UNIT_SIZE);
 }
 
-/* 0: more than there is. */
+/* Returns the number of units for `size` bytes, or 0 if that exceeds the range. */
 static uint32_t units_for(size_t size)
 {
     bool fits = size <= (size_t)UNIT_SIZE * UNIT_COUNT;
     return fits ? (uint32_t)((size + UNIT_SIZE - 1) / UNIT_SIZE) : 0;
 }
 
-/* Locked, as all below but the calls of others. */
+/* Writes the boundary tags of a span. This and the static functions below require the lock. */
 static void label(uint32_t first, uint32_t count, bool is_free)
 {
     range->spans[first].count = range->spans[first + count - 1].count = count;
     range->spans[first].is_free = range->spans[first + count - 1].is_free = is_free;
 }
 
-/* Spans of a list have at least as many units as those of the one before. */
+/* Returns the size class for `count` units. Spans in a class are at least as large as those in the
+ * previous class. */
 static uint32_t list_of(uint32_t count)
 {
     uint32_t top = 31 - (uint32_t)__builtin_clz(count);
@@ -150,7 +148,7 @@ static void enlist(uint32_t first, uint32_t count, bool may_be_warm)
     }
 }
 
-/* True: it may be warm. */
+/* Removes a span from its lists and returns whether it may be warm. */
 static bool delist(uint32_t first)
 {
     bool may_be_warm = range->spans[first].links[BY_AGE].next != first;
@@ -159,7 +157,7 @@ static bool delist(uint32_t first)
     return may_be_warm;
 }
 
-/* One span with the free ones before and behind it. */
+/* Frees units and coalesces them with the adjacent free spans. */
 static void release(uint32_t first, uint32_t count, bool may_be_warm)
 {
     uint32_t behind = first + count;
@@ -176,7 +174,7 @@ static void release(uint32_t first, uint32_t count, bool may_be_warm)
     enlist(first, count, may_be_warm);
 }
 
-/* Where so many units are free; 0: only at the end. */
+/* Returns the first unit of a free span of at least `count` units, or 0 if none is found. */
 static uint32_t find(uint32_t count)
 {
     uint32_t list = list_of(count), first = list;
@@ -195,7 +193,7 @@ static uint32_t find(uint32_t count)
     return first;
 }
 
-/* So many units from here on become a block's; false: they are not free. */
+/* Claims `count` units starting at `first`. Returns false if they are not free. */
 static bool claim(uint32_t first, uint32_t count)
 {
     bool is_span = first < range->end && range->spans[first].is_free;
@@ -216,7 +214,7 @@ static bool claim(uint32_t first, uint32_t count)
     return true;
 }
 
-/* 0: no room. */
+/* Allocates `count` units and returns the first, or 0 if the range is full. */
 static uint32_t take(uint32_t count)
 {
     uint32_t first = find(count);
@@ -237,7 +235,7 @@ void *tt_large_take(size_t size)
     if (count == 0) {
         return NULL;
     }
-    (void)pthread_mutex_lock(&range->lock); /* fails only for a lock that is not one */
+    (void)pthread_mutex_lock(&range->lock); /* fails only for an invalid mutex */
     uint32_t first = take(count);
     (void)pthread_mutex_unlock(&range->lock);
     return first != 0 ? address(first) : NULL;
@@ -256,7 +254,7 @@ void *tt_large_take_zeroed(size_t size)
         return block;
     }
     for (uint32_t i = first; i < first + count; i++) {
-        if (range->is_warm[i]) { /* nobody else looks there while the block is ours */
+        if (range->is_warm[i]) { /* safe without the lock: this thread owns the block */
             memset(address(i), 0, UNIT_SIZE);
         }
     }
@@ -265,11 +263,12 @@ void *tt_large_take_zeroed(size_t size)
 
 size_t tt_large_size(const void *block)
 {
-    return (size_t)range->spans[unit_of(block)].count * UNIT_SIZE; /* only its owner changes it */
+    return (size_t)range->spans[unit_of(block)].count * UNIT_SIZE; /* only the block's owner changes it */
 }
 
-/* The last units of the span that was free the longest, until no more than warm_max are warm. They
- * are a block meanwhile, so that the kernel takes pages back while others go on. */
+/* Returns the last units of the oldest free span to the kernel, until at most `warm_max` units are
+ * warm. The units are marked allocated meanwhile, so that the lock can be dropped during
+ * madvise. */
 static void cool_oldest(uint32_t warm_max)
 {
     uint32_t first = range->spans[AGED].links[BY_AGE].prev, end = first + range->spans[first].count;
@@ -287,7 +286,7 @@ static void cool_oldest(uint32_t warm_max)
     }
     (void)pthread_mutex_unlock(&range->lock);
     int r = madvise(address(cold), (size_t)(end - cold) * UNIT_SIZE, MADV_DONTNEED);
-    TT_ASSERT(r == 0); /* whoever wants zeroes takes these for such */
+    TT_ASSERT(r == 0); /* zeroed allocations assume that cold units are zero */
     (void)pthread_mutex_lock(&range->lock);
     release(cold, end - cold, false);
 }
@@ -299,7 +298,8 @@ static void cool_down_to(uint32_t warm_max)
     }
 }
 
-/* Each unit that goes back costs whoever takes it again a page fault. */
+/* Counts units returned to the kernel and raises warm_max if there are many, because reusing each
+ * costs a page fault. */
 static void note_cooled(uint32_t count)
 {
     range->cooled += count;

@@ -1,13 +1,14 @@
-/* Large blocks of memory: one place for all threads, which the kernel has back soon.
+/* A process-wide allocator for large blocks that returns free memory to the kernel promptly.
  *
- * The heap keeps for each thread what it once took, so that a document that goes through ten
- * threads stays in memory ten times. Blocks of TT_LARGE_SIZE_MIN and more come from here instead:
- * what one thread frees the next one takes, and what nobody takes goes back at once. Smaller ones
- * would lose too much to their last page. Used through base/mem.h only, by programs that start it;
- * in others the heap serves.
+ * malloc retains freed memory per thread, so a document that passes through ten threads stays
+ * resident ten times. Blocks of at least TT_LARGE_SIZE_MIN come from this allocator instead: any
+ * thread reuses what another has freed, and surplus memory is released immediately. Smaller blocks
+ * would waste too much of their last page. Only base/mem.h allocates from here, and only in
+ * processes that call tt_large_start; other processes use the heap.
  *
- * Ownership: a block belongs to whoever took it. Thread: any; start comes before other threads.
- * Errors: NULL where the heap has to serve: not started, no room, or too small. */
+ * Ownership: the caller owns the blocks that it allocates.
+ * Thread: any; call tt_large_start before starting other threads.
+ * Errors: NULL means "use the heap": not started, exhausted, or the block is too small. */
 #ifndef BASE_LARGE_H
 #define BASE_LARGE_H
 
@@ -18,16 +19,19 @@ enum { TT_LARGE_SIZE_MIN = 12 << 10, TT_LARGE_ALIGN = 4 << 10 };
 
 void tt_large_start(void);
 void *tt_large_take(size_t size);        /* aligned to TT_LARGE_ALIGN; contents are undefined */
-void *tt_large_take_zeroed(size_t size); /* the same, zeroed; fresh pages remain untouched */
-bool tt_large_has(const void *p);        /* it came from here; false for NULL */
-/* Bytes there is room for in a block. */
+void *tt_large_take_zeroed(size_t size); /* zeroed, without touching fresh pages */
+bool tt_large_has(const void *p);        /* p is from this allocator; false for NULL */
+/* Returns the capacity of a block in bytes. */
 size_t tt_large_size(const void *block);
-/* True: the block has room for so many bytes, where it is. It never becomes smaller. */
+/* Grows a block in place to at least `size` bytes and returns whether it succeeded. Never shrinks a
+ * block. */
 bool tt_large_resize(void *block, size_t size);
-void tt_large_give(void *block); /* it is free */
-/* About once a second: a program that rests again gives back what it kept while it was busy. */
+void tt_large_give(void *block);
+/* Releases the memory cached during a busy period once the process is idle. Call it about once a
+ * second. */
 void tt_large_tick(void);
-/* The kernel has all free blocks back: for whoever frees much that nobody takes again. */
+/* Returns all free blocks to the kernel. Call it after freeing much memory that will not be
+ * reused. */
 void tt_large_give_back(void);
 
 #endif

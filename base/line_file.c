@@ -1,8 +1,8 @@
-/* Happy path: add → an item of the pool's one thread → open, write, close. Nothing is kept open, so
- * whoever moves or deletes the file gets a new one; lines come in large pieces.
- *
- * Failure modes: the thread falls behind (WAITING_MAX): the caller hears of it; the disk is full:
- * counted, and tried again with the next lines. */
+/* Happy path: each addition becomes a work item for a single-threaded pool, which opens, writes and
+ * closes the file. The file is not kept open, so it is recreated if it is moved or deleted. Lines
+ * arrive in large chunks.
+ * Failure modes: if the writer falls behind by WAITING_MAX, the addition fails. If the disk is
+ * full, the failure is counted and the next addition tries again. */
 #include "base/line_file.h"
 
 #include <errno.h>
@@ -18,16 +18,16 @@
 enum { WAITING_MAX = 16 << 20 /* bytes */, PIECES_MAX = 4096, MODE = 0600 };
 
 struct tt_line_file {
-    struct tt_pool *pool;     /* owned; one thread, so that lines stay in order */
+    struct tt_pool *pool;     /* owned; one thread, to preserve order */
     char *path, *old_path;    /* owned */
-    uint64_t size_max;        /* bytes of one file */
-    _Atomic uint64_t waiting; /* bytes that were added and are not written yet */
-    _Atomic uint64_t failed;  /* pieces that the disk refused */
+    uint64_t size_max;        /* bytes per file */
+    _Atomic uint64_t waiting; /* bytes queued but not yet written */
+    _Atomic uint64_t failed;  /* chunks that failed to be written */
 };
 struct piece {
-    struct tt_work work;       /* of the pool, which ends with the piece's end */
-    struct tt_line_file *file; /* borrowed: it waits for its pool */
-    size_t len;                /* of text */
+    struct tt_work work;       /* freed with the chunk */
+    struct tt_line_file *file; /* borrowed; outlives the pool */
+    size_t len;
     char text[];               /* whole lines */
 };
 
@@ -44,7 +44,7 @@ struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max)
 void tt_line_file_free(struct tt_line_file *file)
 {
     if (file != NULL) {
-        tt_pool_free(file->pool); /* what is queued is written */
+        tt_pool_free(file->pool); /* writes the queued chunks */
         tt_free(file->path);
         tt_free(file->old_path);
         tt_free(file);
@@ -56,7 +56,8 @@ uint64_t tt_line_file_failed(const struct tt_line_file *file)
     return atomic_load(&file->failed);
 }
 
-/* A piece that was cut by a full disk would leave half a line: the file is as it was before. */
+/* Appends a chunk. On failure, truncates the file back to `size` so that no partial line
+ * remains. */
 static bool append(int fd, off_t size, const struct piece *piece)
 {
     size_t done = 0;
@@ -64,7 +65,7 @@ static bool append(int fd, off_t size, const struct piece *piece)
         ssize_t count = write(fd, piece->text + done, piece->len - done);
         if (count < 0 && errno != EINTR) {
             int cut = ftruncate(fd, size);
-            (void)cut; /* a disk that refuses even this has half a line, which readers skip */
+            (void)cut; /* if this fails too, readers skip the partial line */
             return false;
         }
         done += count > 0 ? (size_t)count : 0;

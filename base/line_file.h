@@ -1,20 +1,23 @@
-/* A file of lines that people and programs follow, such as what executions do.
+/* An append-only, rotated file of lines that users and tools can follow, such as the log of
+ * workflow executions.
  *
- * A thread of its own writes, so that whoever has something to say never waits for a disk. When the
- * file is full it becomes PATH.1, in the place of an older one, and a new one begins: both together
- * have a maximum.
- * Ownership: copies the path and the lines. Thread: any. Errors: lines that find no room, here or
- * on the disk, are counted and forgotten. */
+ * A dedicated thread does the writing, so callers never wait for the disk. A full file is renamed
+ * to PATH.1, replacing the previous one, and a new file is started, so the total size is bounded.
+ *
+ * Ownership: copies the path and the lines.
+ * Thread: any.
+ * Errors: lines that do not fit in the queue or on the disk are counted and dropped. */
 #ifndef BASE_LINE_FILE_H
 #define BASE_LINE_FILE_H
 
 #include "base/str.h"
 
 struct tt_line_file;
-struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max); /* bytes of one file */
-void tt_line_file_free(struct tt_line_file *file); /* writes what is left; NULL is fine */
-/* Whole lines, each with its end, that stay together. False: too much is waiting already. */
+struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max); /* size_max: bytes per file */
+void tt_line_file_free(struct tt_line_file *file); /* flushes pending lines; accepts NULL */
+/* Queues newline-terminated lines to be written contiguously. Returns false if the queue is
+ * full. */
 bool tt_line_file_add(struct tt_line_file *file, struct tt_str lines);
-uint64_t tt_line_file_failed(const struct tt_line_file *file); /* additions that the disk refused */
+uint64_t tt_line_file_failed(const struct tt_line_file *file); /* number of additions that failed to be written */
 
 #endif

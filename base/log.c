@@ -7,18 +7,17 @@
 #include "base/clock.h"
 #include "base/json.h"
 
-/* Happy path: one line is built in memory and written with one write(2), so that lines of several
- * threads (or processes sharing a file) do not mix.
- *
- * Failure modes: a full disk or a closed pipe must not stop a control plane: the line is counted
- * and forgotten. A value that is too long is cut, a line that is too long is counted. */
+/* Happy path: each line is built in memory and written with one write(2), so lines from threads or
+ * processes that share a file do not interleave.
+ * Failure modes: a full disk or a closed pipe must not stop the control plane, so the line is
+ * counted and dropped. An overlong value is truncated; an overlong line is counted and dropped. */
 
 enum { LOG_LINE_MAX = 32768, LOG_VALUE_MAX = 4096, LOG_NODE_SIZE = 64 };
 
-/* Set up once before threads start; afterwards only the level and the counter change. */
+/* Configured once before threads start; afterwards only the level and the counter change. */
 static struct {
     int fd;                   /* borrowed; never closed here */
-    char node[LOG_NODE_SIZE]; /* this server's name; "": no such key in the lines */
+    char node[LOG_NODE_SIZE]; /* this server's name; "": the key is omitted */
 } log_target = {.fd = STDERR_FILENO};
 static _Atomic int log_level = TT_LOG_INFO;
 static _Atomic uint64_t log_dropped;
@@ -101,12 +100,12 @@ void tt_log_write(enum tt_log_level level, const char *mod, const char *msg,
                   const struct tt_log_field *fields)
 {
     TT_ASSERT(level >= TT_LOG_DEBUG && level <= TT_LOG_ERROR);
-    int saved_errno = errno; /* logging between a failure and its report must not change it */
+    int saved_errno = errno; /* the caller may still need errno */
     char when[TT_TIME_TEXT_SIZE];
     size_t when_len = tt_time_format_ms(tt_clock_wall_ms(tt_clock_real()), when);
     TT_AUTO_BUF struct tt_buf line;
     tt_buf_init(&line, LOG_LINE_MAX);
-    (void)tt_buf_reserve(&line, 512); /* most lines fit: one allocation */
+    (void)tt_buf_reserve(&line, 512); /* one allocation for most lines */
     struct tt_json_writer w;
     tt_json_begin(&w, &line);
     tt_json_object(&w, NULL);

@@ -1,11 +1,15 @@
-/* Logging: one JSON line per event on a file descriptor (standard error by default).
+/* Structured logging: writes one JSON line per event to a file descriptor, standard error by
+ * default.
+ *   TT_LOG(TT_LOG_INFO, "raft", "became leader", TT_F_U64("term", term));
+ * writes
+ *   {"ts":"...","level":"info","mod":"raft","msg":"became leader","node":"s1","term":3}
+ * The style guide fixes the common keys: ts level mod msg node term index kind namespace name
+ * generation req_id op_id dur_ms err. An event may add a few of its own. There is no field type for
+ * secrets, so they cannot be logged.
  *
- *   TT_LOG(TT_LOG_INFO, "raft", "became leader", TT_F_U64("term", term), TT_F_U64("index", index));
- * gives {"ts":"…","level":"info","mod":"raft","msg":"became
- * leader","node":"s1","term":3,"index":17} Keys are fixed by the style: ts level mod msg node term
- * index kind namespace name generation req_id op_id dur_ms err, plus a few of the event's own.
- * Secrets have no field type, so they cannot be logged. Ownership: borrows everything. Thread: any;
- * one write(2) per line. Errors: a line that cannot be written is counted, not retried. */
+ * Ownership: all arguments are borrowed.
+ * Thread: any; one write(2) per line.
+ * Errors: a line that cannot be written is counted and not retried. */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
 
@@ -23,15 +27,15 @@ enum tt_log_field_type {
     TT_LOG_FIELD_ERR
 };
 struct tt_log_field {
-    enum tt_log_field_type type; /* which member of v is set */
+    enum tt_log_field_type type; /* selects the member of v */
     const char *key;             /* NUL-terminated, borrowed; NULL only in TT_F_END */
     union {
-        struct tt_str str;        /* a string, cut at 4096 bytes; borrowed */
-        uint64_t u64;             /* a number */
-        int64_t i64;              /* a number, may be negative */
-        bool boolean;             /* true or false */
+        struct tt_str str;        /* borrowed; truncated to 4096 bytes */
+        uint64_t u64;
+        int64_t i64;
+        bool boolean;
         const struct tt_err *err; /* written as "err": "outer: inner" */
-    } v;                          /* the value */
+    } v;
 };
 #define TT_F_STR(k, s)  ((struct tt_log_field){TT_LOG_FIELD_STR, (k), {.str = (s)}})
 #define TT_F_C(k, s)    ((struct tt_log_field){TT_LOG_FIELD_STR, (k), {.str = tt_str_c(s)}})
@@ -42,10 +46,10 @@ struct tt_log_field {
 #define TT_F_END        ((struct tt_log_field){TT_LOG_FIELD_END, NULL, {.u64 = 0}})
 
 #ifdef __cppcheck__
-/* It does not know __VA_OPT__ and would give up on the whole file. */
+/* cppcheck does not support __VA_OPT__ and would skip the whole file. */
 #define TT_LOG(level, mod, msg, ...) ((void)(level), (void)(mod), (void)(msg))
 #else
-/* Level check first: a disabled line costs one load. */
+/* Logs an event. The level is checked first, so a disabled line costs one load. */
 #define TT_LOG(level, mod, msg, ...)                                                               \
     do {                                                                                           \
         if (tt_log_enabled(level)) {                                                               \
@@ -58,7 +62,8 @@ struct tt_log_field {
 bool tt_log_enabled(enum tt_log_level level);
 void tt_log_write(enum tt_log_level level, const char *mod, const char *msg,
                   const struct tt_log_field *fields);
-/* Call before threads start. fd is borrowed; node (may be NULL) is copied, at most 63 bytes. */
+/* Configures logging; call it before starting threads. Borrows `fd` and copies up to 63 bytes of
+ * `node`, which may be NULL. */
 void tt_log_setup(int fd, enum tt_log_level level, const char *node);
 void tt_log_set_level(enum tt_log_level level);
 bool tt_log_level_parse(struct tt_str text, enum tt_log_level *ret);

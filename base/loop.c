@@ -11,53 +11,48 @@
 #include "base/mem.h"
 
 /* Happy path:
- *
- *   NEW --start/run_here--> RUNNING --stop--> STOPPING --no handle left--> DONE --free--> gone
- *
- * One iteration of the loop: timers, on_turn (prepare handle), poll with its callbacks, the mailbox
- * among them, watchdog (check handle). on_turn thus runs after every batch of callbacks and before
- * the loop can block, whatever woke it. What has been posted meanwhile is run and gets its on_turn
- * before the next poll, up to ROUNDS_MAX times: nobody need wake a loop that is awake.
- *
- * The mailbox wakes the loop through an event descriptor that the loop polls. (libuv's own async
- * handle lets the woken thread spin until the waking one has returned from its system call; with
- * more threads than cores that one is often the very thread it has just displaced.) Once stop was
- * asked for, the loop's own handles no longer keep it alive: it ends when the owner has closed its
- * own. What is still posted until then is run; then the mailbox closes and is drained a last time.
- *
- * Watchdog: libuv notes the time when poll returns, so the age of that note in the check handle is
- * the time the callbacks took (libuv counts milliseconds: up to one too many). Reports are limited
- * to one a second, with the number of those left out.
- *
- * Failure modes: no descriptors for the loop or no thread (errors of new and start); a callback
- * that never returns is not reported, it stops the whole loop. */
+ *   NEW --start/run_here--> RUNNING --stop--> STOPPING --no handle left--> DONE --free--> freed
+ * One iteration runs the timers, on_turn (prepare handle), the poll callbacks including the
+ * mailbox, and the watchdog (check handle). on_turn therefore runs after every batch of callbacks
+ * and before the loop can block. Messages posted meanwhile are run, followed by on_turn, before the
+ * next poll, up to ROUNDS_MAX times, so an awake loop needs no wakeup.
+ * The mailbox wakes the loop through an eventfd. (With libuv's async handle, the woken thread spins
+ * until the waker returns from its system call; with more threads than cores, the waker is often
+ * the thread that it just preempted.) After a stop request, the loop's own handles no longer keep
+ * it alive, so it exits once the owner has closed its handles. Messages posted until then are run;
+ * then the mailbox is closed and drained a final time.
+ * Watchdog: libuv caches the time when poll returns, so the age of that timestamp is the duration
+ * of the callbacks (overestimated by up to 1 ms). At most one stall per second is logged, with the
+ * number of suppressed reports.
+ * Failure modes: tt_loop_new fails without descriptors, and tt_loop_start without a thread. A
+ * callback that never returns blocks the whole loop and is not reported. */
 
 enum { ROUNDS_MAX = 8, STALL_MS_DEFAULT = 10, STALL_REPORT_MS_MIN = 1000, LOOP_NAME_SIZE = 16 };
 
 struct tt_loop {
     uv_loop_t uv;                 /* owned */
-    int wake_fd;                  /* owned: an event descriptor, written by the mailbox */
+    int wake_fd;                  /* owned eventfd, written by the mailbox */
     uv_poll_t waker;              /* polls wake_fd */
-    uv_prepare_t prepare;         /* on_turn */
+    uv_prepare_t prepare;         /* runs on_turn */
     uv_check_t check;             /* watchdog */
     struct tt_mailbox *box;       /* owned */
     struct tt_loop_config config; /* name points at `name` */
     char name[LOOP_NAME_SIZE];    /* copy of config.name */
     pthread_t thread;             /* valid when `started` */
-    bool started;                 /* start succeeded: there is a thread to join */
-    bool ran;                     /* the loop ran to its end */
+    bool started;                 /* there is a thread to join */
+    bool ran;                     /* the loop has finished */
     atomic_bool stop_asked;       /* set from any thread; stop_msg was posted */
-    struct tt_msg stop_msg;       /* asks the loop's thread to stop */
-    bool joined;                  /* the thread has ended; the owner's thread only */
+    struct tt_msg stop_msg;       /* requests a stop on the loop's thread */
+    bool joined;                  /* the thread has exited; owner's thread only */
     bool stopping;                /* on_stop was called; loop's thread only */
     _Atomic uintptr_t running_on; /* pthread_self() of the running thread, 0 when none */
-    const char *operation;        /* what tt_loop_mark said last, NULL: nothing this turn */
-    uint64_t operation_ns;        /* when it was said */
+    const char *operation;        /* last tt_loop_mark; NULL: none this turn */
+    uint64_t operation_ns;        /* when it was marked */
     const char *slowest;          /* the longest operation of this turn */
-    uint64_t slowest_ns;          /* how long it took */
+    uint64_t slowest_ns;          /* its duration */
     uint64_t turn_start_ms;       /* uv_now when the last poll returned */
-    uint64_t reported_ms;         /* last stall report */
-    uint64_t unreported;          /* stalls since then */
+    uint64_t reported_ms;         /* time of the last stall report */
+    uint64_t unreported;          /* stalls suppressed since then */
 };
 
 static void wake(void *ctx)
@@ -68,10 +63,10 @@ static void wake(void *ctx)
     do {
         r = write(loop->wake_fd, &one, sizeof one);
     } while (r < 0 && errno == EINTR);
-    TT_ASSERT(r == sizeof one); /* drained long before its count could be full */
+    TT_ASSERT(r == sizeof one); /* the counter is drained long before it can overflow */
 }
 
-/* From here on only the owner's handles keep the loop alive. */
+/* Starts the shutdown, after which only the owner's handles keep the loop alive. */
 static void begin_stop(struct tt_loop *loop)
 {
     if (loop->stopping) {
@@ -94,11 +89,11 @@ static void on_wake(uv_poll_t *waker, int status, int events)
     struct tt_loop *loop = waker->data;
     uint64_t count;
     TT_ASSERT(status == 0 && events != 0);
-    TT_IGNORE(read(loop->wake_fd, &count, sizeof count) < 0); /* nothing there: drain anyway */
+    TT_IGNORE(read(loop->wake_fd, &count, sizeof count) < 0); /* drain even if the counter is 0 */
     tt_mailbox_drain_awake(loop->box);
 }
 
-/* Adds the span of the current operation to the turn's account. */
+/* Records the current operation if it is the slowest of this turn. */
 static void account(struct tt_loop *loop, uint64_t now_ns)
 {
     if (loop->operation && now_ns - loop->operation_ns > loop->slowest_ns) {
@@ -133,7 +128,8 @@ static void watch_stall(struct tt_loop *loop)
     loop->slowest_ns = 0;
 }
 
-/* Callbacks of poll are done: their time runs since libuv's note. */
+/* Records the start of the turn after the poll callbacks: the time that libuv cached when poll
+ * returned. */
 static void on_check(uv_check_t *check)
 {
     struct tt_loop *loop = check->data;
@@ -147,7 +143,7 @@ static void turn(struct tt_loop *loop)
     }
 }
 
-/* Timers and closings of this turn are done too; the next thing would be to block. */
+/* Runs after the turn's timers and close callbacks, just before the loop blocks. */
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct tt_loop *loop = prepare->data;
@@ -155,7 +151,7 @@ static void on_prepare(uv_prepare_t *prepare)
     watch_stall(loop);
     for (int round = 0; !tt_mailbox_sleep(loop->box); round++) {
         if (round == ROUNDS_MAX) {
-            wake(loop); /* sockets and timers first */
+            wake(loop); /* let sockets and timers run first */
             return;
         }
         uv_update_time(&loop->uv);
@@ -197,12 +193,12 @@ struct tt_loop *tt_loop_new(const struct tt_loop_config *config, struct tt_err *
     struct tt_loop *loop = TT_NEW(struct tt_loop);
     int r = uv_loop_init(&loop->uv);
     if (r != 0) {
-        (void)TT_FAIL_UV(err, r, "create loop"); /* told by NULL */
+        (void)TT_FAIL_UV(err, r, "create loop"); /* the caller sees NULL */
         tt_free(loop);
         return NULL;
     }
     if (init_handles(loop, err) != TT_OK) {
-        (void)uv_loop_close(&loop->uv); /* no handle was made */
+        (void)uv_loop_close(&loop->uv); /* no handle was created */
         tt_free(loop);
         return NULL;
     }
@@ -217,8 +213,8 @@ struct tt_loop *tt_loop_new(const struct tt_loop_config *config, struct tt_err *
     return loop;
 }
 
-/* libuv ends without a last prepare: the last callbacks get their turn here, and what that starts
- * is run as well. */
+/* Runs the loop until no handle is alive. libuv exits without a final prepare phase, so this calls
+ * on_turn after the last callbacks and also runs any work that it starts. */
 static void run_until_idle(struct tt_loop *loop)
 {
     do {
@@ -227,10 +223,11 @@ static void run_until_idle(struct tt_loop *loop)
     } while (uv_loop_alive(&loop->uv));
 }
 
-/* Runs what was posted before the mailbox closed; that may open handles once more. */
+/* Closes the mailbox, runs the remaining messages (which may open handles again) and closes the
+ * loop. */
 static void finish(struct tt_loop *loop)
 {
-    uv_unref((uv_handle_t *)&loop->waker); /* still counts if the loop never ran */
+    uv_unref((uv_handle_t *)&loop->waker); /* still referenced if the loop never ran */
     tt_mailbox_close(loop->box);
     tt_mailbox_drain(loop->box);
     run_until_idle(loop);
@@ -240,7 +237,7 @@ static void finish(struct tt_loop *loop)
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     int r = uv_loop_close(&loop->uv);
     TT_ASSERT(r == 0);          /* on_stop must have closed every handle */
-    (void)close(loop->wake_fd); /* the mailbox is closed: nobody writes any more */
+    (void)close(loop->wake_fd); /* the mailbox is closed, so there are no writers */
     loop->ran = true;
 }
 
@@ -258,12 +255,12 @@ static void run(struct tt_loop *loop)
     atomic_store(&loop->running_on, 0);
 }
 
-/* A socket or pipe that the other side has closed is an error of the write, not a signal: libraries
- * do not all ask for that. */
+/* Blocks SIGPIPE, so that a write to a closed socket or pipe returns an error. Not all libraries
+ * suppress the signal themselves. */
 static void block_pipe_signal(void)
 {
     sigset_t set;
-    (void)sigemptyset(&set); /* cannot fail with a signal that exists */
+    (void)sigemptyset(&set); /* cannot fail for a valid signal */
     (void)sigaddset(&set, SIGPIPE);
     (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
 }
@@ -283,7 +280,7 @@ int tt_loop_start(struct tt_loop *loop, struct tt_err *err)
         return TT_FAIL_ERRNO(err, r, "start thread %s", loop->name);
     }
     loop->started = true;
-    (void)pthread_setname_np(loop->thread, loop->name); /* only a name */
+    (void)pthread_setname_np(loop->thread, loop->name); /* the name is cosmetic */
     return TT_OK;
 }
 
@@ -294,13 +291,13 @@ void tt_loop_run_here(struct tt_loop *loop)
     run(loop);
 }
 
-/* A message rather than a bare wake: after the mailbox has closed there is nothing to stop, and the
- * mailbox's lock tells so without a race against the end of the async handle. */
+/* Posts a message instead of a bare wakeup: a closed mailbox means that the loop has already
+ * stopped, and the mailbox's lock detects this without racing against the teardown of the waker. */
 void tt_loop_stop(struct tt_loop *loop)
 {
     if (!atomic_exchange(&loop->stop_asked, true)) {
         loop->stop_msg.run = run_stop;
-        TT_IGNORE(tt_mailbox_post_answer(loop->box, &loop->stop_msg)); /* refused: it has ended */
+        TT_IGNORE(tt_mailbox_post_answer(loop->box, &loop->stop_msg)); /* fails if already stopped */
     }
 }
 

@@ -1,11 +1,14 @@
-/* A thread with a libuv loop, a mailbox and a stall watchdog. Every long-lived thread of tutti but
- * the log thread is one.
+/* A thread with a libuv loop, a mailbox and a stall watchdog. Every long-lived thread except the
+ * log thread is a tt_loop.
  *
- * Happy path: tt_loop_new → create handles on tt_loop_uv before or from the thread → tt_loop_start
- * → tt_loop_post … → tt_loop_stop (asks `on_stop`, which closes its handles) → the thread ends when
- * no handle is left → tt_loop_free joins. Ownership: the loop owns its thread and mailbox. Thread:
- * new/start/stop/post/free from outside; the rest on the loop. Errors: uv errors are converted; a
- * stalled callback (over stall_ms_max) is logged with the name given by tt_loop_mark. */
+ * Happy path: call tt_loop_new, create handles on tt_loop_uv (before the start or on the loop's
+ * thread), then call tt_loop_start and tt_loop_post. tt_loop_stop triggers `on_stop`, which closes
+ * the handles. The thread exits when no handle is left, and tt_loop_free joins it.
+ *
+ * Ownership: the loop owns its thread and mailbox.
+ * Thread: new, start, stop, post and free from other threads; the rest on the loop.
+ * Errors: libuv errors are converted. A callback that exceeds stall_ms_max is logged with the name
+ * set by tt_loop_mark. */
 #ifndef BASE_LOOP_H
 #define BASE_LOOP_H
 
@@ -17,46 +20,46 @@ struct tt_loop;
 struct tt_loop_config {
     const char *name;            /* thread name, at most 15 bytes; copied */
     size_t mailbox_max;          /* messages */
-    void (*on_start)(void *ctx); /* on the loop's thread before it runs; may be NULL */
+    void (*on_start)(void *ctx); /* runs on the loop's thread first; may be NULL */
     void (*on_stop)(
-        void *ctx); /* on the loop's thread: close every handle that keeps it alive; may be NULL */
-    /* On the loop's thread after each batch of callbacks, before it blocks: the place for coalesced
-     * writes; may be NULL. */
+        void *ctx); /* Runs on the loop's thread and must close every handle that keeps it alive. May be NULL. */
+    /* Runs on the loop's thread after each batch of callbacks, before it blocks; use it to coalesce
+     * writes. May be NULL. */
     void (*on_turn)(void *ctx);
-    void *ctx;             /* kept */
-    uint64_t stall_ms_max; /* callbacks that take longer are reported; 0: 10 ms */
+    void *ctx;             /* retained */
+    uint64_t stall_ms_max; /* slower callbacks are logged; 0: 10 ms */
 };
 struct tt_loop *tt_loop_new(const struct tt_loop_config *config, struct tt_err *err) TT_MUST_USE;
 int tt_loop_start(struct tt_loop *loop, struct tt_err *err) TT_MUST_USE;
 void tt_loop_stop(struct tt_loop *loop); /* any thread, idempotent */
-/* Stops and waits for the thread; the mailbox stays (closed) until free. Owner's thread only. */
+/* Stops the loop and waits for its thread. The closed mailbox remains until tt_loop_free. Call it
+ * only on the owner's thread. */
 void tt_loop_join(struct tt_loop *loop);
-void tt_loop_free(struct tt_loop *loop);     /* stops and joins; NULL is fine */
-void tt_loop_run_here(struct tt_loop *loop); /* instead of start: runs on the calling thread until
-                                                stopped (main thread, tests) */
+void tt_loop_free(struct tt_loop *loop);     /* stops and joins; accepts NULL */
+void tt_loop_run_here(struct tt_loop *loop); /* Runs the loop on the calling thread until it is stopped, as an alternative to tt_loop_start for the main thread and tests. */
 uv_loop_t *tt_loop_uv(struct tt_loop *loop);
 struct tt_mailbox *tt_loop_mailbox(struct tt_loop *loop);
 int tt_loop_post(struct tt_loop *loop, struct tt_msg *msg) TT_MUST_USE;
 bool tt_loop_is_current(const struct tt_loop *loop); /* for assertions */
 uint64_t tt_loop_now_ms(struct tt_loop *loop);       /* monotonic, cached per turn */
 void tt_loop_mark(struct tt_loop *loop,
-                  const char *operation); /* static string: what runs now, for the watchdog */
+                  const char *operation); /* Names the current operation for the stall watchdog. `operation` must be a static string. */
 
-/* One timer as a value. Init/stop/close on the loop; `fire` runs on the loop. Must be closed before
- * its memory goes: the callback `closed` (may be NULL) says when. */
+/* An embeddable timer. All calls and callbacks happen on the loop. Close the timer before freeing
+ * its memory, which is safe once `closed` (may be NULL) is called. */
 struct tt_timer {
-    uv_timer_t uv;                          /* an open handle from init to the close callback */
-    void (*fire)(struct tt_timer *timer);   /* on the loop; may start, stop or close it */
-    void (*closed)(struct tt_timer *timer); /* set by close; on the loop, then the memory is free */
+    uv_timer_t uv;                          /* open from init until the close callback */
+    void (*fire)(struct tt_timer *timer);   /* may start, stop or close the timer */
+    void (*closed)(struct tt_timer *timer); /* set by tt_timer_close; may free the timer */
 };
 void tt_timer_init(struct tt_timer *timer, struct tt_loop *loop,
                    void (*fire)(struct tt_timer *timer));
 void tt_timer_start(struct tt_timer *timer, uint64_t delay_ms,
-                    uint64_t repeat_ms); /* restarts when running */
+                    uint64_t repeat_ms); /* restarts a running timer */
 void tt_timer_stop(struct tt_timer *timer);
 void tt_timer_close(struct tt_timer *timer, void (*closed)(struct tt_timer *timer));
 
-/* uv error → tt error, reported at the call site. uv_code is negative. */
+/* Converts the negative libuv error `uv_code` to an error code and reports it at the call site. */
 int tt_err_uv(struct tt_err *err, const char *file, int line, int uv_code, const char *what);
 #define TT_FAIL_UV(err, uv_code, what) tt_err_uv((err), __FILE__, __LINE__, (uv_code), (what))
 

@@ -2,20 +2,19 @@
 
 #include "base/mem.h"
 
-/* Open addressing with linear probing over a power-of-two table, at most three quarters in use.
- *
- * A removed entry leaves a grave, so that probe chains stay whole and an iteration may remove what
- * it stands on; graves go when the table is rebuilt, which only an insertion does. Failure modes:
- * full (count_max entries). */
+/* Uses open addressing with linear probing in a power-of-two table that is at most three quarters
+ * full. A removal leaves a tombstone, which keeps probe chains intact and lets an iteration remove
+ * its current entry. Tombstones are cleared when an insertion rebuilds the table.
+ * Failure modes: the map is full (count_max entries). */
 
 enum { MAP_FIRST_SLOTS = 16 };
 
-/* 24 bytes: large maps have millions of them. */
+/* Kept at 24 bytes because large maps have millions of slots. */
 struct map_slot {
-    char *key;        /* owned copy, key_len bytes; NULL: not in use */
+    char *key;        /* owned copy; NULL: unused slot */
     void *value;      /* never NULL when used */
-    uint32_t key_len; /* bytes; of a slot that is not in use: GRAVE or 0 */
-    uint32_t hash;    /* of the key: spares comparisons and rehashing */
+    uint32_t key_len; /* bytes; TOMBSTONE or 0 in an unused slot */
+    uint32_t hash;    /* cached to avoid comparisons and rehashing */
 };
 enum { GRAVE = 1 };
 
@@ -30,11 +29,11 @@ static uint32_t hash_of(struct tt_str key)
 }
 
 struct tt_map {
-    struct map_slot *slots;          /* slot_count of them, NULL before the first set */
+    struct map_slot *slots;          /* NULL before the first insertion */
     size_t slot_count;               /* a power of two */
     size_t used;                     /* slots in use */
-    size_t graves;                   /* slots that were in use */
-    size_t count_max;                /* bound on used */
+    size_t graves;                   /* slots of removed entries */
+    size_t count_max;                /* limit of used */
     void (*free_value)(void *value); /* may be NULL */
 };
 
@@ -99,7 +98,7 @@ struct tt_str tt_map_key(const struct tt_map *map, struct tt_str key)
     return slot ? tt_str(slot->key, slot->key_len) : TT_STR_NONE;
 }
 
-/* The slot a new key of this hash goes to: the first grave or empty one on its way. */
+/* Returns the slot for a new key: the first tombstone or empty slot in its probe sequence. */
 static struct map_slot *free_slot(struct map_slot *slots, size_t slot_count, uint32_t hash)
 {
     size_t mask = slot_count - 1;
@@ -110,7 +109,7 @@ static struct map_slot *free_slot(struct map_slot *slots, size_t slot_count, uin
     return &slots[i];
 }
 
-/* Makes sure that one more entry leaves a quarter of the table empty. */
+/* Rebuilds the table if one more entry would leave less than a quarter of it empty. */
 static void make_room(struct tt_map *map)
 {
     if (map->slot_count > 0 && map->used + map->graves + 1 <= map->slot_count / 4 * 3) {
@@ -120,7 +119,7 @@ static void make_room(struct tt_map *map)
     while (slot_count / 2 < map->used + 1) {
         slot_count *= 2;
     }
-    TT_ASSERT(slot_count <= UINT32_MAX); /* they are found by 32 bits */
+    TT_ASSERT(slot_count <= UINT32_MAX); /* hashes have 32 bits */
     struct map_slot *slots = tt_xcalloc(slot_count, sizeof *slots);
     for (size_t i = 0; i < map->slot_count; i++) {
         if (map->slots[i].key != NULL) {

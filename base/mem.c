@@ -10,16 +10,15 @@
 #include "base/intmath.h"
 #include "base/large.h"
 
-/* Happy path: tt_x… never returns NULL; arenas bump a pointer through chunks. Large blocks do not
- * come from the heap of the thread, where a program wants that (base/large.h).
- *
- * Failure modes: a daemon without memory aborts at once (it restarts from its log; limping on with
- * half-done work would be worse). Sizes that come from outside go through tt_try_malloc, which
- * refuses what is over the caller's bound and can be told to fail in torture tests. */
+/* Happy path: tt_x* functions never return NULL, and arenas bump a pointer through chunks. Large
+ * blocks come from base/large.h instead of the thread's heap if the process enables it.
+ * Failure modes: a daemon that runs out of memory aborts immediately and recovers from its log,
+ * which is safer than continuing with half-finished work. Externally supplied sizes go through
+ * tt_try_malloc, which enforces the caller's limit and supports failure injection. */
 
-enum { ARENA_ALIGN = 16, ARENA_CHUNK_MAX = 1 << 20 /* unless one piece needs more */ };
+enum { ARENA_ALIGN = 16, ARENA_CHUNK_MAX = 1 << 20 /* unless a single allocation is larger */ };
 
-/* 0 = torture off; n = the nth call from now fails. */
+/* The nth call from now fails; 0 disables failure injection. */
 static _Atomic uint64_t try_malloc_countdown;
 
 static _Noreturn void die_of_memory(void)
@@ -56,7 +55,8 @@ void *tt_xcalloc(size_t count, size_t size)
     return p;
 }
 
-/* Into, out of or within the place of large blocks; NULL: the heap is the place for both. */
+/* Reallocates a block into, out of or within the large-block allocator. Returns NULL if both the
+ * old and the new block belong on the heap. */
 static void *move(void *p, size_t size)
 {
     bool was_large = tt_large_has(p);
@@ -138,7 +138,7 @@ void tt_free(void *p)
     }
 }
 
-/* True when torture wants this call to fail. */
+/* Reports whether this call should fail because of failure injection. */
 static bool torture_fires(void)
 {
     uint64_t left = atomic_load_explicit(&try_malloc_countdown, memory_order_relaxed);
@@ -165,16 +165,16 @@ void tt_try_malloc_fail_at(uint64_t nth)
 
 struct arena_chunk {
     struct arena_chunk *next;            /* older chunk */
-    size_t cap;                          /* bytes behind the header */
-    size_t used;                         /* of cap */
+    size_t cap;                          /* bytes after the header */
+    size_t used;                         /* bytes */
     _Alignas(ARENA_ALIGN) char bytes[1]; /* cap bytes */
 };
 
 struct tt_arena {
-    struct arena_chunk *chunks; /* newest first; allocation tries only this one */
-    size_t chunk_size;          /* payload of a usual chunk */
-    size_t size_max;            /* bound on used */
-    size_t used;                /* bytes handed out, with alignment */
+    struct arena_chunk *chunks; /* newest first; only the first is allocated from */
+    size_t chunk_size;          /* default chunk payload, in bytes */
+    size_t size_max;            /* limit of used */
+    size_t used;                /* bytes allocated, including padding */
     bool holds_secret;          /* until the next reset */
 };
 
@@ -214,7 +214,8 @@ void tt_arena_hold_secret(struct tt_arena *arena)
     arena->holds_secret = true;
 }
 
-/* Not memset: what is freed next may be left out by the compiler. */
+/* Uses explicit_bzero because the compiler may elide a memset of memory that is about to be
+ * freed. */
 static void wipe_secret(struct tt_arena *arena)
 {
     struct arena_chunk *first = arena->holds_secret ? arena->chunks : NULL;
@@ -269,7 +270,7 @@ void *tt_arena_alloc(struct tt_arena *arena, size_t size)
     }
     struct arena_chunk *chunk = arena->chunks;
     if (!chunk || chunk->cap - chunk->used < rounded) {
-        size_t as_before = tt_size_min(arena->used, ARENA_CHUNK_MAX); /* much in few chunks */
+        size_t as_before = tt_size_min(arena->used, ARENA_CHUNK_MAX); /* grow geometrically */
         chunk = chunk_new(tt_size_max(tt_size_max(arena->chunk_size, as_before), rounded));
         chunk->next = arena->chunks;
         arena->chunks = chunk;

@@ -1,9 +1,10 @@
-/* Allocation that cannot fail (daemons abort when memory is out), checked allocation for decoders,
- * cleanup attributes, arenas.
+/* Infallible allocation (the process aborts when memory is exhausted), checked allocation for
+ * decoders, cleanup attributes and arenas.
  *
- * Ownership: the caller owns what tt_x… returns and frees it with tt_free. Arena memory lives until
- * the arena is reset. Thread: allocation from any thread; an arena belongs to one thread. Errors:
- * see each function. */
+ * Ownership: the caller frees the results of tt_x* functions with tt_free. Arena memory is valid
+ * until the arena is reset.
+ * Thread: any for allocation; an arena belongs to one thread.
+ * Errors: documented per function. */
 #ifndef BASE_MEM_H
 #define BASE_MEM_H
 
@@ -16,7 +17,7 @@
 void *tt_xmalloc(size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xcalloc(size_t count, size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xrealloc(void *p, size_t size) __attribute__((returns_nonnull));
-/* alignment: a power of two. Contents are undefined. */
+/* Allocates uninitialized memory. `alignment` must be a power of two. */
 void *tt_xaligned(size_t alignment, size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xmemdup(const void *p, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xstrdup(const char *s) __attribute__((malloc, returns_nonnull));
@@ -24,21 +25,21 @@ char *tt_xstrndup(const char *s, size_t size)
     __attribute__((malloc, returns_nonnull)); /* always NUL-terminated */
 char *tt_xasprintf(const char *fmt, ...) TT_PRINTF(1, 2)
 __attribute__((malloc, returns_nonnull));
-void tt_free(void *p); /* NULL is fine */
+void tt_free(void *p); /* accepts NULL */
 
-/* For decoders of outside input: NULL when size > size_max or memory is out. Fails on demand in
- * torture tests. */
+/* Allocates memory for decoders of external input. Returns NULL if `size` exceeds `size_max`, if
+ * memory is exhausted, or if a torture test injects a failure. */
 void *tt_try_malloc(size_t size, size_t size_max) TT_MUST_USE;
-/* Torture: the nth (1-based) tt_try_malloc from now on returns NULL; 0 turns it off. Process-wide,
- * tests only. */
+/* Causes the nth (1-based) tt_try_malloc from now to return NULL; 0 disables the injection.
+ * Process-wide; for torture tests only. */
 void tt_try_malloc_fail_at(uint64_t nth);
 
 #define TT_NEW(type) ((type *)tt_xcalloc(1, sizeof(type)))
 #define TT_CONTAINER_OF(ptr, type, member)                                                         \
     ((type *)(void *)((uintptr_t)(ptr)-offsetof(type, member)))
 
-/* TT_AUTO(tt_obj) o = NULL;  frees with tt_obj_free at scope end; needs TT_DEFINE_AUTO(tt_obj) in
- * its header. */
+/* `TT_AUTO(tt_obj) o = NULL;` calls tt_obj_free at the end of the scope. The type's header must
+ * contain TT_DEFINE_AUTO(tt_obj). */
 #define TT_DEFINE_AUTO(name)                                                                       \
     static inline void name##_auto(struct name **p)                                                \
     {                                                                                              \
@@ -48,7 +49,7 @@ void tt_try_malloc_fail_at(uint64_t nth);
     }
 #define TT_AUTO(name) __attribute__((cleanup(name##_auto))) struct name *
 #ifdef __cppcheck__
-#define TT_TAKE(p) (p) /* it cannot read statement expressions in initialisers */
+#define TT_TAKE(p) (p) /* cppcheck cannot parse statement expressions in initializers */
 #else
 #define TT_TAKE(p)                                                                                 \
     __extension__({                                                                                \
@@ -65,19 +66,19 @@ static inline void tt_free_auto_(void *p)
 }
 #define TT_AUTO_FREE __attribute__((cleanup(tt_free_auto_))) /* TT_AUTO_FREE char *s = NULL; */
 
-/* Arena: bump allocation for one request or one reconcile pass, bounded by size_max. */
+/* An arena is a bump allocator for one request or reconcile pass, limited to size_max bytes. */
 struct tt_arena;
 struct tt_arena *tt_arena_new(size_t chunk_size, size_t size_max);
 void tt_arena_free(struct tt_arena *arena);
 void tt_arena_reset(
     struct tt_arena *arena); /* keeps one chunk, so a reused arena does not allocate */
-/* 16-byte aligned; NULL when the arena's maximum would be passed. */
+/* Allocates 16-byte aligned memory. Returns NULL if the arena's limit would be exceeded. */
 void *tt_arena_alloc(struct tt_arena *arena, size_t size) TT_MUST_USE;
 char *tt_arena_strndup(struct tt_arena *arena, const char *s, size_t size) TT_MUST_USE;
 char *tt_arena_printf(struct tt_arena *arena, const char *fmt, ...) TT_PRINTF(2, 3)
 TT_MUST_USE;
-/* A secret lies, or is about to lie, in it: the next reset or free overwrites all that was handed
- * out until then. */
+/* Marks the arena as holding a secret, so that the next reset or free wipes all memory allocated
+ * until then. */
 void tt_arena_hold_secret(struct tt_arena *arena);
 size_t tt_arena_used(const struct tt_arena *arena);
 TT_DEFINE_AUTO(tt_arena)

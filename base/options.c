@@ -1,4 +1,4 @@
-/* Option tables; see the header for the accepted forms. */
+/* Parses option tables. The header lists the accepted forms. */
 #include "base/options.h"
 
 #include <stdio.h>
@@ -66,7 +66,7 @@ static int set_value(const struct tt_option *option, const char *value, struct t
     return TT_OK;
 }
 
-/* The option named by arg, and its value when it is part of arg (after '='). */
+/* Finds the option that `arg` names, and its value if that is attached to `arg`. */
 static int look_up(const struct tt_option *options, size_t count, const char *arg,
                    const struct tt_option **ret_option, const char **ret_value, struct tt_err *err)
 {
@@ -146,9 +146,9 @@ int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, con
     return TT_OK;
 }
 
-/* ---- files ---- */
+/* ---- configuration files ---- */
 
-/* One line, "name = value", which ends with a NUL. */
+/* Parses one NUL-terminated "name = value" line. */
 static int read_line(const struct tt_option_set *set, char *line, uint64_t *seen,
                      struct tt_err *err)
 {
@@ -160,7 +160,7 @@ static int read_line(const struct tt_option_set *set, char *line, uint64_t *seen
     bool is_cut = tt_str_cut(&value, '=', &name);
     TT_ASSERT(is_cut);
     name = tt_str_trim(name);
-    value = tt_str_trim(value); /* its end is that of the line: it keeps the NUL */
+    value = tt_str_trim(value); /* still NUL-terminated: the line was already trimmed */
     const struct tt_option *option = find_long(set->options, set->count, name);
     if (option == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "no option \"%.*s\" may stand in a file",
@@ -219,7 +219,7 @@ static int parse_no_words(const struct tt_option_set *set, int argc, char **argv
         return TT_FAIL(err, TT_EBADREQUEST, "too many arguments");
     }
     for (size_t i = 0; i < set->count; i++) {
-        TT_ASSERT(set->options[i].kind != TT_OPTION_LIST); /* parsed twice, it would be doubled */
+        TT_ASSERT(set->options[i].kind != TT_OPTION_LIST); /* parsing twice would duplicate its values */
     }
     int r = tt_options_parse(set, argc, argv, words, &word_count, err);
     return r == TT_OK && word_count > 0
@@ -235,7 +235,7 @@ int tt_options_parse_daemon(const struct tt_option_set *set, size_t command_only
     if (r != TT_OK || file->path == NULL) {
         return r;
     }
-    /* Once more behind the file, so that the command line wins. */
+    /* Parse the command line again after the file, so that it takes precedence. */
     const struct tt_option_set allowed = {set->options, set->count - command_only};
     r = read_file(&allowed, file, err);
     return r == TT_OK ? parse_no_words(set, argc, argv, err) : r;

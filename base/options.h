@@ -1,11 +1,12 @@
-/* Command lines: a table of long options, parsed and printed as help by the same code.
+/* Command-line parsing. One table of options drives both the parser and the help text.
  *
- * Accepted: --name VALUE, --name=VALUE, -x VALUE, -xVALUE, -x=VALUE, flags without a value (or
- * --flag=true, --flag=false, -x=false), and "--" which ends them. A list takes its option again and
- * again. Words that are no option are kept in order (also between options).
- * Ownership: values point into argv. Thread: any. Errors: TT_EBADREQUEST naming the option and
- * --help.
- */
+ * Accepted forms: --name VALUE, --name=VALUE, -x VALUE, -xVALUE, -x=VALUE, flags without a value
+ * (or --flag=true, --flag=false, -x=false), and "--" to end the options. A list option may be
+ * repeated. Positional arguments keep their order and may appear between options.
+ *
+ * Ownership: values point into argv.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST, naming the option and --help. */
 #ifndef BASE_OPTIONS_H
 #define BASE_OPTIONS_H
 
@@ -21,16 +22,15 @@ enum tt_option_kind {
 enum { TT_OPTION_VALUES_MAX = 64 };
 struct tt_option_values {
     const char *items[TT_OPTION_VALUES_MAX]; /* in the order given */
-    size_t count;                            /* given so far; of items */
+    size_t count;
 };
 struct tt_option {
     const char *name;         /* without the dashes */
     char letter;              /* 0: no short form */
-    enum tt_option_kind kind; /* what target points to */
-    void *target; /* const char **, uint64_t *, bool * or struct tt_option_values *: untouched
-                     when not given */
+    enum tt_option_kind kind; /* determines the type of target */
+    void *target; /* const char **, uint64_t *, bool * or struct tt_option_values *; unchanged if the option is absent */
     const char *metavar; /* "HOST:PORT"; NULL for flags */
-    const char *help;    /* one sentence; says the default */
+    const char *help;    /* one sentence that includes the default */
 };
 /* A table row for a former name of the option `current`, which it stores in `metavar`. An alias is
  * accepted on the command line and in configuration files, and is omitted from help. */
@@ -39,28 +39,30 @@ struct tt_option {
         former, 0, TT_OPTION_ALIAS, NULL, current, NULL                                            \
     }
 struct tt_option_set {
-    const struct tt_option *options; /* borrowed while it is parsed and printed */
-    size_t count;                    /* of options */
+    const struct tt_option *options; /* borrowed */
+    size_t count;
 };
-/* words[0 … *ret_word_count) get what is no option; words has room for argc. argv[0] is the first
- * argument (not the program). */
+/* Parses `argv`, whose first element is the first argument and not the executable name. Stores the
+ * positional arguments in `words`, which must have capacity for `argc` entries, and their number in
+ * *ret_word_count. */
 int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, const char **words,
                      size_t *ret_word_count, struct tt_err *err) TT_MUST_USE;
 
-/* What a daemon is told: options on its command line and in the file that --config names, where the
- * command line wins. A line of the file is "name = value"; empty ones and those that begin with '#'
- * say nothing. Each name may stand there once. There are no lists. */
+/* The configuration file of a daemon, named by --config. Command-line options take precedence over
+ * it. Each line is "name = value"; empty lines and lines that start with '#' are ignored. A name
+ * may appear only once, and list options are not supported. */
 struct tt_option_file {
     const char *path;   /* target of --config; NULL: no file */
-    struct tt_buf text; /* the file; values point into it: fini it after their last use */
+    struct tt_buf text; /* file contents; option values point into it */
 };
 enum { TT_OPTION_FILE_SIZE_MAX = 64 << 10 };
-/* The last `command_only` options of the set (--config, --help) are refused in the file. Words that
- * are no options are refused anywhere. */
+/* Parses a daemon's command line and configuration file. Rejects the last `command_only` options of
+ * the set (--config, --help) in the file, and rejects positional arguments. Finalize file->text
+ * after the last use of the values. */
 int tt_options_parse_daemon(const struct tt_option_set *set, size_t command_only, int argc,
                             char **argv, struct tt_option_file *file,
                             struct tt_err *err) TT_MUST_USE;
-/* Two columns, one option a line, wrapped at 100 columns. */
+/* Appends the help text to `buf` in two columns, one option per line. */
 void tt_options_help(const struct tt_option_set *set, struct tt_buf *buf);
 
 #endif

@@ -5,18 +5,17 @@
 #include "base/err.h"
 #include "base/intmath.h"
 
-/* Happy path: piece → rest (a timed wait) → piece → rest …
- *
- * Failure modes: cancelled while resting → the wait ends at once. A piece that took very long (the
- * process was paused) costs one rest of the maximum only. */
+/* Happy path: the worker alternates between a chunk of work and a timed wait.
+ * Failure modes: cancellation ends a wait immediately. A chunk that took very long, for example
+ * because the process was paused, costs only one sleep of the maximum length. */
 
 enum { NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 
 struct tt_pace {
-    pthread_mutex_t lock;     /* guards all below */
-    pthread_cond_t cancelled; /* signalled by cancel; its clock is the monotonic one */
-    bool cancel;              /* set once: no rest takes time any more */
-    unsigned share_percent;   /* of the time that is work, not rest; 1 to 100 */
+    pthread_mutex_t lock;     /* guards all members below */
+    pthread_cond_t cancelled; /* signalled on cancel; uses the monotonic clock */
+    bool cancel;              /* sticky; disables all sleeping */
+    unsigned share_percent;   /* share of time spent working, 1 to 100 */
 };
 
 struct tt_pace *tt_pace_new(unsigned share_percent)
@@ -65,7 +64,7 @@ void tt_pace_cancel(struct tt_pace *pace)
 uint64_t tt_pace_pause_ns(uint64_t worked_ns, unsigned share_percent)
 {
     const uint64_t max_ns = (uint64_t)TT_PACE_PAUSE_MS_MAX * NS_PER_MS;
-    uint64_t counted_ns = tt_u64_min(worked_ns, 100 * max_ns); /* no overflow below */
+    uint64_t counted_ns = tt_u64_min(worked_ns, 100 * max_ns); /* prevents overflow below */
     return tt_u64_min(counted_ns * (100 - share_percent) / share_percent, max_ns);
 }
 
@@ -77,7 +76,7 @@ bool tt_pace_rest(struct tt_pace *pace, uint64_t worked_ns)
     const struct timespec until = {.tv_sec = (time_t)(until_ns / NS_PER_S),
                                    .tv_nsec = (long)(until_ns % NS_PER_S)};
     while (!pace->cancel && now_ns < until_ns) {
-        (void)pthread_cond_timedwait(&pace->cancelled, &pace->lock, &until); /* see the clock */
+        (void)pthread_cond_timedwait(&pace->cancelled, &pace->lock, &until); /* the loop rechecks the clock */
         now_ns = tt_clock_ns(tt_clock_real());
     }
     bool go_on = !pace->cancel;

@@ -1,31 +1,33 @@
-/* A brake for long work in the background: between its pieces the worker rests, so that the work
- * takes a share of the time and leaves the rest to whoever answers people. (Nice values hold back
- * only within one session or service; this holds back everywhere.)
+/* Throttles long-running background work. The worker sleeps between chunks, so that it uses only a
+ * share of the time and leaves the rest for serving requests. (Nice values apply only within one
+ * session or service; this throttle applies everywhere.)
  *
- * What a piece cost the worker says: time on a core where the core is what others want, time that
- * passed where it is the disk.
+ * The worker reports the cost of each chunk: CPU time if the contended resource is the CPU, and
+ * elapsed time if it is the disk.
  *
- * Ownership: the maker frees it, after the workers are done with it. Thread: any; workers that
- * share one rest each for itself. Errors: none. */
+ * Ownership: the creator frees the throttle after all workers are done with it.
+ * Thread: any; workers that share a throttle sleep independently.
+ * Errors: none. */
 #ifndef BASE_PACE_H
 #define BASE_PACE_H
 
 #include "base/clock.h"
 #include "base/mem.h"
 
-enum { TT_PACE_PAUSE_MS_MAX = 100 }; /* one rest, whatever the piece cost */
+enum { TT_PACE_PAUSE_MS_MAX = 100 }; /* limit of a single sleep */
 
 struct tt_pace;
 struct tt_pace *tt_pace_new(unsigned share_percent); /* 1 to 100 */
 void tt_pace_free(struct tt_pace *pace);
-/* Takes effect with the next rest. */
+/* Sets the share of time spent working, starting with the next sleep. */
 void tt_pace_set_share(struct tt_pace *pace, unsigned share_percent);
-/* Ends a rest under way; from then on tt_pace_rest says false. */
+/* Interrupts any sleep in progress. From then on, tt_pace_sleep returns false. */
 void tt_pace_cancel(struct tt_pace *pace);
-/* After each piece: rests as long as the share asks. False: cancelled, give up. */
+/* Sleeps as long as the share requires after a chunk that cost `worked_ns`. Returns false if the
+ * throttle was cancelled; the worker should then abort. */
 bool tt_pace_rest(struct tt_pace *pace, uint64_t worked_ns) TT_MUST_USE;
 
-/* The pure part: ns of rest due after worked_ns of work. */
+/* Returns the sleep time, in nanoseconds, that is due after `worked_ns` of work. Pure. */
 uint64_t tt_pace_pause_ns(uint64_t worked_ns, unsigned share_percent);
 
 #endif

@@ -1,5 +1,5 @@
-/* The flag is cleared before `run` looks, so that a fire after the look posts anew: nothing new is
- * ever missed, and at most one message is out. */
+/* The flag is cleared before `run` reads the state, so a later fire posts again. No update is
+ * missed, and at most one message is queued. */
 #include "base/poke.h"
 
 #include "base/mem.h"
@@ -23,7 +23,8 @@ void tt_poke_init(struct tt_poke *poke, struct tt_mailbox *box, void (*run)(stru
 void tt_poke_fire(struct tt_poke *poke)
 {
     if (!atomic_exchange(&poke->posted, true)) {
-        /* Bounded by one per poke, so it counts as an answer; a closed box runs nothing more. */
+        /* Posted as a response because there is at most one message per poke. A closed mailbox runs
+         * nothing more, so the error is ignored. */
         TT_IGNORE(tt_mailbox_post_answer(poke->box, &poke->msg));
     }
 }

@@ -4,25 +4,23 @@
 
 #include "base/mem.h"
 
-/* A mutex and an intrusive list: producers hold the lock for a few instructions, the consumer takes
- * the whole list out under one lock and runs it without.
- *
- * Wake: the first post after a drain wakes the consumer, the others know that it is on its way. A
- * consumer that looks again before it sleeps says so, and is woken only while it does sleep: a wake
- * is a system call on both sides, and under load the consumer is hardly ever asleep. The wake
- * is called under the lock, so that after tt_mailbox_close no wake can be under way and the
- * consumer may tear down what wakes it; `wake` must therefore not call into the mailbox.
- *
- * Failure modes: full (requests only: answers are bounded by the requests in flight) and closed;
- * both leave the message with its producer. */
+/* A mutex and an intrusive list. Producers hold the lock for a few instructions; the consumer
+ * detaches the whole list under the lock and runs it unlocked.
+ * Wakeups: only the first post after a drain wakes the consumer. A consumer that rechecks before
+ * sleeping is woken only while it is asleep, because a wakeup costs a system call on both sides and
+ * a loaded consumer rarely sleeps. `wake` is called under the lock, so no wakeup is in progress
+ * after tt_mailbox_close and the consumer may tear down its waker. `wake` must therefore not call
+ * into the mailbox.
+ * Failure modes: the mailbox is full (for requests only; responses are bounded by the requests in
+ * flight) or closed. In both cases the producer keeps the message. */
 
 struct tt_mailbox {
-    pthread_mutex_t lock;    /* guards all below */
+    pthread_mutex_t lock;    /* guards all members below */
     struct tt_msg *first;    /* oldest, NULL when empty */
-    struct tt_msg *last;     /* newest; meaningless when empty */
-    size_t counted;          /* waiting messages that count against count_max */
+    struct tt_msg *last;     /* newest; undefined when empty */
+    size_t counted;          /* queued messages that count against count_max */
     bool woken;              /* wake was called since the last drain began */
-    bool closed;             /* posts are refused */
+    bool closed;             /* posts are rejected */
     size_t count_max;        /* constant */
     void (*wake)(void *ctx); /* constant; may be NULL */
     void *ctx;               /* constant */

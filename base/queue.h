@@ -1,10 +1,12 @@
-/* Intrusive list, and the bounded mailbox that carries messages into a thread.
+/* An intrusive list, and the bounded multi-producer, single-consumer mailbox that delivers messages
+ * to a thread.
  *
- * Messages between threads are owned or immutable; nothing else crosses. A mailbox is
- * multi-producer, single-consumer. A post that finds the mailbox full fails: the producer keeps the
- * message and answers "busy" or drops it by its own rule. Ownership: the mailbox owns posted
- * messages until `run` gets them. Thread: post from any; drain on the owner only. Errors: TT_EBUSY
- * full, TT_ECLOSED closed. */
+ * Threads exchange only owned or immutable messages. Posting to a full mailbox fails; the producer
+ * keeps the message and either responds "busy" or drops it.
+ *
+ * Ownership: the mailbox owns a posted message until it is passed to `run`.
+ * Thread: post from any thread; drain only on the owner's.
+ * Errors: TT_EBUSY if the mailbox is full, TT_ECLOSED if it is closed. */
 #ifndef BASE_QUEUE_H
 #define BASE_QUEUE_H
 
@@ -14,10 +16,10 @@
 
 #include "base/err.h"
 
-/* Doubly linked intrusive list; an initialised head or unlinked node points at itself. */
+/* A doubly linked intrusive list. An empty head or an unlinked node points to itself. */
 struct tt_list {
-    struct tt_list *next; /* of the head: the first */
-    struct tt_list *prev; /* of the head: the last */
+    struct tt_list *next; /* in the head: the first node */
+    struct tt_list *prev; /* in the head: the last node */
 };
 static inline void tt_list_init(struct tt_list *list)
 {
@@ -52,30 +54,32 @@ static inline struct tt_list *tt_list_pop_front(struct tt_list *head)
     return node;
 }
 
-/* Embed in a message. `run` is called on the consumer's thread and takes the message over. */
+/* The header to embed in a message. `run` is called on the consumer's thread and takes ownership of
+ * the message. */
 struct tt_msg {
-    struct tt_msg *next; /* whose queue it is in owns this: the mailbox from post to run */
-    void (*run)(struct tt_msg *msg); /* once, on the consumer's thread; msg is its own then */
+    struct tt_msg *next; /* used by the queue that holds the message */
+    void (*run)(struct tt_msg *msg); /* called once */
 };
 
 struct tt_mailbox;
-/* wake(ctx) is called (from the posting thread) when the mailbox goes from drained to non-empty, at
- * most once per drain. */
+/* Creates a mailbox. The posting thread calls wake(ctx) when a drained mailbox becomes non-empty,
+ * at most once per drain. */
 struct tt_mailbox *tt_mailbox_new(size_t count_max, void (*wake)(void *ctx), void *ctx);
 void tt_mailbox_free(struct tt_mailbox *box); /* must be drained and closed */
 int tt_mailbox_post(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
-/* For answers whose number is bounded by the requests in flight: never refused while the box is
- * open, not counted. */
+/* Posts a response. Responses are bounded by the requests in flight, so they do not count against
+ * the limit and are rejected only if the mailbox is closed. */
 int tt_mailbox_post_answer(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
-/* Appends a chain of `count` answers (linked by next) in one go: one wake for a whole batch. */
+/* Posts the responses from `first` to `last`, linked by `next`, with a single wakeup. */
 int tt_mailbox_post_answers(struct tt_mailbox *box, struct tt_msg *first,
                             struct tt_msg *last) TT_MUST_USE;
 size_t tt_mailbox_drain(
-    struct tt_mailbox *box); /* runs all that was there when it began; returns how many */
-/* For a consumer that looks again before it sleeps: as drain, but posts do not wake until
- * tt_mailbox_sleep has said true. */
+    struct tt_mailbox *box); /* Runs the messages that were queued at the time of the call and returns their number. */
+/* Drains the mailbox and suppresses wakeups until tt_mailbox_sleep returns true. Use it in a
+ * consumer that checks the mailbox again before sleeping. */
 size_t tt_mailbox_drain_awake(struct tt_mailbox *box);
-/* True: the box is empty, and the next post wakes. False: something is there, drain it first. */
+/* Returns true if the mailbox is empty, in which case the next post wakes the consumer. Returns
+ * false if the consumer must drain it first. */
 bool tt_mailbox_sleep(struct tt_mailbox *box);
 void tt_mailbox_close(struct tt_mailbox *box);   /* later posts fail with TT_ECLOSED */
 size_t tt_mailbox_count(struct tt_mailbox *box); /* a snapshot, for metrics */

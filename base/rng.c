@@ -8,8 +8,9 @@
 #include "base/err.h"
 #include "base/str.h"
 
-/* xoshiro256** (Blackman, Vigna) for what must replay, getrandom(2) for what must not be guessed.
- * Failure modes: without entropy no key or token may be made, so the process aborts. */
+/* Uses xoshiro256** (Blackman, Vigna) for reproducible values and getrandom(2) for unpredictable
+ * ones.
+ * Failure modes: keys and tokens must not be generated without entropy, so the process aborts. */
 
 static uint64_t splitmix64(uint64_t *state)
 {
@@ -49,7 +50,8 @@ uint64_t tt_rng_u64(struct tt_rng *rng)
 uint64_t tt_rng_below(struct tt_rng *rng, uint64_t bound)
 {
     TT_ASSERT(bound > 0);
-    /* The first (2^64 mod bound) values would favour small results. */
+    /* Reject the first (2^64 mod bound) values, which would bias the result towards small
+     * values. */
     uint64_t unfair = (UINT64_C(0) - bound) % bound;
     uint64_t value = tt_rng_u64(rng);
     while (value < unfair) {
@@ -77,7 +79,7 @@ _Bool tt_rng_chance(struct tt_rng *rng, double probability)
 
 void tt_rng_fill(struct tt_rng *rng, void *out, size_t size)
 {
-    struct tt_rng local = *rng; /* in registers, whatever `out` may alias */
+    struct tt_rng local = *rng; /* stays in registers even if `out` may alias */
     uint8_t *to = out;
     for (; size >= sizeof(uint64_t); to += sizeof(uint64_t), size -= sizeof(uint64_t)) {
         uint64_t word = tt_rng_u64(&local);

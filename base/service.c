@@ -1,4 +1,4 @@
-/* One datagram; see the header. */
+/* Sends each notification as one datagram to NOTIFY_SOCKET. */
 #include "base/service.h"
 
 #include <errno.h>

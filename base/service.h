@@ -1,13 +1,14 @@
-/* Telling the service manager how far this process is: systemd's protocol of NOTIFY_SOCKET, a
- * datagram of lines "NAME=value" (sd_notify(3)), so that a unit of Type=notify counts as started
- * when it can be used, and not before.
+/* Reports the process state to the service manager with systemd's NOTIFY_SOCKET protocol
+ * (sd_notify(3)), a datagram of "NAME=value" lines. A Type=notify unit then counts as started only
+ * once it is ready.
  *
- * Ownership: borrows. Thread: any; does not block. Errors: logged; without a manager that listens
- * nothing happens. */
+ * Ownership: arguments are borrowed.
+ * Thread: any; does not block.
+ * Errors: logged. Without a service manager, calls have no effect. */
 #ifndef BASE_SERVICE_H
 #define BASE_SERVICE_H
 
-/* "READY=1", "STOPPING=1". */
+/* Sends `state`, such as "READY=1" or "STOPPING=1", to the service manager. */
 void tt_service_tell(const char *state);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "base/err.h"
 
-/* Every move is checked three times: the invariant of the state that is left behind was checked
- * when it was entered, the table must allow the move, the invariant of the new state must hold. */
+/* Every transition is covered by three checks: the invariant of the old state (checked when it was
+ * entered), the transition table, and the invariant of the new state. */
 
 enum { SM_STATE_MAX = 32 };
 

@@ -1,8 +1,9 @@
-/* State machines: a table of legal transitions and an invariant, checked at every move.
+/* State machines with a table of legal transitions and an invariant that is checked on every
+ * transition. Each asynchronous operation embeds one struct tt_sm.
  *
- * Each asynchronous operation embeds one struct tt_sm. An illegal move or a broken invariant is a
- * bug: it asserts. Ownership: embedded; `def` is static. Thread: that of the operation.
- * Errors: none, only assertions. */
+ * Ownership: embedded in the operation; `def` is static.
+ * Thread: the operation's.
+ * Errors: none; an illegal transition or a violated invariant is a bug and asserts. */
 #ifndef BASE_SM_H
 #define BASE_SM_H
 
@@ -11,20 +12,20 @@
 
 struct tt_sm;
 struct tt_sm_state {
-    const char *name;      /* static; what tt_sm_name says */
-    uint32_t next_allowed; /* bit per state that may follow */
-    bool final;            /* fini is legal here */
+    const char *name;      /* static; returned by tt_sm_name */
+    uint32_t next_allowed; /* one bit per legal successor state */
+    bool final;            /* tt_sm_fini is legal in this state */
 };
 struct tt_sm_def {
-    const char *name;                 /* of the operation; static */
-    const struct tt_sm_state *states; /* indexed by the state's number, at most 32 */
-    uint32_t state_count;             /* of states; 1 to 32 */
-    /* True when the operation's data agree with `state`. Mandatory. */
+    const char *name;                 /* static; name of the operation */
+    const struct tt_sm_state *states; /* indexed by state */
+    uint32_t state_count;             /* 1 to 32 */
+    /* Reports whether the operation's data is consistent with `state`. Required. */
     bool (*invariant)(const struct tt_sm *sm, uint32_t state);
 };
 struct tt_sm {
-    const struct tt_sm_def *def; /* static; as given to init */
-    uint32_t state;              /* the present one, an index into def->states */
+    const struct tt_sm_def *def; /* static */
+    uint32_t state;              /* current state, an index into def->states */
 };
 #define TT_SM_BIT(state) (UINT32_C(1) << (state))
 void tt_sm_init(struct tt_sm *sm, const struct tt_sm_def *def, uint32_t state);

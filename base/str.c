@@ -3,9 +3,10 @@
 #include "base/intmath.h"
 #include "base/mem.h"
 
-/* Views over borrowed bytes: comparing, searching, cutting, numbers. The text codecs are in
- * codec.c. Failure modes: none allocate but tt_str_xdup; parsers leave their output untouched when
- * they refuse. */
+/* Comparison, search, splitting and number parsing for string views. The text codecs are in
+ * codec.c.
+ * Failure modes: only tt_str_xdup allocates. Parsers leave their output unchanged when they reject
+ * the input. */
 
 int tt_str_cmp(struct tt_str a, struct tt_str b)
 {
@@ -167,7 +168,7 @@ char *tt_str_xdup(struct tt_str s)
     return copy;
 }
 
-/* Folded multiplication: both halves of the 128-bit product carry into the result. */
+/* Multiplies two words and XORs the halves of the 128-bit product. */
 static uint64_t fold(uint64_t a, uint64_t b)
 {
     __extension__ tt_u128 product = (tt_u128)a * b;

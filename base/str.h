@@ -1,7 +1,9 @@
-/* struct tt_str: a borrowed view of bytes, the way strings travel between functions.
+/* struct tt_str is a borrowed view of bytes, the standard way to pass strings between functions.
  *
- * Ownership: a view owns nothing; the bytes must outlive it. Not NUL-terminated unless said.
- * Thread: any. Errors: false or a negative position, as each function says. */
+ * Ownership: a view owns nothing, and the bytes must outlive it. It is not NUL-terminated unless
+ * documented.
+ * Thread: any.
+ * Errors: false or a negative index, as documented per function. */
 #ifndef BASE_STR_H
 #define BASE_STR_H
 
@@ -44,23 +46,25 @@ bool tt_str_starts(struct tt_str s, struct tt_str prefix);
 bool tt_str_ends(struct tt_str s, struct tt_str suffix);
 struct tt_str tt_str_skip(struct tt_str s, size_t count); /* count is clamped */
 struct tt_str tt_str_head(struct tt_str s, size_t count); /* count is clamped */
-struct tt_str tt_str_trim(struct tt_str s);               /* ASCII white space at both ends */
+struct tt_str tt_str_trim(struct tt_str s);               /* strips ASCII whitespace from both ends */
 ptrdiff_t tt_str_find(struct tt_str s, char c);           /* index or -1 */
 ptrdiff_t tt_str_find_str(struct tt_str s, struct tt_str needle);
-/* Cuts the part before the first `sep` off *s into *ret_part. When there is no sep the part is all
- * of *s and *s becomes empty. Returns false only when *s was TT_STR_NONE (ptr NULL): so "a," gives
- * "a" and "" and then stops. */
+/* Splits *s at the first `sep`: *ret_part receives the text before it and *s the text after it.
+ * Without a `sep`, *ret_part receives all of *s and *s becomes TT_STR_NONE. Returns false only if
+ * *s was TT_STR_NONE (a NULL ptr), so "a," yields "a" and "" and then stops. */
 bool tt_str_cut(struct tt_str *s, char sep, struct tt_str *ret_part);
-/* Whole string must be a decimal number in range; false leaves *ret untouched. */
+/* Parse all of `s` as a decimal number. Return false and leave *ret unchanged if it is malformed or
+ * out of range. */
 bool tt_str_to_u64(struct tt_str s, uint64_t *ret);
 bool tt_str_to_i64(struct tt_str s, int64_t *ret);
 enum { TT_U64_DIGITS_MAX = 20 };
-/* Decimal, without a NUL; returns how many digits. */
+/* Writes `value` in decimal, without a NUL, and returns the number of digits. */
 size_t tt_u64_digits(uint64_t value, char out[TT_U64_DIGITS_MAX]);
 char *tt_str_xdup(struct tt_str s);    /* NUL-terminated copy; free with tt_free */
 uint64_t tt_str_hash(struct tt_str s); /* not stable across versions: never persist it */
 
-/* Text codecs. Decoders return the byte count or -1 on bad input or when out_size is short. */
+/* Text codecs. Decoders return the number of bytes, or -1 if the input is invalid or out_size is
+ * too small. */
 size_t tt_hex_encode(const void *bytes, size_t size, char *out); /* writes 2*size chars + NUL */
 ptrdiff_t tt_hex_decode(struct tt_str text, void *out, size_t out_size);
 size_t tt_base64_encoded_size(size_t size); /* with padding, without NUL */
@@ -68,15 +72,17 @@ size_t tt_base64_encode(const void *bytes, size_t size,
                         char *out); /* writes tt_base64_encoded_size chars + NUL */
 ptrdiff_t tt_base64_decode(struct tt_str text, void *out,
                            size_t out_size); /* standard alphabet, strict padding */
-/* The same in the alphabet of URLs, without padding (RFC 4648, 5); out has room for the padding. */
+/* Encode and decode unpadded base64url (RFC 4648, section 5). The encoder's `out` must be large
+ * enough for padded output. */
 size_t tt_base64url_encode(const void *bytes, size_t size, char *out);
 ptrdiff_t tt_base64url_decode(struct tt_str text, void *out, size_t out_size);
 bool tt_utf8_valid(struct tt_str s);
-/* How many characters it has. */
+/* Returns the number of UTF-8 characters in `s`. */
 size_t tt_utf8_count(struct tt_str s);
-/* Bytes (1 to 4) of the valid UTF-8 sequence s begins with, 0 when there is none. */
+/* Returns the length (1 to 4 bytes) of the UTF-8 sequence at the start of `s`, or 0 if it is
+ * invalid. */
 size_t tt_utf8_sequence(struct tt_str s);
-/* At most `size` bytes of valid UTF-8, without a part of a character at the end. */
+/* Truncates valid UTF-8 to at most `size` bytes without splitting a character. */
 struct tt_str tt_utf8_head(struct tt_str s, size_t size);
 
 #endif

@@ -1,7 +1,8 @@
 #include "base/loop.h"
 
-/* Timers of base/loop.h and the conversion of libuv's errors. Failure modes: none of libuv's timer
- * calls can fail with an initialised handle and a callback (asserted). */
+/* Implements the timers of base/loop.h and the conversion of libuv errors.
+ * Failure modes: libuv's timer calls cannot fail for an initialized handle with a callback
+ * (asserted). */
 
 static void on_fire(uv_timer_t *uv)
 {
@@ -46,7 +47,7 @@ void tt_timer_close(struct tt_timer *timer, void (*closed)(struct tt_timer *time
     uv_close((uv_handle_t *)&timer->uv, on_closed);
 }
 
-/* Codes of libuv that are no errno of Linux. */
+/* Maps the libuv codes that are not Linux errno values. Returns 0 for any other code. */
 static int code_of_uv(int uv_code)
 {
     switch (uv_code) {
@@ -74,7 +75,7 @@ int tt_err_uv(struct tt_err *err, const char *file, int line, int uv_code, const
     TT_ASSERT(uv_code < 0);
     int code = code_of_uv(uv_code);
     if (code == 0 && uv_code > -3000) {
-        /* On Linux the rest are errno values with the sign turned. */
+        /* On Linux, the remaining codes are negated errno values. */
         return tt_err_errno(err, file, line, -uv_code, "%s", what);
     }
     char text[64];

@@ -1,6 +1,8 @@
-/* The version of this build, as all programs print it.
+/* The version of this build, as printed by all executables.
  *
- * Ownership: constants. Thread: any. Errors: none. */
+ * Ownership: constants.
+ * Thread: any.
+ * Errors: none. */
 #ifndef BASE_VERSION_H
 #define BASE_VERSION_H
 

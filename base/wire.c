@@ -1,6 +1,6 @@
-/* See wire.h. A varint is little-endian in groups of seven bits, the top bit of a byte says that
- * more follow. The fewest bytes: the last one is not zero (but for the number 0 itself, which is
- * one byte). 64 bits need ten bytes, the tenth of which can only be 1. */
+/* A varint is little-endian in groups of seven bits; the top bit of a byte indicates that more
+ * follow. In a minimal encoding the last byte is nonzero, except for the single-byte number 0. A
+ * 64-bit value needs ten bytes, and the tenth can only be 1. */
 #include "base/wire.h"
 
 enum { VARINT_SIZE_MAX = 10 };

@@ -1,10 +1,13 @@
-/* The canonical wire form of protobuf messages, read into views and written in place.
+/* Reads canonical protobuf messages into views and writes them in place.
  *
- * Canonical: fields in rising order of their numbers, each once, varints in the fewest bytes, tags
- * of one byte (numbers 1 to 15). It is what protobuf-c and these functions write; other encodings
- * of the same message exist, and a reader that must take those too falls back to protobuf-c when
- * one of these functions says no. Ownership: views borrow the bytes read. Thread: any. Errors:
- * false, and then the place of reading means nothing. */
+ * Canonical means that fields appear once each and in ascending order, varints are minimal, and
+ * tags are one byte (field numbers 1 to 15). Both protobuf-c and these functions write this form. A
+ * reader that must also accept other valid encodings falls back to protobuf-c when one of these
+ * functions fails.
+ *
+ * Ownership: views borrow the input bytes.
+ * Thread: any.
+ * Errors: false; the read position is then undefined. */
 #ifndef BASE_WIRE_H
 #define BASE_WIRE_H
 
@@ -16,12 +19,12 @@
 #include "base/str.h"
 
 enum { TT_WIRE_VARINT = 0, TT_WIRE_FIXED64 = 1, TT_WIRE_BYTES = 2 };
-/* The tag of a field, number 1 to 15. */
+/* Builds the tag for a field number from 1 to 15. */
 #define TT_WIRE_TAG(number, type) ((uint8_t)((number) << 3 | (type)))
 
 struct tt_wire {
     const uint8_t *at;  /* next byte */
-    const uint8_t *end; /* behind the last */
+    const uint8_t *end; /* one past the last byte */
 };
 static inline struct tt_wire tt_wire_of(struct tt_str bytes)
 {
@@ -32,7 +35,7 @@ static inline bool tt_wire_done(const struct tt_wire *wire)
 {
     return wire->at == wire->end;
 }
-/* Steps over the tag if it is the next byte; false: it is not. */
+/* Consumes `tag` if it is the next byte, and returns whether it was. */
 static inline bool tt_wire_tag(struct tt_wire *wire, uint8_t tag)
 {
     if (wire->at == wire->end || *wire->at != tag) {
@@ -41,7 +44,7 @@ static inline bool tt_wire_tag(struct tt_wire *wire, uint8_t tag)
     wire->at++;
     return true;
 }
-/* Of the fewest bytes and at most 64 bits. */
+/* Read a minimally encoded varint of at most 64 bits. */
 bool tt_wire_long_varint(struct tt_wire *wire, uint64_t *ret);
 static inline bool tt_wire_varint(struct tt_wire *wire, uint64_t *ret)
 {
@@ -61,7 +64,8 @@ static inline bool tt_wire_bytes(struct tt_wire *wire, struct tt_str *ret)
     wire->at += size;
     return true;
 }
-/* Optional fields: true and *ret untouched when another tag or the end follows. */
+/* Read an optional field. If another tag or the end follows, they return true and leave *ret
+ * unchanged. */
 static inline bool tt_wire_maybe_varint(struct tt_wire *wire, uint8_t tag, uint64_t max,
                                         uint64_t *ret)
 {
@@ -89,12 +93,13 @@ static inline bool tt_wire_maybe_bytes(struct tt_wire *wire, uint8_t tag, size_t
     return true;
 }
 
-/* Writing: sizes first, then into exactly that much room; each returns where the next byte goes. */
+/* Writing: compute the size first, then write into a buffer of exactly that size. Each put function
+ * returns the position of the next byte. */
 static inline size_t tt_wire_varint_size(uint64_t value)
 {
-    return (size_t)(70 - __builtin_clzll(value | 1)) / 7; /* of the bits in use, sevens */
+    return (size_t)(70 - __builtin_clzll(value | 1)) / 7; /* significant bits / 7, rounded up */
 }
-/* With tag and size. */
+/* Returns the encoded size of a length-delimited field, including its tag and length. */
 static inline size_t tt_wire_field_size(size_t bytes)
 {
     return 1 + tt_wire_varint_size(bytes) + bytes;

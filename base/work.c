@@ -8,29 +8,27 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-/* Happy path: submit → first in, first out → a pool thread runs `work` → `done` is posted to the
- * reply mailbox as an answer.
- *
- * The pool begins with one thread. Whoever would leave none waiting starts the next one before it
- * turns to its item: a server at rest needs two, and each costs memory.
- *
- * Failure modes: the queue is full or the pool is stopping (the submitter keeps the item); the
- * reply mailbox has closed before its answer came (a bug of the submitter's shutdown order:
- * logged). */
+/* Happy path: submitted items are queued in FIFO order, a pool thread runs `work`, and `done` is
+ * posted to the reply mailbox as a response.
+ * Threads start lazily, because each costs memory and an idle server needs only two. The pool
+ * begins with one, and the last idle thread starts another before it runs its item.
+ * Failure modes: if the queue is full or the pool is stopping, the submitter keeps the item. A
+ * reply mailbox that closes before its response arrives is a bug in the submitter's shutdown order
+ * and is logged. */
 
 struct tt_pool {
-    pthread_mutex_t lock;  /* guards all that is not constant */
-    pthread_cond_t filled; /* an item came, or stopping */
+    pthread_mutex_t lock;  /* guards all non-constant members */
+    pthread_cond_t filled; /* signalled on submit and on stop */
     struct tt_msg *first;  /* oldest item's msg, NULL when empty */
-    struct tt_msg *last;   /* newest; meaningless when empty */
+    struct tt_msg *last;   /* newest; undefined when empty */
     size_t count;          /* items queued */
     bool stopping;         /* no more submissions */
     size_t queue_max;      /* constant */
     int nice;              /* constant */
-    size_t waiting;        /* threads without an item */
+    size_t waiting;        /* idle threads */
     size_t thread_max;     /* constant */
-    size_t thread_count;   /* threads started; no more of them when stopping */
-    pthread_t threads[];   /* thread_count of them */
+    size_t thread_count;   /* threads started; constant once stopping */
+    pthread_t threads[];
 };
 
 static void run_done(struct tt_msg *msg)
@@ -46,7 +44,7 @@ static void run_item(struct tt_msg *msg)
     struct tt_mailbox *reply = work->reply;
     msg->run = run_done;
     work->work(work);
-    /* Without `done` the item may be gone by now. */
+    /* Without `done`, the item may already be freed. */
     if (done && tt_mailbox_post_answer(reply, msg) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "work", "reply mailbox closed before its answer");
     }
@@ -54,16 +52,17 @@ static void run_item(struct tt_msg *msg)
 
 static void *thread_main(void *arg);
 
-/* Locked. By a thread of the pool or the one that made it: priorities are inherited. */
+/* Starts a thread. Requires the lock. Threads inherit their priority, so call this only from a pool
+ * thread or the pool's creator. */
 static void start_thread(struct tt_pool *pool)
 {
     int r = pthread_create(&pool->threads[pool->thread_count], NULL, thread_main, pool);
-    TT_ASSERT(r == 0 || pool->thread_count > 0); /* no pool without any; else those there serve */
+    TT_ASSERT(r == 0 || pool->thread_count > 0); /* only the first thread is essential */
     pool->thread_count += r == 0;
     pool->waiting += r == 0;
 }
 
-/* The next item; NULL when the pool is stopping and empty. */
+/* Waits for the next item. Returns NULL once the pool is stopping and empty. */
 static struct tt_msg *take_item(struct tt_pool *pool)
 {
     pthread_mutex_lock(&pool->lock);
@@ -93,7 +92,7 @@ static void rest(struct tt_pool *pool)
 static void *thread_main(void *arg)
 {
     struct tt_pool *pool = arg;
-    (void)pthread_setname_np(pthread_self(), "pool"); /* only a name */
+    (void)pthread_setname_np(pthread_self(), "pool"); /* the name is cosmetic */
     if (pool->nice != 0 && setpriority(PRIO_PROCESS, (id_t)gettid(), pool->nice) != 0) {
         TT_LOG(TT_LOG_WARN, "work", "cannot lower the pool's priority", TT_F_I64("errno", errno));
     }

@@ -1,5 +1,6 @@
-/* A file holds two blocks: one with times of 32 bits, for old programs, and one with 64. Only the
- * second is read. Behind the last transition (2037 in Debian's files) the last offset stays. */
+/* A TZif file has a legacy block with 32-bit times and a block with 64-bit times; only the second
+ * is read. After the last transition (2037 in Debian's files), the last offset continues to
+ * apply. */
 #include "base/zone.h"
 
 #include <stdio.h>
@@ -20,10 +21,10 @@ enum {
 enum count { OF_UTC, OF_STANDARD, OF_LEAPS, OF_TIMES, OF_TYPES, OF_CHARS };
 
 struct tt_zone {
-    size_t count;     /* of times and offsets */
-    int64_t first;    /* offset before the first time */
-    int64_t *times;   /* owned: UTC, ascending; from each on the offset of the same place counts */
-    int64_t *offsets; /* owned: seconds */
+    size_t count;     /* number of transitions */
+    int64_t first;    /* offset before the first transition */
+    int64_t *times;   /* owned; UTC, ascending; offsets[i] starts at times[i] */
+    int64_t *offsets; /* owned; seconds */
 };
 
 static int64_t read_int(const char *at, size_t size)
@@ -40,7 +41,7 @@ static int bad(struct tt_err *err)
     return TT_FAIL(err, TT_EBADREQUEST, "not a compiled time zone");
 }
 
-/* Reads a header and skips it; time_size: of the block behind it. */
+/* Reads and consumes a header. `time_size` is the size of a time in the block that follows. */
 static bool read_header(struct tt_str *rest, size_t time_size, size_t counts[COUNTS],
                         size_t *ret_block_size)
 {
@@ -71,7 +72,7 @@ int tt_zone_parse(struct tt_str bytes, struct tt_zone **ret_zone, struct tt_err 
     }
     rest = tt_str_skip(rest, size);
     if (!read_header(&rest, 8, counts, &size)) {
-        return bad(err); /* a file of before 2005 */
+        return bad(err); /* pre-2005 format */
     }
     const char *kinds = rest.ptr + 8 * counts[OF_TIMES];
     const char *types = kinds + counts[OF_TIMES];
@@ -93,7 +94,7 @@ int tt_zone_parse(struct tt_str bytes, struct tt_zone **ret_zone, struct tt_err 
     return TT_OK;
 }
 
-/* Nothing that leads out of the folder. */
+/* Reports whether `name` is a zone name that cannot escape the zoneinfo directory. */
 static bool is_zone_name(struct tt_str name)
 {
     bool fine = name.len > 0 && name.len < NAME_SIZE_MAX && name.ptr[0] != '/';
@@ -139,7 +140,7 @@ int64_t tt_zone_offset(const struct tt_zone *zone, int64_t utc)
     if (zone == NULL) {
         return 0;
     }
-    while (low < high) { /* how many times are not behind utc */
+    while (low < high) { /* count the transitions at or before utc */
         size_t middle = low + (high - low) / 2;
         if (zone->times[middle] <= utc) {
             low = middle + 1;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 struct table {
-    const char *title;                  /* of a help section; NULL continues the previous section */
+    const char *title;                  /* help section; NULL continues the previous one */
     const struct ctl_command *commands; /* terminated by a NULL name */
 };
 

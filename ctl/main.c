@@ -1,6 +1,5 @@
-/* tuttictl: finds the command in the tables, runs it, reports its error once.
- *
- * Options of the connection (which cluster, which namespace) may also stand before the command. */
+/* The tuttictl entry point: finds the command in the tables, runs it and reports its error once.
+ * Connection options, such as the context and the namespace, may also precede the command. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,7 +18,7 @@ static void usage(void)
     ctl_print("\n" HELP_HINT "Exit codes are listed in docs/guides/tuttictl.md.\n");
 }
 
-/* "pki", "pki --help", "pki nonsense". */
+/* Handles a command group without a valid subcommand: "pki", "pki --help" or "pki nonsense". */
 static int run_family(int argc, char **argv, struct tt_err *err)
 {
     bool is_help = argc < 2 || strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0;
@@ -34,7 +33,8 @@ static int run_family(int argc, char **argv, struct tt_err *err)
     return ctl_output_end(err);
 }
 
-/* Words that the options before the command take: "-n shop --context=a get pods" has three. */
+/* Returns the number of arguments taken by the options before the command, or an error. For "-n
+ * shop --context=a get pods", the result is 3. */
 static int leading(int argc, char **argv, struct tt_err *err)
 {
     static const char *const names[] = {"--kubeconfig", "--context", "--namespace",
@@ -68,7 +68,8 @@ static int run_command(const struct ctl_command *command, int argc, char **argv,
     return end != TT_OK ? end : r;
 }
 
-/* argv: all behind the program's name; leading_count of them stand before the command. */
+/* Runs the command in `argv`, which excludes the executable's name. The first `leading_count`
+ * arguments are options that precede the command. */
 static int run(int argc, char **argv, int leading_count, struct tt_err *err)
 {
     int used = 0;
@@ -84,7 +85,7 @@ static int run(int argc, char **argv, int leading_count, struct tt_err *err)
                        is_missing ? "no command behind" : "unknown command",
                        is_missing ? argv[argc - 1] : argv[leading_count]);
     }
-    /* The same as if they stood behind the command. */
+    /* Move the leading options after the command's name. */
     char **words = tt_xcalloc((size_t)argc, sizeof words[0]);
     int rest = argc - leading_count - used;
     memcpy(words, argv, (size_t)leading_count * sizeof words[0]);
@@ -95,7 +96,7 @@ static int run(int argc, char **argv, int leading_count, struct tt_err *err)
         char text[2048];
         (void)tt_err_format(err, text, sizeof text);
         (void)fprintf(stderr, "tuttictl %s: %s\n", command->name, text);
-        err->code = TT_OK; /* told */
+        err->code = TT_OK; /* already reported */
     }
     return r;
 }

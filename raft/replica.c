@@ -1,11 +1,9 @@
-/* The core loop of a production member: threads, timers and the transport around replica_core.
- *
- * Every turn of the loop ends in replica_core_turn. Housekeeping runs every 100 ms, and once a
- * second while nothing is written: a server at rest is to let its processor sleep.
- *
- * Stop: the core answers what is out, the transport closes, the log gets its STOP request, and when
- * it and all snapshot jobs are back the loop ends. Ops that arrive meanwhile are refused, but
- * answered like all others. */
+/* The core loop of a production member: the threads, timers and transport around replica_core.
+ * Every loop iteration ends in replica_core_turn. Housekeeping runs every 100 ms, or once a second
+ * while there are no writes, so that an idle server lets its CPU sleep.
+ * On stop, the core completes pending ops, the transport closes and the log receives its STOP
+ * request. The loop ends when that request and all snapshot jobs have completed. Ops that arrive in
+ * the meantime receive an error response. */
 #include "raft/replica.h"
 
 #include "base/file.h"
@@ -22,19 +20,19 @@ enum {
 };
 
 struct tt_replica {
-    struct replica_core core;       /* what has no threads; first to be made, last to go */
+    struct replica_core core;       /* thread-free part; created first, freed last */
     struct tt_wal_thread *log;      /* owned */
     struct tt_transport *transport; /* owned */
     struct tt_loop *loop;           /* the core thread; owned */
-    struct tt_timer timer;          /* the node's wish */
-    struct tt_timer housekeeping;   /* every HOUSEKEEPING_MS, or less often: see rests */
-    uint64_t looked_index;          /* where the log ended when is_quiet looked last */
-    bool rests;                     /* housekeeping comes every HOUSEKEEPING_AT_REST_MS */
+    struct tt_timer timer;          /* the node's timer */
+    struct tt_timer housekeeping;   /* every HOUSEKEEPING_MS, or less often when idle */
+    uint64_t looked_index;          /* last log index at the previous is_quiet call */
+    bool rests;                     /* housekeeping runs every HOUSEKEEPING_IDLE_MS */
     struct tt_cell *stats;          /* struct tt_replica_stats */
-    struct tt_transport_stats transport_stats; /* as told last by the transport */
-    bool log_ended;                            /* the STOP request is back */
-    bool removed;                              /* from the cluster: it has no peers any more */
-    struct tt_wal_req stop_req;                /* the log's last one; once, at stop */
+    struct tt_transport_stats transport_stats; /* last reported by the transport */
+    bool log_ended;                            /* the STOP request has completed */
+    bool removed;                              /* removed from the cluster; has no peers */
+    struct tt_wal_req stop_req;                /* final log request, submitted at stop */
 };
 
 _Static_assert(1 + PEER_PIECES_MAX <= (int)TT_TRANSPORT_PARTS_MAX,
@@ -43,7 +41,7 @@ _Static_assert(PEER_FRAME_SIZE_MAX <= (int)TT_TRANSPORT_FRAME_SIZE_MAX, "every f
 _Static_assert(PEER_COMMANDS_MAX <= PEER_PIECES_MAX && PEER_ENTRIES_MAX <= PEER_PIECES_MAX,
                "each has a piece");
 
-/* What the core asks for. */
+/* The core's environment. */
 
 static void env_send(void *ctx, uint64_t peer_id, struct tt_bytes *const *parts, size_t part_count,
                      bool bulk)
@@ -74,7 +72,8 @@ static void env_committed(void *ctx, uint64_t index, const struct tt_membership 
     tt_transport_set_committed(replica->transport, index, membership);
 }
 
-/* Nobody is left to talk with. Nothing is written down: a restart asks again. */
+/* Disconnects all peers after removal. The removal is not persisted; a restart learns it from the
+ * peers again. */
 static void env_removed(void *ctx, uint64_t index)
 {
     struct tt_replica *replica = ctx;
@@ -103,8 +102,8 @@ static int env_run(void *ctx, struct tt_work *work, bool slow)
     return tt_pool_submit(slow ? config->slow_pool : config->pool, work);
 }
 
-/* The timers keep the loop and its mailbox open: a job of a pool must find it open when it is done.
- */
+/* Ends the loop once it is idle. Until then the timers keep the loop's mailbox open for the
+ * completions of pool jobs. */
 static void end_when_idle(void *ctx)
 {
     struct tt_replica *replica = ctx;
@@ -116,7 +115,8 @@ static void end_when_idle(void *ctx)
 
 /* Inputs. */
 
-/* The name was compared when the peer connected; what the id stands for may have changed since. */
+/* Checks the name again: it was verified at connect time, but the ID's member may have changed
+ * since. */
 static void transport_received(void *ctx, uint64_t peer_id, const char *peer_name, uint8_t type,
                                struct tt_bytes *payload)
 {
@@ -145,8 +145,8 @@ static void transport_reach(void *ctx, uint64_t peer_id, enum tt_transport_reach
     }
 }
 
-/* Whoever knows this id by another directory got votes or acknowledgements under it that this
- * directory has forgotten: no further word may leave it. */
+/* Stops the member. A peer that knows this ID with another data directory has received votes or
+ * acknowledgements that this directory has lost, so the member must send nothing more. */
 static void transport_disowned(void *ctx, uint64_t peer_id)
 {
     struct tt_replica *replica = ctx;
@@ -183,7 +183,8 @@ static void timer_fired(struct tt_timer *timer)
     tt_node_tick(TT_CONTAINER_OF(timer, struct tt_replica, timer)->core.node);
 }
 
-/* Nothing was written since the last look, and no job is out or waits for a pool. */
+/* Reports whether nothing was written since the last call and no job is running or waiting for a
+ * pool. */
 static bool is_quiet(struct tt_replica *replica)
 {
     const struct replica_core *core = &replica->core;
@@ -207,7 +208,7 @@ static void housekeeping_fired(struct tt_timer *timer)
 {
     struct tt_replica *replica = TT_CONTAINER_OF(timer, struct tt_replica, housekeeping);
     if (replica->core.stopping) {
-        return; /* it only keeps the loop alive until the log has stopped */
+        return; /* the timer only keeps the loop alive until the log stops */
     }
     replica_core_housekeeping(&replica->core);
     struct tt_replica_stats stats = {.transport = replica->transport_stats};
@@ -216,7 +217,7 @@ static void housekeeping_fired(struct tt_timer *timer)
     set_rest(replica, is_quiet(replica));
 }
 
-/* A write has ended the rest. */
+/* Runs one turn, and returns to the normal housekeeping interval after a write. */
 static void core_turn(void *ctx)
 {
     struct tt_replica *replica = ctx;
@@ -226,7 +227,7 @@ static void core_turn(void *ctx)
     }
 }
 
-/* Life. */
+/* Lifecycle. */
 
 static void core_started(void *ctx)
 {
@@ -364,7 +365,7 @@ void tt_replica_free(struct tt_replica *replica)
     TT_ASSERT(replica_core_idle(&replica->core));
     tt_wal_thread_free(replica->log);
     tt_node_free(TT_TAKE(replica->core.node));
-    tt_transport_free(TT_TAKE(replica->transport)); /* before its book */
+    tt_transport_free(TT_TAKE(replica->transport)); /* before its peer directory */
     tt_loop_free(replica->loop);
     struct tt_pace *pace = replica->core.env.pace;
     replica_core_fini(&replica->core);
@@ -394,10 +395,10 @@ uint64_t tt_replica_member_id(const struct tt_replica *replica)
 }
 
 struct introduction {
-    struct tt_msg msg;               /* to the core */
-    struct tt_replica *replica;      /* whose core runs us */
-    uint64_t index;                  /* of the configuration */
-    struct tt_membership membership; /* it */
+    struct tt_msg msg;               /* posted to the core */
+    struct tt_replica *replica;
+    uint64_t index;                  /* index of the configuration */
+    struct tt_membership membership;
 };
 
 static void introduce_run(struct tt_msg *msg)
@@ -421,7 +422,7 @@ void tt_replica_introduce(struct tt_replica *replica, uint64_t index,
     told->membership.count = count;
     memcpy(told->membership.members, members, count * sizeof members[0]);
     if (tt_mailbox_post(tt_loop_mailbox(replica->loop), &told->msg) != 0) {
-        tt_free(told); /* stopping, or as busy as only one with a leader is */
+        tt_free(told); /* stopping, or so busy that it must have a leader */
     }
 }
 

@@ -1,18 +1,14 @@
-/* Doors, answers and the node's outputs.
- *
+/* Op submission, responses and the node's outputs.
  *   API threads ──propose/read/change──▶ core mailbox ─▶ node ─▶ log, peers
- *   log, peers, jobs ──completions──▶ core mailbox ─▶ node ─▶ answers, one chain per asking mailbox
- *   and turn
- *
- * Every turn ends in tt_node_turn (submit what has queued) and then flushes the answers, so that
- * many small messages cost one wake-up.
- *
- * A read is answered when the local store holds what it must see, but the one who asked looks into
- * the store a little later, and by then a snapshot may be on its way into it. So the answer says
- * which revision is the least: whoever finds less asks again, and that waits for the install.
- *
- * Stop: the node answers what is out; ops that arrive later are refused, but answered like all
- * others. Snapshot jobs come back in their own time and find nobody who wants them. */
+ *   log, peers, jobs ──completions──▶ core mailbox ─▶ node ─▶ responses
+ * Every turn ends in tt_node_turn, which submits the queued work, and then flushes the responses as
+ * one chain per mailbox, so that many small messages cost one wake-up.
+ * A read completes when the local store has everything that the read must see. The caller accesses
+ * the store slightly later, when a snapshot install may have begun, so the response carries a
+ * minimum revision. A caller that finds an older revision retries, and the retry waits for the
+ * install.
+ * On stop, the node completes pending ops, and later ops receive an error response. Snapshot jobs
+ * complete asynchronously and their results are discarded. */
 #include "raft/replica_core.h"
 
 #include "base/intmath.h"
@@ -20,13 +16,13 @@
 
 enum { OP_DEADLINE_MS = 10000, LEADERLESS_MS = 5000 };
 
-/* Answers. */
+/* Responses. */
 
 static void flush_replies(struct replica_core *core)
 {
     for (size_t i = 0; i < core->reply_count; i++) {
         struct reply_chain *chain = &core->replies[i];
-        /* A closed mailbox belongs to a thread that is ending: its ops end with it. */
+        /* A closed mailbox belongs to an exiting thread, which discards its ops. */
         TT_IGNORE(tt_mailbox_post_answers(chain->box, chain->first, chain->last));
     }
     core->reply_count = 0;
@@ -74,7 +70,8 @@ static void io_propose_done(void *ctx, struct tt_propose_op *op)
     reply(ctx, op->reply, &op->msg);
 }
 
-/* While a snapshot is being installed the store is behind what was published before. */
+/* Returns the highest revision published so far. The store is behind it during a snapshot
+ * install. */
 static uint64_t published_revision(const struct replica_core *core)
 {
     struct tt_version *version = tt_store_version(core->store);
@@ -146,7 +143,8 @@ static void write_status(struct replica_core *core)
     core->told = (struct told_leader){status.leader_id, status.term, status.state};
 }
 
-/* Whoever asks after a change of leader must not be sent to the one before. */
+/* Updates the status as soon as the leader changes, so that callers are not sent to the previous
+ * leader. */
 static void tell_leader(struct replica_core *core)
 {
     struct tt_node_view view;
@@ -160,7 +158,7 @@ static void tell_leader(struct replica_core *core)
 
 static void io_change_done(void *ctx, struct tt_change_op *op)
 {
-    write_status(ctx); /* whoever made a change sees it in the status at once */
+    write_status(ctx); /* the requester must see its change in the status */
     op->msg.run = run_change_done;
     reply(ctx, op->reply, &op->msg);
 }
@@ -187,7 +185,7 @@ static void io_leading(void *ctx, uint64_t term)
     core->leading_term = term;
 }
 
-/* Doors. */
+/* Op submission. */
 
 static void core_propose(struct tt_msg *msg)
 {
@@ -207,7 +205,7 @@ static int submit_command(struct tt_proposer *proposer, struct tt_propose_op *op
     }
     int r = tt_mailbox_post(core->env.box, &op->msg);
     if (r != TT_OK) {
-        tt_bytes_unref(TT_TAKE(op->command)); /* taken, always */
+        tt_bytes_unref(TT_TAKE(op->command)); /* ownership is taken even on failure */
     }
     return r;
 }
@@ -281,7 +279,7 @@ static void compact_when_due(struct replica_core *core)
     tt_node_propose(core->node, &core->compaction);
 }
 
-/* Life. */
+/* Lifecycle. */
 
 static void copy_strings(struct tt_replica_config *config)
 {
@@ -388,14 +386,15 @@ void replica_core_start(struct replica_core *core)
 
 void replica_core_turn(struct replica_core *core)
 {
-    if (core->node != NULL) {     /* a loop that never ran has its turn when it is freed */
-        tt_node_turn(core->node); /* a stopped node only hands out its refusals */
+    if (core->node != NULL) {     /* a loop that never ran gets one turn when it is freed */
+        tt_node_turn(core->node); /* a stopped node only delivers rejections */
         tell_leader(core);
     }
     flush_replies(core);
 }
 
-/* For whoever reads the log of a server that runs, while nothing can be written. */
+/* Logs a prolonged lack of a leader, and its end, to explain why a running server rejects
+ * writes. */
 static void note_leader(struct replica_core *core)
 {
     uint64_t now_ms = tt_clock_ms(core->config.clock);

@@ -1,18 +1,17 @@
-/* The part of a replica that has no threads: it connects the node with its store, its snapshot
- * files, its directory and those who ask. Production (replica.c) puts a loop, a log thread, a
- * transport and pools around it, the simulator (tests/sim) events in virtual time; both run this
- * very code.
+/* The thread-free part of a replica: connects the node to its store, snapshot files, data directory
+ * and callers. Production (replica.c) adds a loop, a log thread, a transport and pools; the
+ * simulator (tests/sim) adds events in virtual time. Both run this same code.
+ *   replica_core.c       ops, the node's outputs, responses, leadership, housekeeping
+ *   replica_disk.c       loads a data directory into struct tt_node_disk
+ *   replica_space.c      handles low disk space
+ *   replica_marks.c      persists the other members' watermarks
+ *   replica_snapshots.c  implements struct tt_node_snapshots as pool jobs
  *
- *   replica_core.c       ops, the node's outputs, answers, leadership, housekeeping
- *   replica_disk.c       from a data directory to struct tt_node_disk
- *   replica_space.c      a disk that is nearly full
- *   replica_marks.c      what is kept of how far the others are
- *   replica_snapshots.c  struct tt_node_snapshots: jobs of a pool
+ *   init → open → (the owner takes wal and creates the node) → start → ... → stop → fini
  *
- *   init → open → (the owner takes wal, makes the node) → start → … → stop → fini
- *
- * Ownership: owns directory, store, node, and the log until its owner takes it. Thread: core, but
- * the ops and the two cells' readers; a job's `work` runs on a pool. Errors: as replica.h. */
+ * Ownership: owns the directory, store and node, and the log until the owner takes it.
+ * Thread: core, except for submitting ops and reading the two cells; a job's `work` runs on a pool.
+ * Errors: as in replica.h. */
 #ifndef RAFT_REPLICA_CORE_H
 #define RAFT_REPLICA_CORE_H
 
@@ -28,128 +27,133 @@
 #include "raft/storage/snapshot_file.h"
 #include "raft/transport/peer_directory.h"
 
-enum { REPLICA_REPLY_BOXES_MAX = 64 }; /* mailboxes that ops of one turn answer to */
+enum { REPLICA_REPLY_BOXES_MAX = 64 }; /* distinct reply mailboxes per turn */
 
-/* What production and simulation do each in their own way. */
+/* The environment, which production and simulation implement differently. */
 struct replica_env {
-    const struct tt_disk *disk;   /* kept */
-    bool lock;                    /* take the directory's lock: a simulated disk has none */
-    uint64_t log_segment_size;    /* of a new log; 0 = default */
-    uint64_t log_id;              /* of a new log; 0 = a random one */
-    uint32_t snapshot_piece_size; /* bytes read, sent, restored at once; 0 = defaults */
-    struct tt_pace *pace;         /* of the worker that takes snapshots; kept; NULL = no brake */
-    struct tt_mailbox *box;       /* kept; drained on the core thread */
-    /* as struct tt_node_io says, and the next three likewise */
+    const struct tt_disk *disk;   /* borrowed */
+    bool lock;                    /* lock the directory; false for a simulated disk */
+    uint64_t log_segment_size;    /* for a new log; 0 = default */
+    uint64_t log_id;              /* for a new log; 0 = random */
+    uint32_t snapshot_piece_size; /* bytes read, sent or restored per step; 0 = defaults */
+    struct tt_pace *pace;         /* throttles the snapshot worker; borrowed; NULL = none */
+    struct tt_mailbox *box;       /* borrowed; drained on the core thread */
+    /* send, set_timer and peers_changed: see struct tt_node_io */
     void (*send)(void *ctx, uint64_t peer_id, struct tt_bytes *const *parts, size_t part_count,
                  bool bulk);
-    void (*set_timer)(void *ctx, uint64_t at_ms);                                    /* as there */
-    void (*peers_changed)(void *ctx, const struct tt_member *members, size_t count); /* as there */
-    /* as there; NULL: not wanted */
+    void (*set_timer)(void *ctx, uint64_t at_ms);
+    void (*peers_changed)(void *ctx, const struct tt_member *members, size_t count);
+    /* see struct tt_node_io; may be NULL */
     void (*committed)(void *ctx, uint64_t index, const struct tt_membership *membership);
-    void (*removed)(void *ctx, uint64_t index); /* likewise */
-    /* as there: once, then the process must end */
+    void (*removed)(void *ctx, uint64_t index); /* see struct tt_node_io; may be NULL */
+    /* see struct tt_node_io; called once, and the process must then exit */
     void (*fault)(void *ctx, const struct tt_err *err);
-    /* work->work off the core thread, then work->done by `box`. `slow`: it may take minutes. */
+    /* Runs work->work off the core thread, then work->done through `box`. `slow` work may take
+     * minutes. */
     int (*run)(void *ctx, struct tt_work *work, bool slow);
-    void (*idle)(void *ctx); /* a job came back after stop */
-    void *ctx;               /* kept; passed to each */
+    void (*idle)(void *ctx); /* a job completed after stop */
+    void *ctx;               /* borrowed; passed to every callback */
 };
 
-/* Answers of one turn for one mailbox, posted as one chain. */
+/* The responses of one turn for one mailbox, posted as one chain. */
 struct reply_chain {
-    struct tt_mailbox *box; /* where they go; kept */
-    struct tt_msg *first;   /* oldest answer */
-    struct tt_msg *last;    /* where the next one is chained to */
+    struct tt_mailbox *box; /* destination; borrowed */
+    struct tt_msg *first;   /* oldest response */
+    struct tt_msg *last;    /* newest response */
 };
 
-/* What the snapshot jobs share; see replica_snapshots.c. */
+/* State shared by the snapshot jobs; see replica_snapshots.c. */
 struct snapshot_stage {
-    struct tt_snapshot_file_receiver *receiver; /* pool only while a job is out; owned */
+    struct tt_snapshot_file_receiver *receiver; /* owned; used by the pool while a job runs */
 };
 
-/* What was heard of the others, on its way to the disk: see replica_marks.c. */
+/* The watermarks being persisted; see replica_marks.c. */
 struct replica_marks {
-    struct tt_marks written; /* as the disk has them */
-    struct tt_marks writing; /* the pool's while `out` */
+    struct tt_marks written; /* as stored on disk */
+    struct tt_marks writing; /* used by the pool while in flight */
     struct tt_work work;     /* one at a time */
-    uint64_t begun_ms;       /* when the last write was */
-    int code;                /* what it came to */
-    bool out;                /* `work` is not back yet */
+    uint64_t begun_ms;       /* start time of the last write */
+    int code;                /* result of the last write */
+    bool out;                /* `work` has not completed */
 };
 
-/* What the status last said of the leadership. */
+/* The leadership state last published in the status. */
 struct told_leader {
-    uint64_t leader_id;         /* 0 = not known */
-    uint64_t term;              /* newest seen */
-    enum tt_server_state state; /* of this member */
+    uint64_t leader_id;         /* 0 = unknown */
+    uint64_t term;              /* highest seen */
+    enum tt_server_state state; /* this member's state */
 };
 
 struct replica_core {
-    struct tt_replica_config config;     /* strings replaced by owned copies */
-    struct replica_env env;              /* copied; what it points to is kept */
-    struct tt_proposer proposer;         /* what tt_replica_proposer returns; any thread */
-    struct tt_cluster cluster;           /* what tt_replica_cluster returns; any thread */
+    struct tt_replica_config config;     /* strings are owned copies */
+    struct replica_env env;              /* copied; its pointers are borrowed */
+    struct tt_proposer proposer;         /* returned by tt_replica_proposer; any thread */
+    struct tt_cluster cluster;           /* returned by tt_replica_cluster; any thread */
     struct tt_list leadership_listeners; /* struct tt_leadership_listener */
     struct tt_datadir *datadir;          /* owned */
-    struct tt_datadir_identity identity; /* as datadir has it */
-    struct tt_peer_book *book;           /* owned; the transport's while it lives */
+    struct tt_datadir_identity identity; /* as stored in datadir */
+    struct tt_peer_book *book;           /* owned; lent to the transport */
     struct tt_store *store;              /* owned */
-    struct tt_node_store fsm;            /* the store as the node sees it */
+    struct tt_node_store fsm;            /* the store as the node's state machine */
     struct tt_wal *wal;                  /* owned until the owner takes it */
     struct tt_node_disk disk;            /* until start */
     struct tt_membership known;          /* config.known, until start */
-    struct tt_node *node;                /* owned; made by the owner */
+    struct tt_node *node;                /* owned; created by the owner */
     struct tt_cell *status;              /* struct tt_cluster_status; owned */
-    struct told_leader told;             /* in `status`: written anew when it changes */
+    struct told_leader told;             /* a change triggers a status update */
     struct reply_chain replies[REPLICA_REPLY_BOXES_MAX]; /* [0, reply_count); one per mailbox */
     size_t reply_count;                                  /* 0 at the end of each turn */
-    struct snapshot_stage stage;                         /* the snapshot that a leader sends */
-    struct tt_list jobs;             /* snapshot jobs whose completion is not back yet */
-    struct replica_marks marks;      /* how far the others were heard to be */
-    struct tt_list parked;           /* snapshot jobs that no pool would take: tried again */
-    struct tt_propose_op compaction; /* one at a time, while compaction_out */
-    bool compaction_out;             /* `compaction` is proposed and not answered */
-    struct tt_change_op hand_over;   /* for want of space; one at a time, while hand_over_out */
-    bool hand_over_out;              /* `hand_over` is asked for and not answered */
-    uint64_t hand_over_ms;           /* not again before */
-    uint64_t leading_term;           /* as told to the listeners; 0 = not leading */
-    uint64_t leader_ms;              /* monotonic; when one was last known, or waited for */
-    bool is_leaderless;              /* the log says that there is none */
-    uint64_t revision_floor; /* highest that was published here, also while an install runs */
-    bool stopping;           /* set by stop: jobs that come back are only freed */
+    struct snapshot_stage stage;                         /* the snapshot being received from a leader */
+    struct tt_list jobs;             /* snapshot jobs in flight */
+    struct replica_marks marks;      /* the other members' watermarks */
+    struct tt_list parked;           /* snapshot jobs that a full pool rejected; retried */
+    struct tt_propose_op compaction; /* at most one in flight */
+    bool compaction_out;
+    struct tt_change_op hand_over;   /* leadership transfer on low disk space; at most one in flight */
+    bool hand_over_out;
+    uint64_t hand_over_ms;           /* earliest time of the next transfer */
+    uint64_t leading_term;           /* as reported to the listeners; 0 = not the leader */
+    uint64_t leader_ms;              /* monotonic; when a leader was last known, or waiting began */
+    bool is_leaderless;              /* the missing leader was logged */
+    uint64_t revision_floor; /* highest revision ever published, kept during an install */
+    bool stopping;           /* completed jobs are only freed */
 #ifdef TT_SIM
-    struct replica_faults faults; /* all false unless the simulator sets one */
+    struct replica_faults faults; /* all false unless the simulator injects one */
 #endif
 };
 
-/* Copies the strings of config; borrows its arrays until open returns. */
+/* Initialises the core. Copies the strings of `config` and borrows its arrays until
+ * replica_core_open returns. */
 void replica_core_init(struct replica_core *core, const struct tt_replica_config *config,
                        const struct replica_env *env);
-/* Everything at once, as a crash would: jobs that are out must never come back. */
+/* Frees everything immediately, as in a crash. Jobs in flight must never complete afterwards. */
 void replica_core_fini(struct replica_core *core);
-/* The node's configuration but for `log` and `seed`, which the owner adds. */
+/* Returns the node's configuration except for `log` and `seed`, which the owner sets. */
 struct tt_node_config replica_core_node_config(struct replica_core *core);
-void replica_core_start(struct replica_core *core); /* a failure goes to env.fault */
-/* Behind every run of inputs. */
+void replica_core_start(struct replica_core *core); /* reports a failure to env.fault */
+/* Runs the node's turn and flushes the responses. Call it after each batch of inputs. */
 void replica_core_turn(struct replica_core *core);
-/* Every 100 ms or so: disk space, a compaction that is due, the status for other threads (a change
- * of leader is told by the turn that sees it). */
+/* Checks disk space, proposes a due compaction and updates the status for other threads. Call it
+ * about every 100 ms. A leader change is published earlier, by the turn that observes it. */
 void replica_core_housekeeping(struct replica_core *core);
-/* Answers what is out and refuses what comes. Jobs may still be out: env.idle tells. */
+/* Completes pending ops and rejects new ones. Jobs may still be in flight; each calls env.idle when
+ * it completes. */
 void replica_core_stop(struct replica_core *core);
-bool replica_core_idle(const struct replica_core *core); /* no job is out */
+bool replica_core_idle(const struct replica_core *core); /* true if no job is in flight */
 
-/* replica_disk.c. TT_ECORRUPT: the member is in quarantine. */
+/* Opens or bootstraps the data directory (replica_disk.c). TT_ECORRUPT means that the member was
+ * quarantined. */
 int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE;
-/* replica_space.c: with the housekeeping. */
+/* Checks free disk space and transfers leadership if it is low (replica_space.c). Part of
+ * housekeeping. */
 void replica_space_look(struct replica_core *core);
-/* replica_marks.c: with the housekeeping. */
+/* Persists changed watermarks (replica_marks.c). Part of housekeeping. */
 void replica_marks_write(struct replica_core *core);
-/* replica_snapshots.c */
+/* Returns the node's snapshot callbacks (replica_snapshots.c). */
 struct tt_node_snapshots replica_snapshots(struct replica_core *core);
-/* With the housekeeping: how fast the one under way may be taken. */
+/* Adjusts the CPU share of the snapshot in progress. Part of housekeeping. */
 void replica_snapshots_pace(struct replica_core *core);
-void replica_snapshots_resume(struct replica_core *core); /* what is parked, now and then */
+void replica_snapshots_resume(struct replica_core *core); /* resubmits parked jobs; call periodically */
 void replica_snapshots_fini(struct replica_core *core);
 
 #endif

@@ -1,10 +1,10 @@
-/* From a data directory to what the node starts with.
- *
- *   absent → bootstrap (first members, or nothing for a joiner)
- *   present → log (recovery checks every byte) → newest snapshot it names → into the store → terms
- *   and types of the entries behind it
- * Corruption of log or snapshot: the member directory goes to quarantine with the reason beside it,
- * and start-up fails with TT_ECORRUPT; nothing is ever cut off to make a directory usable. */
+/* Loads the node's initial state from a data directory.
+ *   no member → bootstrap (with the initial members, or empty when joining)
+ *   member    → recover the log (checking every byte) → restore the newest snapshot that
+ *               it records → load the terms and types of the later entries
+ * If the log or the snapshot is corrupt, the member directory is quarantined together with the
+ * reason, and startup fails with TT_ECORRUPT. Data is never truncated to make a directory usable.
+ */
 #include "base/log.h"
 #include "base/rng.h"
 #include "raft/replica_core.h"
@@ -98,7 +98,8 @@ static int load_snapshot(struct replica_core *core, const struct tt_wal_snapshot
                       : TT_OK;
 }
 
-/* Renames the member aside; the error keeps TT_ECORRUPT and says where it is and what to do. */
+/* Moves the member directory into quarantine. Returns TT_ECORRUPT, with the new location and the
+ * remedy. */
 static int quarantine(struct replica_core *core, struct tt_err *err)
 {
     char reason[512];
@@ -119,12 +120,12 @@ static int quarantine(struct replica_core *core, struct tt_err *err)
     return r;
 }
 
-/* Who this is, and by which directories it knows the others. */
+/* Loads the member's identity, the peer directory and the watermarks. */
 static int open_identity(struct replica_core *core, struct tt_err *err)
 {
     struct tt_datadir_identity *identity = &core->identity;
     int r = tt_datadir_identity(core->datadir, identity, err);
-    if (r == TT_OK && identity->incarnation == 0) { /* made by an older build */
+    if (r == TT_OK && identity->incarnation == 0) { /* created by an older build */
         while (identity->incarnation == 0) {
             identity->incarnation = tt_random_u64();
         }

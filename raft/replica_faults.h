@@ -1,7 +1,9 @@
-/* Mistakes that the simulator's own copy of the replica core makes on purpose, to prove that the
- * simulator would notice; as node_faults.h, for what surrounds the node.
+/* Fault injection for the replica core: deliberate bugs, compiled only into the simulator, that
+ * prove that it detects them. node_faults.h does this for the node.
  *
- * Ownership: plain struct. Thread: set before the node starts. Errors: none. */
+ * Ownership: plain struct.
+ * Thread: set before the node starts.
+ * Errors: none. */
 #ifndef RAFT_REPLICA_FAULTS_H
 #define RAFT_REPLICA_FAULTS_H
 
@@ -9,10 +11,10 @@
 
 #ifdef TT_SIM
 struct replica_faults {
-    bool pin_late;      /* the version of a snapshot is taken when it is written */
-    bool staged_begin;  /* a staged piece is reported by where it begins */
-    bool lost_untold;   /* the end of a leadership is kept from those who listen */
-    bool leader_untold; /* the status names the last leader until it is written anyway */
+    bool pin_late;      /* pin a snapshot's version only when writing it */
+    bool staged_begin;  /* report a staged chunk's start offset, not its end */
+    bool lost_untold;   /* do not notify listeners of lost leadership */
+    bool leader_untold; /* keep the old leader in the status until its next update */
 };
 #define REPLICA_FAULT(core, name) ((core)->faults.name)
 #else

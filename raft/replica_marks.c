@@ -1,8 +1,7 @@
-/* Writing down how far the other members were heard to be (marks.h): on a pool, one write at a
- * time, at most every MARKS_MS and only when something is new.
- *
- * Failure: the write is tried again; the marks only guard against older copies of other members'
- * disks. */
+/* Persists the other members' watermarks (marks.h) on a pool: one write at a time, at most every
+ * MARKS_MS, and only after a change.
+ * A failed write is retried. It is not fatal, because watermarks only guard against another
+ * member's disk being rolled back. */
 #include "base/log.h"
 #include "raft/replica_core.h"
 
@@ -45,5 +44,5 @@ void replica_marks_write(struct replica_core *core)
     marks->begun_ms = now_ms;
     marks->writing = *now;
     marks->work = (struct tt_work){.work = marks_work, .done = marks_done, .reply = core->env.box};
-    marks->out = core->env.run(core->env.ctx, &marks->work, false) == TT_OK; /* full: later */
+    marks->out = core->env.run(core->env.ctx, &marks->work, false) == TT_OK; /* retried later if the pool is full */
 }

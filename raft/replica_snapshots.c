@@ -1,14 +1,12 @@
-/* Snapshots of the production member: files written, read and restored on pool threads, results fed
+/* Snapshot jobs. Files are written, read and restored on pool threads, and the results are passed
  * to the node on the core thread.
- *
- *   take:    pin a version (core) → encode into a file (slow pool) → taken
- *   read:    a piece of a file for a peer (pool) → piece
- *   stage:   append a piece to the received file (pool); the last one verifies and commits → staged
- *   install: clear the store (core) → read a chunk (pool) → feed it (core) → … → installed
- * An install is cut into chunks so that the core thread goes on answering peers meanwhile.
- *
- * Each job is one allocation that holds all it needs; while the replica stops, completions still
- * arrive and are only freed. */
+ *   take:    pin a version (core) → encode it into a file (slow pool) → taken
+ *   read:    read a chunk of a file for a peer (pool) → chunk
+ *   stage:   append a received chunk (pool); the last one verifies and commits → staged
+ *   install: clear the store (core) → read a chunk (pool) → feed it (core) → ... → installed
+ * An install proceeds in chunks so that the core thread keeps responding to peers.
+ * Each job is one self-contained allocation. Completions that arrive while the replica stops are
+ * only freed. */
 #include "base/intmath.h"
 #include "base/log.h"
 #include "raft/node/burst.h"
@@ -17,20 +15,20 @@
 enum { ENCODE_PIECE = 64 << 10, KEEP_SNAPSHOTS = 2 };
 
 struct job {
-    struct tt_work work;               /* on a pool; its done on the core thread */
-    struct tt_list link;               /* core.jobs, while it is out */
-    struct replica_core *replica;      /* kept: jobs are waited for */
-    struct tt_node_snapshot meta;      /* of the snapshot that it is about */
+    struct tt_work work;               /* runs on a pool; `done` runs on the core thread */
+    struct tt_list link;               /* in core.jobs while in flight */
+    struct replica_core *replica;      /* borrowed; the replica waits for its jobs */
+    struct tt_node_snapshot meta;      /* the snapshot that the job works on */
     struct tt_version *version;        /* take: pinned */
-    uint64_t recorded_index;           /* take: the snapshot that the log names meanwhile */
+    uint64_t recorded_index;           /* take: the snapshot currently recorded in the log */
     struct tt_snapshot_file *file;     /* install: open between chunks */
     struct tt_snapshot_reader *reader; /* install: on the core thread only */
-    struct tt_str chunk;               /* install: borrowed from file until the next one */
+    struct tt_str chunk;               /* install: borrowed from `file` until the next read */
     uint64_t peer_id;                  /* read */
     uint64_t offset;                   /* read, stage */
     struct tt_bytes *piece;            /* read: result; stage: input */
-    int code;                          /* what the work came to: 0 or TT_E… */
-    struct tt_err err;                 /* says why code is not 0 */
+    int code;                          /* result: 0 or a TT_E* code */
+    struct tt_err err;                 /* details of a failure */
 };
 
 static uint32_t piece_size(const struct job *job, uint32_t usual)
@@ -66,7 +64,7 @@ static void job_free(struct job *job)
     tt_free(job);
 }
 
-/* The completion arrived: true when the node still wants it. */
+/* Records the completion of a job. Returns true if the node still needs the result. */
 static bool job_back(struct job *job)
 {
     TT_ASSERT(!tt_list_empty(&job->link));
@@ -87,8 +85,8 @@ static void job_refused(struct tt_msg *msg)
     work->done(work);
 }
 
-/* A pool that is full: an install cannot be given up (rule 5), so it waits; the node asks again for
- * all else. */
+/* Handles a full pool. An install cannot be aborted (rule 5), so it is parked; other jobs fail and
+ * the node retries them. */
 static void job_not_taken(struct job *job, int code)
 {
     tt_list_remove(&job->link);
@@ -98,7 +96,7 @@ static void job_not_taken(struct job *job, int code)
     }
     tt_list_push_back(&job->replica->jobs, &job->link);
     job->code = TT_FAIL(&job->err, code, "the pool is full");
-    job->work.msg.run = job_refused; /* later: the node must not be called back from here */
+    job->work.msg.run = job_refused; /* deferred: must not re-enter the node */
     int r = tt_mailbox_post_answer(job->work.reply, &job->work.msg);
     TT_ASSERT(r == TT_OK); /* the core mailbox is open while the node runs */
 }
@@ -118,10 +116,10 @@ static void job_submit(struct job *job, bool slow, void (*work)(struct tt_work *
 
 /* take */
 
-/* Percent of a core for the encoder. A snapshot is no hurry while the log has room: it takes a
- * small share and leaves the rest to clients. The log must not grow without bounds either: from
- * SHARE_LATE to SHARE_FULL times what makes a snapshot due, the share rises to a whole core. A
- * burst that was waited for is over, or the log is late already. */
+/* A snapshot is not urgent while the log is small, so the encoder takes a small CPU share and
+ * leaves the rest to clients. To bound the log, the share rises to a whole core as the log grows
+ * from SHARE_LATE to SHARE_FULL times the snapshot threshold. By then any burst that delayed the
+ * snapshot is over, or the snapshot is already late. */
 unsigned tt_replica_snapshot_share(uint64_t log_size, uint64_t due_size)
 {
     enum { SHARE_CALM = 15, SHARE_LATE = BURST_LOG_TIMES, SHARE_FULL = 6 };
@@ -152,7 +150,7 @@ static int write_file(struct job *job)
     }
     TT_AUTO(tt_snapshot_writer) writer = tt_snapshot_writer_new(job->version);
     tt_snapshot_writer_release_early(writer);
-    tt_version_unref(TT_TAKE(job->version)); /* the writer lets go of it step by step */
+    tt_version_unref(TT_TAKE(job->version)); /* the writer releases it incrementally */
     TT_AUTO_BUF struct tt_buf piece;
     tt_buf_init(&piece, TT_VALUE_SIZE_MAX + 2 * ENCODE_PIECE);
     struct tt_pace *pace = job->replica->env.pace;
@@ -176,7 +174,8 @@ static int write_file(struct job *job)
     if (r == TT_OK) {
         job->meta.file_size = handle.size;
         memcpy(job->meta.sha256, handle.hash, sizeof job->meta.sha256);
-        /* The new one is not in the log yet: after a crash the log asks for the one before. */
+        /* The log does not record the new snapshot yet, so recovery after a crash needs the
+         * previous one. */
         const struct tt_snapshot_retention retention = {
             .keep = KEEP_SNAPSHOTS, .pinned_index = job->recorded_index, .pace = pace};
         r = tt_snapshot_file_retain(job->replica->env.disk, snapshot_dir(job), &retention,
@@ -310,7 +309,7 @@ static void stage_work(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
     job->code = stage_piece(job);
-    if (job->code != TT_OK) { /* it begins anew: what came so far only takes room */
+    if (job->code != TT_OK) { /* the transfer restarts, so free the partial file */
         tt_snapshot_file_receiver_free(TT_TAKE(job->replica->stage.receiver));
     }
 }

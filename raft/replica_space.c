@@ -1,7 +1,6 @@
-/* Looks at the free space, and hands leadership over when this server's disk is short of it while
- * another one's is not: a full disk here must not stop writes everywhere.
- *
- * Failure: the transfer did not come about → again after HAND_OVER_MS. */
+/* Monitors free disk space, and transfers leadership when this server's disk is nearly full and
+ * another's is not, so that one full disk does not stop writes in the whole cluster. A failed
+ * transfer is retried after TRANSFER_RETRY_MS. */
 #include "base/log.h"
 #include "raft/replica_core.h"
 

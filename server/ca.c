@@ -1,5 +1,5 @@
-/* The whole file, since it holds two authorities while one replaces the other; nothing but
- * certificates, whatever else may lie in it. */
+/* All certificates in the file are published, because it holds two CAs during a rotation. Any other
+ * content is dropped. */
 #include "server/ca.h"
 
 #include "base/file.h"

@@ -1,14 +1,15 @@
-/* What others check this cluster's certificates by, as the --ca file says now: for the reconciler
- * that puts it into every namespace.
+/* Publishes the current contents of the --ca file to the controller that copies the CA bundle into
+ * every namespace.
  *
- * Ownership: the caller's cell. Thread: any; reads a file. Errors: logged; the cell keeps what it
- * has. */
+ * Ownership: the caller owns the cell.
+ * Thread: any; reads a file.
+ * Errors: logged; the cell keeps its previous value. */
 #ifndef SERVER_CA_H
 #define SERVER_CA_H
 
 #include "base/cell.h"
 
-struct tt_cell *server_authority_new(void); /* of struct tt_authority_text, empty */
+struct tt_cell *server_authority_new(void); /* an empty struct tt_authority_text */
 void server_authority_read(struct tt_cell *cell, const char *path);
 
 #endif

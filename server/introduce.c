@@ -1,12 +1,13 @@
-/* Happy path: no leader for WAIT_MS_MIN → the question, on the pool → the members go to the
- * replica, which hears them from then on. Failure: nobody answers, or the answer is of another
- * cluster or knows this server by another id (it was removed and added anew): nothing changes. */
+/* After WAIT_MS_MIN without a leader, the members are requested on the pool and passed to the
+ * replica, which then accepts their messages. Nothing changes if no server responds, if the
+ * response is from another cluster, or if it lists this server under another ID because the server
+ * was removed and added again. */
 #include "server/introduce.h"
 
 #include "base/intmath.h"
 #include "base/log.h"
 
-enum { WAIT_MS_MIN = 3000, WAIT_MS_MAX = 60000, ASK_MS = 2000 /* a stop waits for it */ };
+enum { WAIT_MS_MIN = 3000, WAIT_MS_MAX = 60000, ASK_MS = 2000 /* shutdown waits for the request */ };
 
 static void run(struct tt_work *work)
 {

@@ -1,10 +1,12 @@
-/* Whom to hear when this server knows nobody any more: it asks the addresses of --join for the
- * members, as it did when it joined.
+/* Rediscovers the cluster's members through the --join addresses when this server has no leader.
  *
- * A server hears members only, and learns of new ones from those it knows. One that restarts before
- * its log says who they are, or was away until all of them were replaced, would wait for ever.
- * Ownership: embedded in the server; keeps options, pool and replica. Thread: the main loop; the
- * question itself on the pool. Errors: logged; it is asked again, less and less often. */
+ * A server accepts messages only from members, and learns of new members only from those that it
+ * knows. Without rediscovery, a server would wait forever if it restarted before its log named the
+ * members, or if it was down while all of them were replaced.
+ *
+ * Ownership: embedded in the server; borrows options, pool and replica.
+ * Thread: the main loop; the request runs on the pool.
+ * Errors: logged; the request is retried with backoff. */
 #ifndef SERVER_INTRODUCE_H
 #define SERVER_INTRODUCE_H
 
@@ -13,19 +15,20 @@
 #include "server/join.h"
 
 struct server_introduction {
-    struct tt_work work;                  /* on the pool while `out` */
-    const struct server_options *options; /* keeps */
-    struct tt_pool *pool;                 /* keeps */
-    struct tt_replica *replica;           /* keeps */
-    struct join_answer answer;            /* of the last question; member_count 0: it failed */
-    uint64_t due_ms;  /* monotonic: when to ask; 0: there is a leader, or was a moment ago */
-    uint64_t wait_ms; /* until the question after that */
-    bool out;         /* the question is on the pool */
+    struct tt_work work;                  /* on the pool while `is_running` */
+    const struct server_options *options; /* borrowed */
+    struct tt_pool *pool;                 /* borrowed */
+    struct tt_replica *replica;           /* borrowed */
+    struct join_answer answer;            /* last response; member_count is 0 on failure */
+    uint64_t due_ms;  /* monotonic; next request; 0 while there is a leader */
+    uint64_t wait_ms; /* current backoff */
+    bool out;         /* the request is on the pool */
 };
 void server_introduction_init(struct server_introduction *introduction,
                               const struct server_options *options, struct tt_pool *pool,
                               struct tt_replica *replica, struct tt_mailbox *reply);
-/* Once a second or so: asks when there has been no leader for some seconds. */
+/* Requests the members if there has been no leader for a few seconds. Call it about once a
+ * second. */
 void server_introduction_look(struct server_introduction *introduction,
                               const struct tt_cluster_status *status, uint64_t now_ms);
 

@@ -1,5 +1,5 @@
-/* One GET of /tutti/v1/cluster with this server's own certificate, and the members in its answer.
- */
+/* Sends one GET /tutti/v1/cluster with this server's certificate, and reads the members from the
+ * response. */
 #include "server/join.h"
 
 #include <stdio.h>
@@ -9,7 +9,7 @@
 
 enum { ANSWER_ARENA_MAX = 4 << 20, CONFIG_TEXT_MAX = 16 << 10 };
 
-/* The client is configured by a kubeconfig, so one is written for it in memory. */
+/* Builds an in-memory kubeconfig, because the API client is configured by one. */
 static int client_config(const struct server_options *options, struct tt_kubeconfig **ret_config,
                          struct tt_err *err)
 {

@@ -1,5 +1,4 @@
-/* The adapters from the vtables of api/admission and of reconcilers to sealing (lib/tls/seal.h).
- */
+/* Adapts lib/tls/seal.h to the encryption interfaces of api/admission and of the controllers. */
 #include "server/keys.h"
 
 #include <inttypes.h>
@@ -12,9 +11,9 @@ enum { PASSPHRASE_SIZE_MAX = 4096, SALT_PATH_SIZE = 4200, ROOT_FILE_SIZE_MAX = 4
 
 struct server_keys {
     struct tt_sealer sealer;       /* for api/admission */
-    struct tt_pass_seal pass_seal; /* the same for reconcilers */
-    struct tt_seal_ring *ring;     /* owned; NULL: no sealing */
-    struct tt_secret *root; /* owned; text of --encryption-key, for new servers; may be NULL */
+    struct tt_pass_seal pass_seal; /* for controllers */
+    struct tt_seal_ring *ring;     /* owned; NULL: no encryption */
+    struct tt_secret *root; /* owned; --encryption-key, for joining servers; may be NULL */
 };
 
 static int read_secret(const char *path, size_t size_max, struct tt_secret **ret_secret,
@@ -34,8 +33,8 @@ static int read_secret(const char *path, size_t size_max, struct tt_secret **ret
     return r;
 }
 
-/* A salt of one's own is right for the one server of a new cluster only: all others need the same
- * one, and what was sealed before needs the one that was used. */
+/* Finds the salt file. A salt is generated only for a new single-server cluster, because all
+ * servers must share one, and existing data needs the salt with which it was encrypted. */
 static int find_salt(const struct server_options *options, char *ret_path, size_t size,
                      struct tt_err *err)
 {
@@ -139,7 +138,8 @@ const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys)
     return keys->ring != NULL ? &keys->pass_seal : NULL;
 }
 
-/* The key that the first sealed object in [from, to) needs; *ret_any: there is one. */
+/* Reports whether this server has the key of the first object in [range[0], range[1]). Sets
+ * *ret_any if there is such an object. */
 static bool fits(const struct server_keys *keys, struct tt_version *version,
                  const struct tt_str range[2], bool *ret_any, uint64_t *ret_missing)
 {

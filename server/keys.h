@@ -1,7 +1,8 @@
-/* The root key that seals Secrets, behind the vtable that admission knows.
+/* Loads the root key that encrypts Secrets at rest, and exposes it to admission and controllers.
  *
- * Ownership: owned by struct server_keys. Thread: made at start-up; sealing from any API thread.
- * Errors: a missing file says which option names it. */
+ * Ownership: struct server_keys owns everything that it returns.
+ * Thread: created at startup; encryption may run on any API thread.
+ * Errors: the error for a missing file names its option. */
 #ifndef SERVER_KEYS_H
 #define SERVER_KEYS_H
 
@@ -14,15 +15,16 @@
 struct server_keys;
 int server_keys_new(const struct server_options *options, struct server_keys **ret_keys,
                     struct tt_err *err) TT_MUST_USE;
-void server_keys_free(struct server_keys *keys);                            /* NULL is fine */
-const struct tt_sealer *server_keys_sealer(const struct server_keys *keys); /* NULL: no key */
-/* The same for reconcilers. */
+void server_keys_free(struct server_keys *keys);                            /* accepts NULL */
+const struct tt_sealer *server_keys_sealer(const struct server_keys *keys); /* NULL without a key */
+/* Returns the encryption interface for controllers, or NULL without a key. */
 const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys);
-/* The text of the --encryption-key file; NULL without one. */
+/* Returns the contents of the --encryption-key file, or NULL without one. */
 const struct tt_secret *server_keys_root(const struct server_keys *keys);
 
-/* False when a stored Secret needs a root key that is not here: then *ret_missing names it. Only
- * the first Secret is looked at; *ret_any tells whether there is one. */
+/* Returns false if a stored object needs a root key that this server lacks, and stores that key's
+ * ID in *ret_missing. Checks only the first Secret, Stack and StackRevision. *ret_any reports
+ * whether any of them exists. */
 bool server_keys_fit(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
                      uint64_t *ret_missing);
 

@@ -1,5 +1,5 @@
-/* tuttid: the one daemon. `tuttid server` runs a server of the cluster, `tuttid agent` a node,
- * `tuttid site` the link to another cluster. */
+/* The tuttid entry point. `tuttid server` runs a server, `tuttid agent` a node agent, and `tuttid
+ * site` a site agent. */
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -18,9 +18,9 @@
 
 enum { EXIT_USAGE = 2, FREED_KEPT_MS = 1000, PATH_SIZE = 4096 };
 
-/* Memory that was freed a moment ago is about to be taken again; given back to the kernel and
- * fetched once more it costs a page fault per page, on a virtual machine with one of the host's.
- * Only a start frees what nobody takes again: it gives all back at once, with 0. */
+/* Sets how long the allocator retains freed memory. Such memory is usually reused soon, and
+ * returning it to the kernel costs a page fault per page, plus one on the host of a virtual
+ * machine. Memory freed during startup is not reused, so startup passes 0. */
 static void keep_freed_memory(long for_ms)
 {
 #ifndef TT_MIMALLOC
@@ -32,7 +32,8 @@ static void keep_freed_memory(long for_ms)
 #endif
 }
 
-/* Sanitizers look after the heap only. */
+/* Enables the shared region for large blocks. Sanitizer builds skip it, because sanitizers check
+ * only the heap. */
 static void share_large_blocks(void)
 {
 #ifdef TT_MIMALLOC
@@ -40,7 +41,7 @@ static void share_large_blocks(void)
 #endif
 }
 
-/* Gives the exit code. */
+/* Prints the text that `write` produces, and returns exit code 0. */
 static int print(FILE *out, void (*write)(struct tt_buf *buf))
 {
     TT_AUTO_BUF struct tt_buf buf;
@@ -102,8 +103,8 @@ static int run_server(int argc, char **argv)
     return 0;
 }
 
-/* Nodes and links do without a server's libraries, which are a third of their memory: another
- * program, beside this one, takes this process over. */
+/* Replaces this process with tutti-node from the same directory. Node and site agents do not need
+ * the server's libraries, which would account for a third of their memory. */
 static int run_node(char **argv)
 {
     static const char name[] = "tutti-node";
@@ -132,7 +133,7 @@ int main(int argc, char **argv)
 {
     struct tt_str command = tt_str_c(argc > 1 ? argv[1] : "help");
     if (tt_str_eq(command, TT_STR("guard"))) {
-        return tt_guard_run(argc - 2, argv + 2); /* started by servers, not by people */
+        return tt_guard_run(argc - 2, argv + 2); /* internal; started by servers */
     }
     keep_freed_memory(0);
     if (tt_str_eq(command, TT_STR("server"))) {

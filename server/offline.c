@@ -1,10 +1,10 @@
-/* How far a new cluster begins ahead of the one it comes from.
+/* Computes how far ahead of the old cluster a new one starts.
  *
- * Nobody knows how far the old one got after the backup, or after the server that is left fell
- * behind. A fixed distance covers months of it. The same backup may be restored twice, and the
- * second cluster must not repeat what the first gave out: so neither begins below the time of day,
- * in seconds for terms and microseconds for revisions, which both run slower than that. A clock
- * that is wrong costs only this second guard. */
+ * How far the old cluster advanced after the backup, or after the surviving server fell behind, is
+ * unknown. A fixed jump covers months of activity. The same backup may also be restored twice, and
+ * the second cluster must not reuse the first one's values. Terms therefore start no lower than the
+ * Unix time in seconds, and revisions no lower than the Unix time in microseconds; both advance
+ * more slowly than that. A wrong clock defeats only this second safeguard. */
 #include "server/offline.h"
 #include "base/clock.h"
 #include "base/intmath.h"
@@ -12,7 +12,7 @@
 
 enum { TERM_JUMP = 1000000 };
 #define REVISION_JUMP  UINT64_C(1000000000000)
-#define REVISION_FLOOR (UINT64_C(1) << 52) /* at most: clients may read revisions as doubles */
+#define REVISION_FLOOR (UINT64_C(1) << 52) /* cap: clients may parse revisions as doubles */
 
 uint64_t offline_term(uint64_t last_term)
 {

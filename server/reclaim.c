@@ -1,4 +1,4 @@
-/* One pool item per dead version; it frees itself, nobody waits for it. */
+/* Each dead version is one pool item, which frees itself and has no completion callback. */
 #include "server/reclaim.h"
 
 #include <link.h>
@@ -11,13 +11,14 @@
 #include "model/execution/journal.h"
 
 enum { SHARE_PERCENT = 15, TRIM_MS = 60000 };
-/* Twice what the log wants before it refuses growth; base/cold.c leaves room for snapshots, too. */
+/* Twice the free space below which the log rejects growth. base/cold.c also reserves space for
+ * snapshots. */
 #define DISK_SPARE (UINT64_C(512) << 20)
 
 struct reclaim_work {
-    struct tt_work work;     /* in the pool; NULL done: it frees itself */
-    struct tt_version *dead; /* taken */
-    struct tt_pace *pace;    /* the reclaimer's; NULL: the thread has other things to do */
+    struct tt_work work;     /* has no `done`: the item frees itself */
+    struct tt_version *dead; /* owned */
+    struct tt_pace *pace;    /* borrowed; NULL: do not throttle */
 };
 
 static void run(struct tt_work *work)
@@ -36,7 +37,7 @@ static void hand_over(struct tt_store_reclaimer *base, struct tt_version *dead)
     item->pace = reclaimer->pace;
     if (tt_pool_submit(reclaimer->pool, &item->work) != TT_OK) {
         item->pace = NULL;
-        run(&item->work); /* the pool is full: slow, but never more and more memory */
+        run(&item->work); /* the pool is full: slow, but memory stays bounded */
     }
 }
 
@@ -56,7 +57,7 @@ void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *p
         .hand_over = hand_over, .cold = tt_cold_new(&cold), .is_cold = is_cold};
 }
 
-/* Snapshots, new leaders and lists read all cold values. */
+/* Cold values need trimming because snapshots, new leaders and lists read all of them. */
 void server_reclaimer_tick(struct server_reclaimer *reclaimer)
 {
     tt_large_tick();
@@ -67,8 +68,8 @@ void server_reclaimer_tick(struct server_reclaimer *reclaimer)
     }
 }
 
-/* What is only read of a program or library is the same in its file: a page that somebody still
- * needs comes back from there. */
+/* Drops the read-only pages of a loaded object. They are identical to its file, from which any page
+ * that is still needed is faulted back in. */
 static int shed_object(struct dl_phdr_info *object, size_t size, void *ctx)
 {
     (void)size, (void)ctx;
@@ -77,7 +78,7 @@ static int shed_object(struct dl_phdr_info *object, size_t size, void *ctx)
         const ElfW(Phdr) *part = &object->dlpi_phdr[i];
         if (part->p_type == PT_LOAD && (part->p_flags & PF_W) == 0) {
             uintptr_t start = object->dlpi_addr + part->p_vaddr, from = start & ~(page - 1);
-            /* Where the kernel declines, they stay. */
+            /* If the kernel declines, the pages stay resident. */
             (void)madvise((void *)from, start + part->p_memsz - from, MADV_DONTNEED);
         }
     }
@@ -87,7 +88,7 @@ static int shed_object(struct dl_phdr_info *object, size_t size, void *ctx)
 void server_shed(void)
 {
     tt_large_give_back();
-    (void)dl_iterate_phdr(shed_object, NULL); /* what shed_object says: 0 */
+    (void)dl_iterate_phdr(shed_object, NULL); /* drop_object_pages always returns 0 */
 }
 
 void server_reclaimer_settle(struct server_reclaimer *reclaimer)

@@ -1,9 +1,10 @@
-/* Memory that is not needed: dead versions of the store are freed on the pool, so that neither the
- * core nor an API thread pays for what a large batch left behind; what is over of workflows lies on
- * the disk (ADR 0193); what only a start needed leaves the process (ADR 0280).
+/* Releases memory that is no longer needed. Dead store versions are freed on the pool, so that
+ * neither the core nor an API thread pays for a large batch. Finished workflow data is kept on disk
+ * (ADR 0193), and memory used only at startup is returned to the system (ADR 0280).
  *
- * Ownership: embedded in the server; must outlive the store and its versions, and the pool must
- * outlive them too. Thread: handed to from any. Errors: a full pool makes the caller free. */
+ * Ownership: embedded in the server. It and the pool must outlive the store and its versions.
+ * Thread: versions may be submitted from any thread.
+ * Errors: none; if the pool is full, the caller frees the version itself. */
 #ifndef SERVER_RECLAIM_H
 #define SERVER_RECLAIM_H
 
@@ -12,23 +13,24 @@
 #include "store/store.h"
 
 struct server_reclaimer {
-    struct tt_store_reclaimer base; /* what the store holds; its `cold` is owned */
-    struct tt_pool *pool;           /* keeps */
-    struct tt_pace *pace; /* owned: the pool's threads rest between pieces of a large one */
-    uint64_t trim_ms;     /* monotonic: when what was read of the cold values leaves memory */
-    bool is_settled;      /* settle was called */
+    struct tt_store_reclaimer base; /* used by the store; base.cold is owned */
+    struct tt_pool *pool;           /* borrowed */
+    struct tt_pace *pace; /* owned; throttles the freeing of large versions */
+    uint64_t trim_ms;     /* monotonic; next eviction of cached cold values */
+    bool is_settled;      /* server_reclaimer_settle was called */
 };
 void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *pool,
                            const char *data_dir);
-/* About once a second, always on the same thread. */
+/* Performs periodic trimming. Call it about once a second, always on the same thread. */
 void server_reclaimer_tick(struct server_reclaimer *reclaimer);
-/* The start is over: sheds what it needed. Nothing, when told again. */
+/* Releases the memory that only startup needed. Later calls do nothing. */
 void server_reclaimer_settle(struct server_reclaimer *reclaimer);
-/* Free blocks, and pages of programs and libraries, leave memory; those that are used come back. */
+/* Returns free blocks and the read-only pages of the executable and its libraries to the kernel.
+ * Pages that are still used are faulted back in. */
 void server_shed(void);
-/* The server stops: no more rests. Fine before init too, as fini is: all zeros. */
+/* Stops throttling, for shutdown. Like server_reclaimer_fini, it accepts a zeroed struct. */
 void server_reclaimer_hurry(struct server_reclaimer *reclaimer);
-/* When the pool is gone. */
+/* Frees the reclaimer's resources. Call it after the pool has been freed. */
 void server_reclaimer_fini(struct server_reclaimer *reclaimer);
 
 #endif

@@ -15,7 +15,7 @@ static const struct tt_domain *const domains[] = {
 enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 
 struct engine_settings {
-    const char *name; /* of the thread */
+    const char *name; /* thread name */
     uint32_t rest_ms; /* see struct tt_engine_config; suits engines whose work takes far longer */
     bool has_effects;
 };

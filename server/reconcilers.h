@@ -23,8 +23,8 @@ struct server_reconcilers {
 };
 
 /* Starts all threads. `reconcilers` must be zeroed. `common` holds the settings that all engines
- * share; its name, effects, controllers and rest_ms are ignored. Keeps the pointers in `common` and
- * `env`, and `sealer`. */
+ * share; its name, effects, controllers and sync_interval_ms are ignored. The pointers in `common`
+ * and `env`, and `sealer`, are borrowed until server_reconcilers_fini. */
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;

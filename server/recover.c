@@ -1,12 +1,14 @@
-/* tuttid recover: after a lost majority, the one server whose data directory this is goes on alone.
+/* tuttid recover: after quorum loss, makes the server that owns this data directory the only member
+ * of a new cluster.
  *
- * Happy path: read who the member is and the last configuration (log, else snapshot) → give the
- * member a new cluster id → append, in a term far ahead, a configuration that names it as the only
- * voter, and a leap of the revisions. Everything in its log stays, committed or not: what was
- * acknowledged is among it if this server had it. The id comes first: a crash in between leaves a
- * server that reaches no one, and the command is run again. --dry-run changes nothing; it prints
- * how far the log goes: the server to recover is the one with the highest last term, then the
- * highest last index. */
+ * It reads the member's identity and the last configuration (from the log, else the snapshot), and
+ * assigns a new cluster ID. In a much later term, it then appends a configuration with this server
+ * as the only voter, and a revision bump. All log entries are kept, committed or not, so every
+ * acknowledged write that this server had survives. The ID is changed first: a crash in between
+ * leaves a server that reaches no peer, and the command can be run again.
+ *
+ * --dry-run only prints the position of the log. The server to recover is the one with the highest
+ * last term, then the highest last index. */
 #include <inttypes.h>
 #include <raft.h>
 #include <stdio.h>
@@ -22,16 +24,16 @@
 enum { OPTION_COUNT = 5, WORDS_MAX = 64 };
 
 struct recovery {
-    const char *data_dir;                /* of the one server that is left; from argv */
-    const char *peer_address;            /* NULL: as before */
-    bool show;                           /* only print, change nothing */
-    bool help;                           /* only print the help */
+    const char *data_dir;                /* borrowed from argv */
+    const char *peer_address;            /* NULL: unchanged */
+    bool show;                           /* --dry-run */
+    bool help;
     struct tt_datadir *datadir;          /* owned; locked while open */
-    struct tt_wal *wal;                  /* owned; its log */
-    struct tt_wal_recovered log;         /* what is in it */
-    struct tt_datadir_identity identity; /* of this server; cluster_id: the old one, then the new */
-    struct tt_membership last;           /* the configuration before */
-    uint64_t last_term;                  /* of the last entry */
+    struct tt_wal *wal;                  /* owned */
+    struct tt_wal_recovered log;         /* state of the log when it was opened */
+    struct tt_datadir_identity identity; /* cluster_id is the old one until it is replaced */
+    struct tt_membership last;           /* the last configuration */
+    uint64_t last_term;                  /* term of the last entry */
 };
 
 static int parse(struct recovery *recovery, int argc, char **argv, struct tt_err *err)
@@ -103,7 +105,7 @@ static int read_entry_config(struct recovery *recovery, uint64_t index, struct t
         r = TT_FAIL(err, TT_ECORRUPT, "entry %" PRIu64 " is an empty configuration", index);
     } else if (r == TT_OK) {
         struct tt_str config = TT_STR_NONE;
-        struct tt_str command; /* what was applied with it */
+        struct tt_str command; /* the command attached to the change; unused */
         r = tt_membership_split(tt_bytes_view(payload), &config, &command, err);
         r = r == TT_OK ? tt_membership_decode(config, &recovery->last, err) : r;
     }
@@ -115,7 +117,7 @@ static int read_entry_config(struct recovery *recovery, uint64_t index, struct t
     return r;
 }
 
-/* The newest configuration: of the log, else of the snapshot. */
+/* Reads the newest configuration from the log, or else from the snapshot. */
 static int read_config(struct recovery *recovery, struct tt_err *err)
 {
     uint8_t type = 0;
@@ -149,14 +151,14 @@ static int open_all(struct recovery *recovery, struct tt_err *err)
     uint8_t type = 0;
     recovery->last_term = recovery->log.snapshot.term;
     if (r == TT_OK) {
-        /* False: no entries behind the snapshot, whose term it is then. */
+        /* If no entries follow the snapshot, the call fails and the snapshot's term is kept. */
         (void)tt_wal_entry_info(recovery->wal, recovery->log.last_index, &recovery->last_term,
                                 &type);
     }
     return r;
 }
 
-/* ---- changing ---- */
+/* ---- writing ---- */
 
 static int append_config(struct recovery *recovery, const struct tt_member *survivor,
                          struct tt_err *err)

@@ -1,16 +1,15 @@
-/* Renewal of the server's own certificate.
+/* After two thirds of its validity, the certificate is reissued for the same identity, hosts and
+ * key. The file is replaced and reloaded at the next tick, and connections stay open. Keeping the
+ * key means that only one file is replaced, atomically, so a crash cannot leave a mismatched pair.
  *
- * Happy path: two thirds of the validity are over → a new certificate for the same identity, hosts
- * and key → the file is replaced → the next tick's reload takes it up; connections stay. The key
- * stays too: one file is replaced atomically, so that no crash can leave a certificate and a key
- * that do not belong together.
+ * A missing or mismatched CA key, or a revoked certificate, causes a warning at every check. The
+ * operator has the last third of the validity to act.
  *
- * Failure: no authority here, one that does not fit, or a revoked certificate: a warning each time
- * it is looked at; an operator has the last third of the validity to act.
- *
- * What it shows of its order stays, too: a server that just started has an old store and knows of
- * no revocation yet. A certificate as of then would count as issued before one that the present
- * certificate came after, or, had the store caught up first, outlive one that covers it. */
+ * The new certificate also keeps the store ID and revision at which the current one was issued,
+ * because a server that has just started has an old store and knows of no revocations yet. With
+ * that old revision, the certificate would appear to predate a revocation that the current one
+ * follows. If the store had caught up first, it would escape a revocation that covers the current
+ * one. */
 #include "server/renew.h"
 
 #include "base/clock.h"
@@ -119,7 +118,7 @@ void server_renewal_look(struct server_renewal *renewal, const struct server_ren
     TT_ASSERT(server_renewal_is_due(renewal, now_ms));
     renewal->basis = *basis;
     renewal->looked_ms = now_ms;
-    renewal->out = tt_pool_submit(renewal->pool, &renewal->work) == TT_OK; /* else at once again */
+    renewal->out = tt_pool_submit(renewal->pool, &renewal->work) == TT_OK; /* if the pool is full, retry at the next tick */
 }
 
 void server_renewal_look_soon(struct server_renewal *renewal)

@@ -1,7 +1,8 @@
-/* Renews this server's own certificate before it ends, where the authority's key lies here.
+/* Renews this server's certificate before it expires, if the server has the CA key.
  *
- * Ownership: embedded in the server; keeps options, pool and mailbox. Thread: the main loop; the
- * work itself on the pool. Errors: logged; the present certificate stays, and it is tried again. */
+ * Ownership: embedded in the server; borrows options, pool and mailbox.
+ * Thread: the main loop; the renewal runs on the pool.
+ * Errors: logged; the current certificate is kept, and the renewal is retried. */
 #ifndef SERVER_RENEW_H
 #define SERVER_RENEW_H
 
@@ -9,35 +10,36 @@
 #include "lib/tls/context.h"
 #include "server/server_options.h"
 
-/* What a renewal rests on besides the files. */
+/* The inputs of a renewal other than the files. */
 struct server_renew_basis {
-    struct tt_tls_context *tls; /* keeps: knows who is revoked */
+    struct tt_tls_context *tls; /* borrowed; provides the revocation list */
     uint64_t wall_ms;           /* Unix time when the work was submitted */
 };
 struct server_renewal {
-    struct tt_work work;                  /* on the pool while `out` */
-    const struct server_options *options; /* keeps */
-    struct tt_pool *pool;                 /* keeps */
-    struct server_renew_basis basis;      /* of the work that is out */
-    uint64_t due_ms;                      /* monotonic: when to look next */
-    uint64_t looked_ms;                   /* monotonic: when it was looked at last */
-    uint64_t look_every_ms;               /* as the certificate's life wants it */
-    bool out;                             /* the work is on the pool */
-    bool look_again;                      /* meanwhile the certificate was replaced */
+    struct tt_work work;                  /* on the pool while `is_running` */
+    const struct server_options *options; /* borrowed */
+    struct tt_pool *pool;                 /* borrowed */
+    struct server_renew_basis basis;      /* inputs of the running check */
+    uint64_t due_ms;                      /* monotonic; time of the next check */
+    uint64_t looked_ms;                   /* monotonic; time of the last check */
+    uint64_t look_every_ms;               /* depends on the certificate's lifetime */
+    bool out;                             /* a check is on the pool */
+    bool look_again;                      /* the certificate was replaced during the check */
 };
 void server_renewal_init(struct server_renewal *renewal, const struct server_options *options,
                          struct tt_pool *pool, struct tt_mailbox *reply);
-/* Is it time to look at the certificate? Once a minute, oftener for one of a short life, never
- * while it is being looked at. */
+/* Reports whether the certificate should be checked now: once a minute, more often if it is
+ * short-lived, and never while a check is running. */
 bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms);
-/* The certificate was replaced: look at it soon. */
+/* server_renewal_check_soon makes a check due because the certificate was replaced.
+ * server_renewal_check starts a check that is due. */
 void server_renewal_look_soon(struct server_renewal *renewal);
 void server_renewal_look(struct server_renewal *renewal, const struct server_renew_basis *basis,
                          uint64_t now_ms);
 
-/* One look, blocking. *ret_look_every_ms is set in any case. *ret_renewed: the file was replaced. A
- * certificate that is due gives TT_EUNAVAILABLE without --ca-key, TT_EFORBIDDEN when it is revoked.
- */
+/* Checks the certificate and renews it if it is due; blocks. Always sets *ret_interval_ms, and sets
+ * *ret_renewed if the file was replaced. If renewal is due, returns TT_EUNAVAILABLE without
+ * --ca-key and TT_EFORBIDDEN if the certificate is revoked. */
 int server_renew_if_due(const struct server_options *options,
                         const struct server_renew_basis *basis, bool *ret_renewed,
                         uint64_t *ret_look_every_ms, struct tt_err *err) TT_MUST_USE;

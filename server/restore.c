@@ -1,10 +1,10 @@
-/* tuttid restore: from a backup file to the data directory of a new cluster's first server.
+/* tuttid restore: creates the data directory of a new cluster's first server from a backup file.
  *
- * Happy path: check the whole file (hash, frames) → restore it into a store, which checks contents
- * and completeness → in DIR.restoring: a member with a new cluster id, a snapshot of that store
- * that names this server as the only voter, a log that begins behind it → rename to DIR. The rename
- * is the moment the directory exists; whatever fails before leaves DIR untouched, and DIR.restoring
- * is removed by the next try. */
+ * The whole file is verified (hash and frames) and then loaded into a store, which checks its
+ * contents and completeness. DIR.restoring then receives a member with a new cluster ID, a snapshot
+ * of the store with this server as the only voter, and a log that starts after the snapshot.
+ * Renaming it to DIR commits the restore. Any earlier failure leaves DIR untouched, and the next
+ * attempt removes DIR.restoring. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,15 +28,15 @@
 enum { OPTION_COUNT = 6, PIECE_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX = 4096 };
 
 struct restore {
-    /* all from argv: the backup file; DIR; SERVER; HOST:PORT */
+    /* Options, borrowed from argv. */
     const char *from, *data_dir, *name, *peer_address;
-    uint64_t member_id;                  /* of the new cluster's first server; never 0 */
-    bool help;                           /* only print the help */
-    uint64_t term;                       /* of the new cluster's first snapshot */
-    char created[TT_TIME_TEXT_SIZE];     /* when the backup was taken */
+    uint64_t member_id;                  /* never 0 */
+    bool help;
+    uint64_t term;                       /* term of the new cluster's first snapshot */
+    char created[TT_TIME_TEXT_SIZE];     /* creation time of the backup */
     char *building;                      /* DIR.restoring */
-    struct tt_store *store;              /* owned; filled from the backup */
-    struct tt_datadir_identity identity; /* of the new cluster's first server */
+    struct tt_store *store;              /* owned; loaded from the backup */
+    struct tt_datadir_identity identity; /* identity of the new cluster's first server */
 };
 
 static int parse(struct restore *restore, int argc, char **argv, struct tt_err *err)
@@ -104,7 +104,7 @@ static int check_file(struct restore *restore, struct tt_err *err)
     return TT_OK;
 }
 
-/* Between the two lines of the head and the trailer. */
+/* Feeds the snapshot stream, which is between the two header lines and the trailer, to `reader`. */
 static int feed_stream(struct tt_snapshot_reader *reader, FILE *file, struct tt_err *err)
 {
     int lines = 0;
@@ -132,7 +132,7 @@ static int feed_stream(struct tt_snapshot_reader *reader, FILE *file, struct tt_
     return r == TT_OK ? tt_snapshot_reader_finish(reader, err) : r;
 }
 
-/* Ahead of everything that was seen of the old cluster. */
+/* Advances the revision past any that the old cluster can have reached. */
 static int leap(struct restore *restore, struct tt_err *err)
 {
     TT_AUTO(tt_version) version = tt_store_version(restore->store);
@@ -153,7 +153,7 @@ static int load_store(struct restore *restore, struct tt_err *err)
     }
     TT_AUTO(tt_snapshot_reader) reader = tt_snapshot_reader_new(restore->store);
     int r = feed_stream(reader, file, err);
-    (void)fclose(file); /* it was only read */
+    (void)fclose(file); /* opened read-only */
     return r != TT_OK ? TT_WRAP(err, r, "%s", restore->from) : leap(restore, err);
 }
 
@@ -212,7 +212,7 @@ static int write_snapshot(struct restore *restore, const struct tt_datadir *data
     return r;
 }
 
-/* A log that holds nothing but the term and the snapshot. */
+/* Writes a log that contains only the term and the snapshot. */
 static int write_log(const struct tt_datadir *datadir, const struct tt_snapshot_handle *handle,
                      struct tt_err *err)
 {
@@ -248,7 +248,7 @@ static int build(struct restore *restore, struct tt_err *err)
     return r == TT_OK ? write_log(datadir, &handle, err) : r;
 }
 
-/* DIR may be there when it is empty. */
+/* Renames the staging directory to DIR, which may exist if it is empty. */
 static int put_in_place(struct restore *restore, struct tt_err *err)
 {
     if (rmdir(restore->data_dir) != 0 && errno != ENOENT) {

@@ -1,11 +1,12 @@
 /* The composition root of a server.
  *
- * Start: nothing listens before the store holds what the disk has; raft starts last, when whoever
- * wants to hear of leadership has said so. The main loop handles signals, looks for new certificate
- * files every second, and proposes the objects every cluster has until they are there.
+ * Startup: nothing listens until the store has been loaded from disk. Raft starts last, after every
+ * component has subscribed to leadership changes. The main loop handles signals, checks for new
+ * certificate files every second, and proposes the bootstrap objects until they exist.
  *
- * Stop (SIGTERM): API workers drain, then the replica answers what is out and stops its log
- * cleanly, then the other loops end; memory is freed when no thread is left. */
+ * Shutdown (SIGTERM): the API workers drain, the replica completes outstanding operations and
+ * closes its log cleanly, and then the other loops end. Memory is freed after all threads have
+ * exited. */
 #include "server/server.h"
 
 #include <inttypes.h>
@@ -36,60 +37,60 @@
 enum {
     MAIN_MAILBOX_MAX = 1024,
     API_MAILBOX_MAX = 1 << 15,
-    POOL_THREADS = 4, /* the log's filling ahead rests on one, what writes cold values on another */
+    POOL_THREADS = 4, /* log preallocation and the cold-value writer each sleep on one */
     POOL_QUEUE_MAX = 4096,
     SLOW_POOL_NICE = 19,
     TICK_MS = 1000,
-    TICK_FIRST_MS = 50, /* until the objects every cluster has are there */
+    TICK_FIRST_MS = 50, /* until the bootstrap objects exist */
     DRAIN_MS = 2000,
-    EXIT_FATAL = 70, /* EX_SOFTWARE: restart me */
+    EXIT_FATAL = 70, /* EX_SOFTWARE; the service manager should restart */
 };
 
 struct api_thread {
     struct tt_loop *loop;         /* owned */
     struct tt_api_worker *worker; /* owned; freed when its loop has ended */
-    struct server *server;        /* contains us */
-    struct tt_msg stop_msg;       /* to the loop: drain and close */
-    struct tt_msg closed_msg;     /* to the main loop: the worker is closed */
+    struct server *server;        /* the enclosing server */
+    struct tt_msg stop_msg;       /* to the worker's loop: drain and close */
+    struct tt_msg closed_msg;     /* to the main loop: the worker has closed */
 };
 
 struct server {
-    struct server_options options; /* strings in argv */
+    struct server_options options; /* strings are borrowed from argv */
     struct server_keys *keys;      /* owned */
-    /* owned; one per use, as ALPN and rules differ */
+    /* Owned. There is one per use, because ALPN and client authentication differ. */
     struct tt_tls_context *api_tls, *peer_server_tls, *client_tls, *agent_tls;
-    struct tt_pool *pool, *slow_pool;        /* owned; slow_pool: one niced thread for snapshots */
-    struct server_reclaimer reclaimer;       /* the store's; over pool */
-    struct server_renewal renewal;           /* of our own certificate; the main loop's */
-    struct server_introduction introduction; /* when no member is known any more; likewise */
-    struct tt_registry *registry;            /* owned; the kinds, immutable */
-    struct tt_replica *replica;              /* owned; with log, store and transport */
-    struct tt_webhook_caller *webhooks;      /* owned; asks those of admission */
+    struct tt_pool *pool, *slow_pool;        /* owned; slow_pool is one niced thread for snapshots */
+    struct server_reclaimer reclaimer;       /* for the store; runs on `pool` */
+    struct server_renewal renewal;           /* main loop only */
+    struct server_introduction introduction; /* main loop only; rediscovers the members */
+    struct tt_registry *registry;            /* owned; immutable registry of kinds */
+    struct tt_replica *replica;              /* owned; includes log, store and transport */
+    struct tt_webhook_caller *webhooks;      /* owned; calls admission webhooks */
     struct tt_api *api;                      /* owned; shared by the workers */
     struct api_thread threads[TT_API_WORKERS_MAX]; /* [0, thread_count) */
-    size_t thread_count;                           /* opened, the last one maybe in part */
-    size_t threads_closed;     /* main loop's; the main loop ends at thread_count */
-    struct tt_cell *authority; /* owned; what --ca says, for every namespace */
+    size_t thread_count;                           /* the last may be partially initialised */
+    size_t threads_closed;     /* main loop only; it ends at thread_count */
+    struct tt_cell *authority; /* owned; contents of --ca, for every namespace */
     struct server_reconcilers reconcilers;
-    char actor[256];        /* our SPIFFE URI: who writes what the server itself writes */
-    char cluster[64];       /* SPIFFE trust domain, from our certificate */
-    char cluster_id[40];    /* derived from the authority; that of a first start */
-    struct tt_loop *loop;   /* main */
-    uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP; main loop */
-    struct tt_timer tick;   /* main loop: certificates, seed, keys; every second, faster at first */
-    struct tt_propose_op seed; /* the objects every cluster has */
-    bool seed_out;             /* seed is proposed and not answered */
-    bool keys_checked;         /* against what the store holds */
+    char actor[256];        /* this server's SPIFFE URI; author of its own writes */
+    char cluster[64];       /* SPIFFE trust domain, from the certificate */
+    char cluster_id[40];    /* derived from the CA; used at the first start */
+    struct tt_loop *loop;   /* the main loop */
+    uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP */
+    struct tt_timer tick;   /* periodic checks; every second, faster at startup */
+    struct tt_propose_op seed; /* proposal of the bootstrap objects */
+    bool seed_out;             /* `seed` is in flight */
+    bool keys_checked;         /* the root key was checked against the store */
 };
 
 static void fatal(void *ctx, const struct tt_err *err)
 {
-    (void)ctx; /* no clean-up: what is durable is durable, and nothing else may run */
+    (void)ctx; /* no cleanup: durable data is safe, and nothing else may run */
     TT_LOG(TT_LOG_ERROR, "server", "stopping at once: the member cannot go on", TT_F_ERR(err));
     _exit(err->code == TT_ECONFLICT ? tt_err_exit_code(err->code) : EXIT_FATAL);
 }
 
-/* TLS. */
+/* ---- TLS ---- */
 
 static int new_context(const struct server_options *o, const char *alpn, bool is_server,
                        enum tt_tls_client_auth auth, struct tt_tls_context **ret,
@@ -122,7 +123,7 @@ static int open_tls(struct server *server, struct tt_err *err)
     return r;
 }
 
-/* Who this server is, from its own certificate: the name must be the one it is started with. */
+/* Reads this server's identity from its certificate, and verifies that it matches --name. */
 static int read_identity(struct server *server, struct tt_err *err)
 {
     struct tt_buf pem;
@@ -149,8 +150,8 @@ static int read_identity(struct server *server, struct tt_err *err)
     return TT_OK;
 }
 
-/* All first members must agree on the cluster's id without talking: it follows from the authority
- * and the list. Formed like a UUID. */
+/* Derives the cluster ID, in UUID format, from the CA's fingerprint, so that all initial members
+ * agree on it without communicating. */
 static int derive_cluster_id(struct server *server, struct tt_err *err)
 {
     struct tt_buf pem;
@@ -169,9 +170,10 @@ static int derive_cluster_id(struct server *server, struct tt_err *err)
     return TT_OK;
 }
 
-/* Parts. */
+/* ---- components ---- */
 
-/* A data directory that holds a member needs nobody to tell it who it is. */
+/* Reports whether the server must fetch its identity through --join. A data directory that holds a
+ * member already has one. */
 static bool is_new_joiner(const struct server_options *o)
 {
     char member[4096];
@@ -239,16 +241,16 @@ static int open_thread(struct server *server, struct api_thread *thread,
     return tt_api_worker_new(server->api, &worker, &thread->worker, err);
 }
 
-/* The part of /metrics that is neither the API's nor Raft's. */
+/* Writes the metrics that belong to neither the API nor Raft. */
 static void write_metrics(void *ctx, struct tt_buf *buf)
 {
     const struct server *server = ctx;
     const struct tt_event_stats stats =
         tt_engine_event_stats(server->reconcilers.engines[TT_ENGINE_MAIN].engine);
     const struct {
-        const char *name; /* of the counter, between tutti_events_ and _total */
-        const char *help; /* one sentence for HELP */
-        uint64_t value;   /* since the start of this server */
+        const char *name; /* between tutti_events_ and _total */
+        const char *help; /* HELP text */
+        uint64_t value;   /* since this server started */
     } counters[] = {
         {"written", "Writes of Events by this server's reconcilers.", stats.written},
         {"dropped", "Events of this server's reconcilers that were not written.", stats.dropped},
@@ -354,11 +356,11 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                     &env, err);
 }
 
-/* The main loop. */
+/* ---- main loop ---- */
 
 static void seed_done(struct tt_propose_op *op)
 {
-    TT_CONTAINER_OF(op, struct server, seed)->seed_out = false; /* the next tick looks again */
+    TT_CONTAINER_OF(op, struct server, seed)->seed_out = false; /* the next tick checks again */
 }
 
 static void propose_seed(struct server *server, struct tt_bytes *command)
@@ -369,7 +371,8 @@ static void propose_seed(struct server *server, struct tt_bytes *command)
     server->seed_out = proposer->propose(proposer, &server->seed) == TT_OK;
 }
 
-/* Looks often until the first objects are there, then once a second. Only the leader proposes. */
+/* Proposes the bootstrap objects if they are missing and this server is the leader. Once they
+ * exist, slows the tick to once a second. */
 static void seed_when_missing(struct server *server)
 {
     struct tt_err err;
@@ -399,7 +402,7 @@ static void seed_when_missing(struct server *server)
     }
 }
 
-/* Returns whether there was something new, and it is used now. */
+/* Reloads a TLS context. Returns true if new certificates are now in use. */
 static bool reload_context(struct tt_tls_context *context)
 {
     struct tt_err err;
@@ -423,7 +426,7 @@ static void reload(struct server *server)
         server_renewal_look_soon(&server->renewal);
     }
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        (void)reload_context(others[i]); /* of the same files: said above */
+        (void)reload_context(others[i]); /* same files; logged above */
     }
 }
 
@@ -446,8 +449,8 @@ static void renew_when_due(struct server *server)
     server_renewal_look(&server->renewal, &basis, now_ms);
 }
 
-/* Said once, as soon as there is a Secret: reading fails on this server, and what it seals cannot
- * be read elsewhere. */
+/* Checks the root key once, as soon as an encrypted object exists. With the wrong key, this server
+ * cannot read Secrets, and other servers cannot read those that it encrypts. */
 static void check_keys(struct server *server)
 {
     uint64_t missing = 0;
@@ -540,7 +543,7 @@ static void stop_worker(struct tt_msg *msg)
     tt_api_worker_stop(thread->worker, DRAIN_MS, worker_closed, thread);
 }
 
-/* The main loop was asked to stop: drain the API first; close_main follows. */
+/* Starts the shutdown by draining the API workers. close_main runs when the last one has closed. */
 static void main_stopping(void *ctx)
 {
     struct server *server = ctx;
@@ -553,7 +556,7 @@ static void main_stopping(void *ctx)
     }
 }
 
-/* Life. */
+/* ---- lifecycle ---- */
 
 int server_new(const struct server_options *options, struct server **ret_server, struct tt_err *err)
 {
@@ -591,7 +594,7 @@ int server_new(const struct server_options *options, struct server **ret_server,
         r = open_reconcilers(server, err);
     }
     if (r == TT_OK) {
-        r = open_api(server, err); /* which asks the effects */
+        r = open_api(server, err); /* needs the effect dispatcher */
     }
     if (r != TT_OK) {
         server_free(server);
@@ -612,9 +615,9 @@ int server_run(struct server *server, struct tt_err *err)
     }
     TT_LOG(TT_LOG_INFO, "server", "started", TT_F_C("api", server->options.api_advertise),
            TT_F_U64("member", tt_replica_member_id(server->replica)));
-    tt_service_tell("READY=1"); /* it listens; who leads is the cluster's matter */
+    tt_service_tell("READY=1"); /* listening; does not imply a leader */
     tt_loop_run_here(server->loop);
-    tt_replica_stop(server->replica); /* answers every op into mailboxes that are still there */
+    tt_replica_stop(server->replica); /* completes all operations while their mailboxes exist */
     for (size_t i = 0; i < server->thread_count; i++) {
         tt_loop_join(server->threads[i].loop);
     }
@@ -632,7 +635,7 @@ void server_free(struct server *server)
     if (server == NULL) {
         return;
     }
-    tt_webhook_caller_stop(server->webhooks); /* before those whom it would answer are gone */
+    tt_webhook_caller_stop(server->webhooks); /* before the recipients of its responses are freed */
     server_reconcilers_fini(&server->reconcilers);
     for (size_t i = 0; i < server->thread_count; i++) {
         tt_loop_join(server->threads[i].loop);

@@ -1,11 +1,10 @@
-/* One tutti server: everything wired together, started in order, stopped in reverse. Used by
- * `tuttid server` and `tuttid dev`.
+/* A tutti server: wires all components together, starts them in order and stops them in reverse.
+ *   keys → TLS contexts → pools → replica (log, store) → controllers → API workers → Raft
  *
- *   keys → TLS contexts → pools → replica (log, store) → API workers → reconcilers → raft starts
- *
- * Ownership: owns all of it. Thread: new/run/free on the main thread, which runs the loop for
- * signals, certificate reload and start-up writes; stop from any thread.
- * Errors: start-up errors name the option or file; later fatal ones end the process. */
+ * Ownership: the server owns all components.
+ * Thread: server_new, server_run and server_free on the main thread, whose loop handles signals,
+ * certificate reloads and bootstrap writes; server_stop on any thread.
+ * Errors: startup errors name the option or file; later fatal errors end the process. */
 #ifndef SERVER_SERVER_H
 #define SERVER_SERVER_H
 
@@ -18,6 +17,6 @@ int server_new(const struct server_options *options, struct server **ret_server,
 /* Runs until SIGTERM, SIGINT or server_stop. */
 int server_run(struct server *server, struct tt_err *err) TT_MUST_USE;
 void server_stop(struct server *server);
-void server_free(struct server *server); /* NULL is fine */
+void server_free(struct server *server); /* accepts NULL */
 
 #endif

@@ -1,4 +1,4 @@
-/* Parsing of `tuttid server`'s command line; every default is said in the help text. */
+/* Parses the command line of `tuttid server`. The help text states every default. */
 #include "server/server_options.h"
 
 #include <stdio.h>
@@ -95,8 +95,8 @@ static int parse_values(struct server_options *o, struct tt_err *err)
 static int check_required(const struct server_options *o, struct tt_err *err)
 {
     const struct {
-        const char *value; /* NULL: not given */
-        const char *name;  /* of the option, without dashes */
+        const char *value; /* NULL if not given */
+        const char *name;  /* option name without dashes */
     } required[] = {{o->name, "name"},
                     {o->data_dir, "data-dir"},
                     {o->cert, "cert"},
@@ -118,7 +118,8 @@ static int check_required(const struct server_options *o, struct tt_err *err)
     return TT_OK;
 }
 
-/* NAME=HOST:PORT,… in the order that gives ids 1, 2, 3 …: the same list must give the same ids. */
+/* Parses NAME=HOST:PORT,... and assigns IDs 1, 2, 3, ... in list order, so that every server
+ * derives the same IDs from the same list. */
 static int parse_bootstrap(struct server_options *o, struct tt_err *err)
 {
     struct tt_str list = tt_str_c(o->bootstrap);

@@ -1,5 +1,5 @@
-/* A share is never so small that a thread could not serve: with very many threads or very few
- * descriptors the totals are passed a little rather than nobody let in. */
+/* Each share has a minimum, so that every thread can serve requests. With very many threads or very
+ * few descriptors, the totals are exceeded slightly instead of rejecting all clients. */
 #include "server/share.h"
 
 #include <sys/resource.h>
@@ -9,17 +9,17 @@
 #include "base/log.h"
 
 enum {
-    DESCRIPTORS_KEPT = 512,   /* for files, peers, clients of agents, and what is being closed */
-    TUNNELS_MAX = 1024,       /* to agents */
-    TUNNELS_MIN = 8,          /* of one thread */
-    TUNNELS_PART = 16,        /* of few descriptors they get one in so many */
-    CONNECTIONS_MAX = 16384,  /* of known clients */
-    CONNECTIONS_MIN = 16,     /* of one thread */
-    STRANGERS_MAX = 2048,     /* of all others */
-    STRANGERS_PART = 4,       /* of few descriptors they get one in so many */
+    DESCRIPTORS_KEPT = 512,   /* for files, peers, agent clients and closing sockets */
+    TUNNELS_MAX = 1024,       /* connections to agents */
+    TUNNELS_MIN = 8,          /* per thread */
+    TUNNELS_PART = 16,        /* at most 1/N of the descriptors */
+    CONNECTIONS_MAX = 16384,  /* authenticated connections */
+    CONNECTIONS_MIN = 16,     /* per thread */
+    STRANGERS_MAX = 2048,     /* unauthenticated connections */
+    STRANGERS_PART = 4,       /* at most 1/N of the remaining descriptors */
     BODY_BYTES_MAX = 256,     /* MiB */
     RESPONSE_BYTES_MAX = 512, /* MiB */
-    BYTES_MIN = 16,           /* MiB, of one thread */
+    BYTES_MIN = 16,           /* MiB per thread */
 };
 
 uint64_t server_descriptors(void)

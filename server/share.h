@@ -1,22 +1,24 @@
-/* What all clients of this server may hold together, and the share of each API thread in it.
+/* Divides the server's resource limits for clients among its API threads.
  *
- * Connections are spread over the threads by the kernel, so each thread gets an equal part; what is
- * told here stays true however many there are. Descriptors come first: some are kept for the log,
- * the peers and the agents, and only the rest is given to clients.
- * Ownership: none. Thread: main, at the start. Errors: none; a low limit of the system is logged.
- */
+ * The kernel spreads connections over the threads, so each gets an equal share, and the totals hold
+ * for any number of threads. File descriptors are reserved first for the log, the peers and the
+ * agents; clients get the rest.
+ *
+ * Ownership: none.
+ * Thread: the main thread, at startup.
+ * Errors: none; a low descriptor limit is logged. */
 #ifndef SERVER_SHARE_H
 #define SERVER_SHARE_H
 
 #include "lib/http/server.h"
 
-/* Raises the limit of descriptors as far as it goes; returns what it is. */
+/* Raises the file descriptor limit to its hard maximum, and returns the resulting limit. */
 uint64_t server_descriptors(void);
 struct server_share {
-    struct tt_http_limits http; /* 0 in what has no total */
-    uint32_t tunnels_max;       /* connections to agents, for sessions and requests to pods */
+    struct tt_http_limits http; /* limits without a server-wide total are 0 */
+    uint32_t tunnels_max;       /* agent connections for sessions and pod requests */
 };
-/* Of one of `threads` API threads. */
+/* Returns the limits of one of `threads` API threads. */
 struct server_share server_share(uint64_t descriptors, uint64_t threads);
 
 #endif

@@ -1,11 +1,9 @@
-/* Decoding. The size is checked before anything is parsed, the arena bounds what a hostile nesting
- * could make of it, and unknown fields are refused in every message.
- *
- * A command in canonical form, which is how all that tutti encodes arrives, is read straight into
- * views (command_wire.h). Whatever that reader does not take, valid or not, protobuf-c decides: the
- * wire format is protobuf's, and a member whose build reads it by protobuf-c alone must come to the
- * same answer for every sequence of bytes.
- */
+/* The size is checked before parsing, the arena bounds the memory that hostile nesting can use, and
+ * unknown fields are rejected in every message.
+ * A command in canonical form, which covers everything that tutti encodes, is parsed directly into
+ * views (command_wire.h). Any input that this fast path declines, valid or not, goes to protobuf-c.
+ * The wire format is protobuf's, so a member whose build uses only protobuf-c must get the same
+ * result for every byte sequence. */
 #include "store/command.h"
 
 #include <inttypes.h>
@@ -18,7 +16,7 @@ static void *arena_alloc(void *ctx, size_t size)
 static void arena_free(void *ctx, void *p)
 {
     (void)ctx;
-    (void)p; /* goes with the arena */
+    (void)p; /* freed with the arena */
 }
 
 void store_decoder_init(struct store_decoder *decoder, size_t size_max)
@@ -34,7 +32,7 @@ void store_decoder_fini(struct store_decoder *decoder)
 
 static bool fields_known(const ProtobufCMessage *message);
 
-/* The submessages of one field of a message. */
+/* Reports whether the submessages in `field` are free of unknown fields. */
 static bool field_known(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
     if (field->type != PROTOBUF_C_TYPE_MESSAGE) {
@@ -58,7 +56,7 @@ static bool field_known(const ProtobufCMessage *message, const ProtobufCFieldDes
     return true;
 }
 
-/* Recursion is bounded by the nesting of the message types, which is not recursive. */
+/* Recursion is bounded because the message types are not recursive. */
 static bool fields_known(const ProtobufCMessage *message)
 {
     if (message->n_unknown_fields > 0) {
@@ -171,7 +169,7 @@ static int check_txn(const Tt__Txn *txn, struct tt_err *err)
     return 0;
 }
 
-/* The views of a transaction that was checked. */
+/* Fills `command` with views of a validated transaction. */
 static void take_txn(const Tt__Txn *txn, struct store_command *command)
 {
     for (size_t i = 0; i < txn->n_compares; i++) {
@@ -236,7 +234,8 @@ int store_command_decode_any(struct store_decoder *decoder, struct tt_str bytes,
     return 0;
 }
 
-/* Whoever does not know edits must not take a command with one for something else. */
+/* Reports whether a command with edits declares the feature level for them, so that a member
+ * without edit support cannot misinterpret it. */
 static bool says_its_level(const struct store_command *command)
 {
     bool has_edits = false;

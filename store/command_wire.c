@@ -1,14 +1,13 @@
-/* The messages of proto/store.proto by hand, innermost first. A reader takes the fields in the
- * order of their numbers, each at most once, and refuses what is left: an unknown field, one that
- * comes twice or out of order, a number in too many bytes. Limits are those of command.c.
- */
+/* Hand-written codecs for the messages of proto/store.proto, innermost first. A reader takes the
+ * fields in field-number order, each at most once, and rejects anything else: unknown, repeated or
+ * out-of-order fields and overlong varints. The limits are those of command.c. */
 #include "store/command_wire.h"
 
 #include "base/intmath.h"
 #include "base/wire.h"
 #include "store/command.h"
 
-/* Tags, as proto/store.proto numbers the fields. */
+/* Tags for the field numbers in proto/store.proto. */
 enum {
     VALUE_CODEC = TT_WIRE_TAG(1, TT_WIRE_VARINT),
     VALUE_SPLICE = TT_WIRE_TAG(2, TT_WIRE_VARINT),
@@ -35,7 +34,7 @@ enum {
     COMMAND_TXN = TT_WIRE_TAG(3, TT_WIRE_BYTES),
     COMMAND_COMPACT = TT_WIRE_TAG(4, TT_WIRE_BYTES),
     COMMAND_RAISE = TT_WIRE_TAG(5, TT_WIRE_BYTES),
-    STAMP_SIZE = 9 /* of the tag and eight bytes of time */
+    STAMP_SIZE = 9 /* the tag and an eight-byte timestamp */
 };
 
 static bool read_value(struct tt_str bytes, struct tt_value *ret)
@@ -145,7 +144,7 @@ static bool read_txn(struct tt_str bytes, struct store_command *command)
            tt_wire_done(&in);
 }
 
-/* A message of one number. */
+/* Parses a message that has a single varint field. */
 static bool read_number(struct tt_str bytes, uint8_t tag, uint64_t max, uint64_t *ret)
 {
     struct tt_wire in = tt_wire_of(bytes);
@@ -234,7 +233,7 @@ static size_t txn_size(const struct tt_txn *txn)
     return size;
 }
 
-/* 0: that of a fresh store. */
+/* Returns the feature level that `txn` needs, or 0 if a new store's level suffices. */
 static uint32_t level_of(const struct tt_txn *txn)
 {
     uint32_t level = 0;

@@ -1,21 +1,21 @@
-/* See direct.h. One lock makes every submitter the store's writer in turn; answers go through the
- * mailbox of the op, so callers see the same order of events as with the replicated proposer. */
+/* See direct.h. One lock makes each submitter in turn the store's writer. Responses go through the
+ * op's mailbox, so callers see the same order of events as with the replicated proposer. */
 #include "store/direct.h"
 
 #include <pthread.h>
 #include <stdio.h>
 
 struct tt_direct {
-    struct tt_proposer proposer;  /* what callers hold */
-    struct tt_cluster cluster;    /* what callers hold */
-    struct tt_store *store;       /* kept */
-    const struct tt_clock *clock; /* kept; may be NULL */
-    pthread_mutex_t lock;         /* guards the store as writer and what follows */
+    struct tt_proposer proposer;
+    struct tt_cluster cluster;
+    struct tt_store *store;       /* borrowed */
+    const struct tt_clock *clock; /* borrowed; may be NULL */
+    pthread_mutex_t lock;         /* guards store writes and the members below */
     struct tt_list listeners;     /* struct tt_leadership_listener */
-    uint64_t index;               /* applied last */
-    uint64_t term;                /* 1 at first; one more at each gain */
-    bool leading;                 /* else proposals and reads are answered TT_EUNAVAILABLE */
-    unsigned fail_count;          /* proposals still to be answered fail_code */
+    uint64_t index;               /* last applied index */
+    uint64_t term;                /* starts at 1; incremented when leadership is gained */
+    bool leading;                 /* if false, proposals and reads get TT_EUNAVAILABLE */
+    unsigned fail_count;          /* remaining proposals to fail with fail_code */
     int fail_code;                /* negative; valid while fail_count > 0 */
 };
 
@@ -63,7 +63,7 @@ static int direct_propose(struct tt_proposer *proposer, struct tt_propose_op *op
     op->revision_first = 0;
     op->revision_last = 0;
     op->failed_compare = -1;
-    (void)pthread_mutex_lock(&direct->lock); /* fails only for a lock that is not one */
+    (void)pthread_mutex_lock(&direct->lock); /* fails only for an invalid mutex */
     int fail = 0;
     if (!direct->leading) {
         fail = TT_EUNAVAILABLE;
@@ -192,8 +192,8 @@ void tt_direct_lead(struct tt_direct *direct, bool leading)
     direct->leading = leading;
     direct->term += changes && leading ? 1 : 0;
     uint64_t term = direct->term;
-    /* Under the lock that publications take too: listeners are told of both on one thread's terms.
-     */
+    /* Publishing takes the same lock, so leadership and publish notifications never run
+     * concurrently. */
     for (struct tt_list *at = direct->listeners.next; changes && at != &direct->listeners;
          at = at->next) {
         struct tt_leadership_listener *listener =

@@ -1,12 +1,12 @@
-/* The direct proposer: a tt_proposer and a tt_cluster over a local store, without a log and without
- * peers.
+/* The direct proposer: a tt_proposer and a tt_cluster over a local store, without a log or peers.
+ * Used to test routes, watches and controllers.
+ * A proposed command is timestamped, applied and published within the call. As with the replicated
+ * proposer, the response is posted to op->reply, so `done` never runs inside the call. The proposer
+ * starts as the leader of term 1.
  *
- * A proposed command is stamped, applied and published inside the submitting call; the answer is
- * posted to op->reply like that of the real proposer, so `done` never runs inside the call. What
- * routes, watches and reconcilers are tested with. It starts as leader of term 1. Ownership: keeps
- * the store and the clock. Thread: submit from any thread (serialised by a lock); the store's
- * listeners run on the submitting thread. Errors: TT_EUNAVAILABLE in op->code while not leading.
- */
+ * Ownership: borrows the store and the clock.
+ * Thread: any (serialised by a lock); the store's listeners run on the submitting thread.
+ * Errors: TT_EUNAVAILABLE in op->code while it is not the leader. */
 #ifndef STORE_DIRECT_H
 #define STORE_DIRECT_H
 
@@ -15,19 +15,20 @@
 #include "store/store.h"
 
 struct tt_direct;
-/* clock stamps the commands; NULL: the stamp stays 0, so that leader time stands still. */
+/* Creates a direct proposer. `clock` timestamps the commands; if it is NULL, timestamps are 0 and
+ * leader time does not advance. */
 struct tt_direct *tt_direct_new(struct tt_store *store, const struct tt_clock *clock);
 void tt_direct_free(struct tt_direct *direct);
 TT_DEFINE_AUTO(tt_direct)
-struct tt_proposer *tt_direct_proposer(struct tt_direct *direct); /* lives as long as direct */
-/* read_index answers at once; change answers TT_EINVALID (there is nobody to change) except for
- * TRANSFER and SNAPSHOT, which succeed and do nothing; listen calls `gained` at once while leading.
- */
+struct tt_proposer *tt_direct_proposer(struct tt_direct *direct); /* valid as long as `direct` */
+/* Returns the cluster interface. `read_index` responds immediately. `change` fails with
+ * TT_EINVALID, except for TRANSFER and SNAPSHOT, which succeed and do nothing. `listen` calls
+ * `gained` immediately if the proposer is the leader. */
 struct tt_cluster *tt_direct_cluster(struct tt_direct *direct);
-/* Gains (a new term) or loses the leadership and tells the listeners. */
+/* Gains leadership (in a new term) or loses it, and notifies the listeners. */
 void tt_direct_lead(struct tt_direct *direct, bool leading);
-/* The next `count` proposals are answered `code` (TT_ETIMEOUT applies them first, the others do
- * not): for tests of what callers make of failures. */
+/* Fails the next `count` proposals with `code`, to test error handling. With TT_ETIMEOUT the
+ * proposals are still applied; with other codes they are not. */
 void tt_direct_fail_next(struct tt_direct *direct, unsigned count, int code);
 
 #endif

@@ -1,5 +1,5 @@
-/* See hash.h for the definition; this file only follows it. Words are read with memcpy and swapped
- * on big-endian machines, so the result does not depend on the machine. */
+/* Implements the definition in hash.h. Words are read with memcpy and byte-swapped on big-endian
+ * machines, so the result is the same on every architecture. */
 #include "store/hash.h"
 
 #define K1 UINT64_C(0x9e3779b97f4a7c15)

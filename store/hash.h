@@ -1,22 +1,32 @@
-/* The state hash: what members compare, defined to the byte so that every build computes the same.
+/* The state hash that members compare. It is specified exactly, so that every build computes the
+ * same value. It detects divergence and bit rot but is not cryptographic; the shared log is already
+ * authenticated.
  *
- * digest(seed, bytes): h = seed ^ size * K1; for each 8-byte little-endian word w (the last one
- * padded with zeros): h = rotl(h ^ w * K2, 29) * K1; in four independent lanes for inputs of 32
- * bytes and more, lane i taking the words 4n + i and starting with h + i * K3, joined in order with
- * h = rotl(h ^ lane, 29) * K1; the rest follows in one lane. Finally h ^= h >> 32, h *= K3,
- * h ^= h >> 29.
+ * digest(seed, bytes): h = seed ^ size * K1. For each 8-byte little-endian word w (the last one
+ * zero-padded), h = rotl(h ^ w * K2, 29) * K1. Inputs of 32 bytes or more use four independent
+ * lanes: lane i takes the words 4n + i and starts at h + i * K3. The lanes are joined in order with
+ * h = rotl(h ^ lane, 29) * K1, and the remainder follows in one lane. Finally:
+ *   h ^= h >> 32; h *= K3; h ^= h >> 29
+ * fold(h, n):
+ *   h ^= n * K2; h = rotl(h, 29) * K1; h ^= h >> 32
  *
- * fold(h, n): h ^= n * K2; h = rotl(h, 29) * K1; h ^= h >> 32.
- * An item's digest folds, from digest(1, key): create revision, mod revision, codec << 32 | splice,
- * digest(2, key id) unless that is empty, digest(3, bytes). (item.c)
- * content = sum modulo 2^64 of the digests of all live items and exactly-once entries: no order, so
- * a restored state is checked by computing it again. chain = fold over everything applied, in
- * order, from 0: for a put the item's digest; for a delete 4 and the digest of what was there; for
- * a compaction 5 and the revision; for a feature level 6 and the level; for a leap
- * 7 and the revision. The state hash folds, from
- * the chain: content, revision, compaction mark, leader time, exactly-once sequence, feature level.
- * Not against adversaries: the log they share is authenticated; it finds divergence and bit rot.
- * Ownership: borrows the bytes. Thread: any. Errors: none. */
+ * An item's digest (item.c) starts from digest(1, key) and folds the create revision, the mod
+ * revision, codec << 32 | splice, digest(2, key ID) unless the key ID is empty, and digest(3,
+ * bytes).
+ * `content` is the sum modulo 2^64 of the digests of all live items and exactly-once entries. It is
+ * independent of order, so a restored state is verified by recomputing it.
+ * `chain` starts from 0 and folds everything applied, in order:
+ *   put              the item's digest
+ *   delete           4, the deleted item's digest
+ *   compaction       5, the revision
+ *   feature level    6, the level
+ *   revision leap    7, the revision
+ * The state hash starts from `chain` and folds `content`, the revision, the compaction revision,
+ * the leader time, the exactly-once sequence and the feature level.
+ *
+ * Ownership: borrows the bytes.
+ * Thread: any.
+ * Errors: none. */
 #ifndef STORE_HASH_H
 #define STORE_HASH_H
 

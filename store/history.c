@@ -1,6 +1,6 @@
-/* See history.h. Compaction drops whole chunks; the changes of a chunk that is cut in the middle
- * stay in memory until the rest of it goes, but no version with the new mark shows them.
- */
+/* See history.h. Compaction frees whole chunks. The changes of a partly compacted chunk stay in
+ * memory until the rest is compacted, but versions with the new compaction revision do not expose
+ * them. */
 #include "store/history.h"
 
 #include "base/intmath.h"
@@ -35,7 +35,7 @@ static struct store_directory *directory_new(struct store_tree_writer *writer,
     return directory;
 }
 
-/* A new directory with room behind the chunks that are kept. */
+/* Replaces the directory with one that has free slots after the retained chunks. */
 static void directory_renew(struct store_history *history, struct store_tree_writer *writer)
 {
     struct store_directory *old = history->directory;
@@ -112,7 +112,7 @@ uint64_t store_history_compact(struct store_history *history, struct store_tree_
         for (; at <= last; at++) {
             dropped += store_history_bytes(store_history_get(history, at)->prev);
         }
-        if (at == next) { /* a chunk that is still appended to never gets here */
+        if (at == next) { /* never true for the chunk being appended to */
             store_tree_retire(writer, &chunk->node);
         }
     }
@@ -120,7 +120,7 @@ uint64_t store_history_compact(struct store_history *history, struct store_tree_
     return dropped;
 }
 
-/* The chunk that the next change would have gone to; NULL when there is none yet. */
+/* Returns the chunk for the next change, or NULL if it does not exist yet. */
 static struct store_chunk *open_chunk(const struct store_history *history)
 {
     const struct store_directory *directory = history->directory;
@@ -152,8 +152,8 @@ uint64_t store_history_leap(struct store_history *history, struct store_tree_wri
     return dropped;
 }
 
-/* The chunk numbers in use are [first, last]: false when there are none. The tail chunk counts even
- * when all its changes are compacted, for more will be appended to it. */
+/* Returns the inclusive range of chunk numbers in use, or false if there are none. The tail chunk
+ * is included even if fully compacted, because it still receives appends. */
 static bool chunk_range(const struct store_history *history, uint64_t *ret_first,
                         uint64_t *ret_last)
 {

@@ -1,12 +1,13 @@
-/* History: the changes after the compaction mark, each with the new and the previous item.
+/* The change history since the compaction revision. Each change has the new and the previous item.
+ * Revisions are consecutive, so chunk n holds the fixed range that starts at n *
+ * STORE_CHUNK_CHANGES, and seeking is O(1). The directory is an array of chunks. The writer appends
+ * beyond what any published version reads, and replaces the directory when it is full. Chunks and
+ * directories are retired to the lineage, like tree nodes.
  *
- * Changes have consecutive revisions, so a chunk holds the fixed range of revisions
- * [n * STORE_CHUNK_CHANGES, …) and place is arithmetic: seeking is O(1). The directory is an array
- * of chunks; the writer appends behind what any published version looks at, and replaces the
- * directory by a new one when it is full. Both are retired to the lineage like tree nodes.
- * Ownership: a chunk owns the previous items, as the tree did before. It borrows the new ones: each
- * is in the tree until a later change owns it, and that one is compacted later. Thread: appended by
- * the writer; a published version reads only up to its own revision. Errors: none here. */
+ * Ownership: a chunk owns the previous items, which it takes over from the tree. It borrows the new
+ * items: each stays in the tree until a later change owns it, and that change is compacted later.
+ * Thread: the writer appends; a published version reads only up to its own revision.
+ * Errors: none. */
 #ifndef STORE_HISTORY_H
 #define STORE_HISTORY_H
 
@@ -19,51 +20,54 @@ struct store_change {
     struct store_item *prev;    /* NULL: create; owned */
 };
 struct store_chunk {
-    struct store_node node; /* first; the writer retires it at compaction */
-    uint64_t number;        /* of its first revision: number * STORE_CHUNK_CHANGES */
+    struct store_node node; /* must be first; retired at compaction */
+    uint64_t number;        /* first revision is number * STORE_CHUNK_CHANGES */
     uint32_t first;         /* changes [first, end) are set */
-    uint32_t end;           /* the writer's: readers go by their version's revision */
-    uint64_t time_ms;       /* leader time of the newest change; the writer's */
-    uint64_t bytes;         /* what its changes keep alive, as compaction counts; the writer's */
+    uint32_t end;           /* writer only; readers use their version's revision */
+    uint64_t time_ms;       /* leader time of the newest change; writer only */
+    uint64_t bytes;         /* memory retained by its changes; writer only */
     /* [i] is revision number * STORE_CHUNK_CHANGES + i */
     struct store_change changes[STORE_CHUNK_CHANGES];
 };
 struct store_directory {
-    struct store_node node; /* first; retired when a new directory replaces it */
-    uint64_t first_number;  /* of chunks[0] */
-    size_t capacity;        /* of chunks, fixed */
-    /* by number; NULL behind the newest, dangling where all is compacted */
+    struct store_node node; /* must be first; retired when replaced */
+    uint64_t first_number;  /* chunk number of chunks[0] */
+    size_t capacity;        /* length of `chunks`; fixed */
+    /* by number; NULL after the newest, dangling where fully compacted */
     struct store_chunk *chunks[];
 };
 /* Copied into each version. */
 struct store_history {
-    struct store_directory *directory; /* NULL while there never was a change */
-    uint64_t compacted;                /* changes up to and with this revision are gone */
-    uint64_t revision;                 /* of the newest change; equal to compacted: nothing kept */
+    struct store_directory *directory; /* NULL before the first change */
+    uint64_t compacted;                /* changes up to and including this revision are dropped */
+    uint64_t revision;                 /* newest change; equals `compacted` if empty */
 };
 
-/* Appends the change with revision history->revision + 1. Takes prev, which the tree has no more.
- */
+/* Appends the change with revision history->revision + 1. Takes ownership of `prev`, which has left
+ * the tree. */
 void store_history_append(struct store_history *history, struct store_tree_writer *writer,
                           const struct tt_item *item, struct store_item *prev, uint64_t time_ms);
-/* compacted < revision <= history->revision. Returns the bytes no longer counted. */
+/* Drops the changes up to and including `revision`, where compacted < revision <=
+ * history->revision. Returns the number of bytes released. */
 uint64_t store_history_compact(struct store_history *history, struct store_tree_writer *writer,
                                uint64_t revision);
-/* Nothing is kept, and the next change has the revision behind `revision`, which is not below the
- * newest. Returns the bytes no longer counted. */
+/* Drops all changes and advances to `revision`, which must not be below the newest one; the next
+ * change gets revision + 1. Returns the number of bytes released. */
 uint64_t store_history_leap(struct store_history *history, struct store_tree_writer *writer,
                             uint64_t revision);
-/* The change of a kept revision. */
+/* Returns the change at a retained revision. */
 const struct store_change *store_history_get(const struct store_history *history,
                                              uint64_t revision);
-/* The chunk that holds a kept revision. */
+/* Returns the chunk that holds a retained revision. */
 struct store_chunk *store_history_chunk(const struct store_history *history, uint64_t revision);
-/* Bytes a change counts for: what only history keeps alive. */
+/* Returns the bytes charged for a change whose previous item is `prev`: the memory that only the
+ * history retains. */
 uint64_t store_history_bytes(const struct store_item *prev);
-/* Chunks and directory go onto the list. */
+/* Adds the chunks and the directory to the garbage list. */
 void store_history_collect(const struct store_history *history, struct store_garbage_list *list);
-/* The newest revision to drop so that bytes_over less are counted and nothing kept is older than
- * time_ms_min, to whole chunks; history->compacted when nothing need go. */
+/* Returns the revision to compact to, in whole chunks, so that at least `bytes_over` bytes are
+ * released and no retained chunk is older than `time_ms_min`. Returns history->compacted if no
+ * compaction is needed. */
 uint64_t store_history_due(const struct store_history *history, uint64_t bytes_over,
                            uint64_t time_ms_min);
 

@@ -1,7 +1,8 @@
-/* Items: one allocation each {struct store_item | key | key id | bytes}, or, when the bytes lie on
- * the disk, {struct store_item | key | key id | pointer to their extent}. The digest is computed
- * once, at birth, because the content hash needs it again when the item is replaced, long after its
- * bytes have left the cache. */
+/* Each item is one allocation, with its value in memory or on disk:
+ *   struct store_item | key | key ID | bytes
+ *   struct store_item | key | key ID | pointer to the extent
+ * The digest is computed once, at creation, because the content hash needs it again when the item
+ * is replaced, long after its bytes have left the CPU cache. */
 #include "store/item.h"
 
 #include "store/hash.h"
@@ -90,7 +91,7 @@ void tt_item_unref(const struct tt_item *item)
     }
 }
 
-/* Whoever looks writes the same: nothing has to be ordered with it. */
+/* All writers store the same value, so relaxed ordering suffices. */
 unsigned tt_item_note(const struct tt_item *item)
 {
     return atomic_load_explicit(&store_item_of(item)->note, memory_order_relaxed);

@@ -1,13 +1,10 @@
 /* See lineage.h.
- *
- *   versions:  v1 (pinned by a snapshot) — v5 (dies) — v6 (published)
- *   v5.garbage: [a born 3] [b born 1] [c born 5]
- *   a and c were born after v1: freed. b goes to v1.garbage.
- *
- * A dying version stays in the list, so that others that die meanwhile find it as their neighbour;
- * it leaves only when under the lock nothing is left to look through and its older neighbour is
- * still the one it was compared with.
- */
+ *   versions:    v1 (pinned by a snapshot), v5 (released), v6 (published)
+ *   v5.garbage:  [a from batch 3] [b from batch 1] [c from batch 5]
+ *   a and c are newer than v1 and are freed. b moves to v1.garbage.
+ * A version stays in the list while it is reclaimed, so that versions released concurrently find it
+ * as their neighbour. It is unlinked only when, under the lock, it has no garbage left to scan and
+ * its older neighbour is still the one that it was compared with. */
 #include "store/lineage.h"
 
 #include "base/pace.h"
@@ -43,7 +40,7 @@ void store_garbage_free(struct store_node *node, uint64_t batch, struct store_ga
     if (node->kind == STORE_NODE_CHUNK) {
         chunk_items_free(TT_CONTAINER_OF(node, struct store_chunk, node), batch, keep);
     }
-    tt_free(node); /* the first member of all of them */
+    tt_free(node); /* `node` is the first member of every kind */
 }
 
 void store_garbage_list_free(struct store_garbage_list *list)
@@ -54,13 +51,12 @@ void store_garbage_list_free(struct store_garbage_list *list)
         store_garbage_free(g, 0, &keep);
         g = next;
     }
-    TT_ASSERT(!keep.first); /* everything was born later */
+    TT_ASSERT(!keep.first); /* every node is newer than batch 0 */
     *list = (struct store_garbage_list){0};
 }
 
-/* References given out through the slot pile up in its count; they are moved to the version before
- * the count could overflow. Adding first and taking back when the exchange fails keeps refs from
- * ever being too small. */
+/* Moves the references counted in the slot to the version before the slot's count can overflow.
+ * Adding first, and subtracting if the exchange fails, ensures that `refs` is never too small. */
 static void slot_settle(struct store_slot *slot, struct tt_version *version)
 {
     uint64_t word = atomic_load(&slot->word);
@@ -89,7 +85,7 @@ struct tt_version *store_slot_acquire(struct store_slot *slot)
 static void version_died(struct tt_version *version)
 {
     struct store_lineage *lineage = version->lineage;
-    (void)pthread_mutex_lock(&lineage->lock); /* fails only for a lock that is not one */
+    (void)pthread_mutex_lock(&lineage->lock); /* fails only for an invalid mutex */
     bool large = version->last || version->garbage.count >= HAND_OVER_MIN;
     struct tt_store_reclaimer *reclaimer = lineage->reclaimer;
     (void)pthread_mutex_unlock(&lineage->lock);
@@ -100,11 +96,11 @@ static void version_died(struct tt_version *version)
     }
 }
 
-/* How much was looked at since the last rest. */
+/* The work done since the last pacing pause. */
 struct reclaim_pause {
-    struct tt_pace *pace; /* NULL: no rests (any more) */
-    uint64_t begin_ns;    /* of the thread's time, at the last rest */
-    uint32_t count;       /* garbage looked at since then, a chunk as all its changes */
+    struct tt_pace *pace; /* NULL: no pacing */
+    uint64_t begin_ns;    /* thread CPU time at the last pause */
+    uint32_t count;       /* nodes scanned since; a chunk counts as all its changes */
 };
 
 static void pause_after(struct reclaim_pause *pause, const struct store_node *next)
@@ -114,13 +110,13 @@ static void pause_after(struct reclaim_pause *pause, const struct store_node *ne
         return;
     }
     if (!tt_pace_rest(pause->pace, tt_clock_thread_ns() - pause->begin_ns)) {
-        pause->pace = NULL; /* the server stops: soon done is best */
+        pause->pace = NULL; /* the server is stopping: finish quickly */
     }
     pause->begin_ns = tt_clock_thread_ns();
     pause->count = 0;
 }
 
-/* Frees what was born after `batch`, appends the rest to `keep`. */
+/* Frees the nodes created after `batch` and appends the rest to `keep`. */
 static void sort_out(struct store_garbage_list *taken, uint64_t batch,
                      struct store_garbage_list *keep, struct reclaim_pause *pause)
 {
@@ -137,7 +133,7 @@ static void sort_out(struct store_garbage_list *taken, uint64_t batch,
     *taken = (struct store_garbage_list){0};
 }
 
-/* Under the lock. NULL: there is none. */
+/* Returns the next older version, or NULL. Requires the lock. */
 static struct tt_version *older_than(const struct tt_version *version)
 {
     struct tt_list *before = version->link.prev;
@@ -147,13 +143,13 @@ static struct tt_version *older_than(const struct tt_version *version)
 
 void tt_version_reclaim(struct tt_version *dead, struct tt_pace *pace)
 {
-    /* With the last version the whole store goes: nobody is served from it any more. */
+    /* The last version frees the whole store, which no longer serves requests, so skip pacing. */
     struct reclaim_pause pause = {.pace = dead->last ? NULL : pace,
                                   .begin_ns = tt_clock_thread_ns()};
     struct store_lineage *lineage = dead->lineage;
     struct store_garbage_list taken = {0};
     struct store_garbage_list keep = {0};
-    uint64_t compared = UINT64_MAX; /* batch of the older neighbour `keep` was compared with */
+    uint64_t compared = UINT64_MAX; /* batch of the older neighbour that `keep` was compared with */
     bool lineage_done = false;
     TT_ASSERT(atomic_load(&dead->refs) == 0);
     if (dead->last) {
@@ -182,7 +178,7 @@ void tt_version_reclaim(struct tt_version *dead, struct tt_pace *pace)
         }
         sort_out(&taken, batch, &keep, &pause);
     }
-    TT_ASSERT(!keep.first); /* with no older version everything was freed */
+    TT_ASSERT(!keep.first); /* without an older version, everything was freed */
     tt_free(dead);
     if (lineage_done) {
         (void)pthread_mutex_destroy(&lineage->lock);
@@ -203,7 +199,8 @@ static struct tt_version *version_new(struct store_lineage *lineage,
     return version;
 }
 
-/* In front of the version, so that it gets what that leaves behind: it reaches the same. */
+/* Inserts the clone just before the version, so that it inherits the version's garbage; both reach
+ * the same nodes. */
 struct tt_version *store_version_twin(struct tt_version *version)
 {
     struct store_lineage *lineage = version->lineage;
@@ -218,12 +215,12 @@ struct tt_version *store_version_twin(struct tt_version *version)
 static bool is_passed(const struct store_item *item, const struct tt_version *twin,
                       struct tt_str key)
 {
-    uint64_t revision = item->item.mod_revision; /* 0: no row, but an exactly-once entry */
+    uint64_t revision = item->item.mod_revision; /* 0: an exactly-once entry, not a row */
     return revision > 0 && revision <= twin->state.history.compacted &&
            (key.len == 0 || store_key_cmp(item->item.key, key) < 0);
 }
 
-/* Versions before the twin may reach what was born by then; none can come that was not there. */
+/* Older versions may reach nodes created up to their batch. No new older version can appear. */
 void store_twin_pass(struct tt_version *twin, struct tt_str key)
 {
     struct store_lineage *lineage = twin->lineage;
@@ -252,7 +249,7 @@ void store_twin_pass(struct tt_version *twin, struct tt_str key)
     (void)pthread_mutex_unlock(&lineage->lock);
 }
 
-/* The store's own reference goes, and those given out through the slot are counted. */
+/* Drops the store's reference and adds the references acquired through the slot. */
 static void slot_leave(uint64_t word)
 {
     struct tt_version *version = version_of(word);
@@ -313,7 +310,7 @@ void store_lineage_close(struct store_lineage *lineage, struct store_slot *slot)
 struct tt_version *tt_version_ref(struct tt_version *version)
 {
     int_fast64_t before = atomic_fetch_add_explicit(&version->refs, 1, memory_order_relaxed);
-    (void)before; /* may be 0 or less while references are still counted in the slot */
+    (void)before; /* may be 0 or less while the slot still counts references */
     return version;
 }
 

@@ -1,16 +1,16 @@
-/* Versions of one store and the freeing of what no version reaches any more.
+/* Tracks the versions of one store and frees memory that no version can reach.
+ * Nodes are not reference-counted, because copying a leaf would touch 64 items. Instead, each
+ * version lists the nodes that the next batch removed. When a version is released, its list is
+ * scanned once: nodes created after the next older live version are unreachable and are freed, and
+ * the rest move to that older version's list. A replaced item is on no list; its history change
+ * owns it, and the same rule applies to each item when the change's chunk is freed. A version
+ * pinned for minutes therefore retains only what it can reach itself. The thread that drops the
+ * last reference does this work, or passes it to the reclaimer if it is large.
  *
- * Nodes are not reference-counted (copying a leaf would touch 64 items); instead each version keeps
- * the list of what the *next* batch took out. When a version dies, its list is looked through once:
- * what was born after the next older living version can be reached from nowhere and is freed; the
- * rest moves to that older version's list. An item that was replaced is not on a list: the change
- * in history owns it, and when the chunk of that change goes, the same is decided for each of its
- * items. So a version pinned for minutes holds only what it reaches itself. The work is done by the
- * thread that dropped the last reference, or handed over when it is large.
- *
- * Ownership: a lineage lives as long as its store and its versions. Thread: publish by the writer;
- * acquire and unref by any. The lock guards only O(1) list operations; readers take it only when a
- * version dies. Errors: none. */
+ * Ownership: a lineage lives as long as its store and its versions.
+ * Thread: the writer publishes; any thread may acquire and unref. The lock guards only O(1) list
+ * operations, and readers take it only to release a version's last reference.
+ * Errors: none. */
 #ifndef STORE_LINEAGE_H
 #define STORE_LINEAGE_H
 
@@ -21,64 +21,69 @@
 #include "store/store.h"
 
 struct store_lineage {
-    pthread_mutex_t lock;    /* guards versions, closed and what versions say is under it */
-    struct tt_list versions; /* oldest first; the dying stay in until they are done */
-    bool closed;             /* no more versions will come: free with the last one */
-    struct tt_store_reclaimer *reclaimer; /* NULL: everything is freed where it dies */
+    pthread_mutex_t lock;    /* guards `versions`, `closed` and the version members marked as locked */
+    struct tt_list versions; /* oldest first; includes versions being reclaimed */
+    bool closed;             /* no further versions; freed with the last one */
+    struct tt_store_reclaimer *reclaimer; /* NULL: always free inline */
 };
 
-/* What commands change: the writer's working copy, and, immutable, in each version. */
+/* The state that commands change: the writer's working copy, and an immutable copy in each
+ * version. */
 struct store_state {
     struct store_tree rows;         /* the ordered map */
     struct store_tree onces;        /* exactly-once entries by sequence (once.h) */
-    struct store_history history;   /* up to the newest change; its chunks are shared by versions */
-    uint64_t index;                 /* raft index applied last */
+    struct store_history history;   /* chunks are shared between versions */
+    uint64_t index;                 /* last applied Raft index */
     uint64_t time_ms;               /* latest leader time */
-    uint64_t row_bytes;             /* of live keys and values */
-    uint64_t history_bytes;         /* that only history keeps alive */
-    uint64_t once_sequence;         /* last one given */
+    uint64_t row_bytes;             /* size of live keys and values */
+    uint64_t history_bytes;         /* bytes retained only by the history */
+    uint64_t once_sequence;         /* last sequence assigned */
     uint64_t chain_hash;            /* hash.h */
     uint64_t content_hash;          /* hash.h */
-    uint64_t marked[TT_MARK_COUNT]; /* revisions of the newest changes below marks; local */
-    uint32_t feature_level;         /* of commands that are understood; only rises */
+    uint64_t marked[TT_MARK_COUNT]; /* revision of the newest change per marked prefix; not replicated */
+    uint32_t feature_level;         /* highest level that commands may use; only increases */
 };
 
 struct tt_version {
-    atomic_int_fast64_t refs;          /* the store's own counts STORE_SLOT_BIAS */
-    struct store_lineage *lineage;     /* kept alive by this version, too */
-    uint64_t batch;                    /* that it is the end of; rises from version to version */
+    atomic_int_fast64_t refs;          /* the store's reference counts as STORE_SLOT_BIAS */
+    struct store_lineage *lineage;     /* kept alive by this version */
+    uint64_t batch;                    /* the batch that produced it; strictly increasing */
     struct store_state state;          /* immutable */
     struct tt_list link;               /* lineage->versions; under its lock */
-    struct store_garbage_list garbage; /* under the lock: taken out by later batches */
-    bool last;                         /* under the lock: its trees and history die with it */
+    struct store_garbage_list garbage; /* locked: nodes removed by later batches */
+    bool last;                         /* locked: the trees and history are freed with it */
 };
 
-/* For a snapshot: it reads the rows once, in the order of their keys, and takes so long that others
- * replace many of them meanwhile. The twin is equal to the version and holds what that would, but
- * lets go of what the snapshot has behind it. One reference, the caller's alone. Any thread. */
+/* Creates a private clone of `version` for a snapshot. A snapshot reads the rows once in key order,
+ * and takes so long that many are replaced in the meantime. The clone has the same contents, but
+ * can release rows that were already read (store_clone_release_before). Returns one reference,
+ * which must not be shared. Callable from any thread. */
 struct tt_version *store_version_twin(struct tt_version *version);
-/* Rows before `key` (empty: all) are not read any more, unless they are newer than the compaction
- * mark: the changes are still to come. Looks at all that was replaced. */
+/* Releases the clone's replaced rows that sort before `key` (empty: all rows). Keeps rows newer
+ * than the compaction revision, which the snapshot still needs for its changes. Scans everything
+ * that was replaced. */
 void store_twin_pass(struct tt_version *twin, struct tt_str key);
 
-/* The published version: pointer and the references given out since, in one word, so that a reader
- * takes one with a single add and the writer swaps with a single exchange. */
+/* The published version. One word holds the pointer and the number of references acquired through
+ * it, so a reader needs a single atomic add and the writer a single exchange. */
 struct store_slot {
-    _Atomic uint64_t word; /* low 48 bits: struct tt_version *, high 16: references given out */
+    _Atomic uint64_t word; /* low 48 bits: struct tt_version *; high 16: references acquired */
 };
 struct tt_version *store_slot_acquire(struct store_slot *slot);
 
-/* A lineage whose first version is `state`; it takes the place of what the slot held (whose lineage
- * has ended, if there was one). */
+/* Creates a lineage whose first version is `state` and publishes it in `slot`. The lineage of the
+ * slot's previous version, if any, must have ended. */
 struct store_lineage *store_lineage_new(struct store_slot *slot, const struct store_state *state,
                                         uint64_t batch, struct tt_store_reclaimer *reclaimer);
-/* Makes `state` the published version; `retired` (emptied) is what the batch took out. */
+/* Publishes `state` as a new version. Takes the nodes that the batch removed from `retired`,
+ * leaving it empty. */
 void store_lineage_publish(struct store_lineage *lineage, struct store_slot *slot,
                            const struct store_state *state, uint64_t batch,
                            struct store_garbage_list *retired);
-/* The published version is the last one: with it the trees and the history go. */
+/* Marks the published version as the last one, so that the trees and the history are freed with
+ * it. */
 void store_lineage_end(struct store_lineage *lineage, const struct store_slot *slot);
-/* Ends it and empties the slot. The lineage frees itself after its last version. */
+/* Ends the lineage and empties the slot. The lineage frees itself after its last version. */
 void store_lineage_close(struct store_lineage *lineage, struct store_slot *slot);
 
 #endif

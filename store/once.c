@@ -1,10 +1,9 @@
-/* See once.h. Key of an entry: its sequence, big-endian, so that the tree's order is age. Value:
- * {u64 time, u64 first, u64 last, u32 actor size, actor, request id}, little-endian.
- *
- * The index is two levels of hash maps, identity → {request id → entry}, each small enough to grow
- * without a stall. Every removal is decided by replicated state alone (sequence, time, counts), so
- * that all members keep the same entries.
- */
+/* See once.h. An entry's key is its sequence, big-endian, so the tree is ordered by age. Its value
+ * is little-endian:
+ *   {u64 time, u64 first, u64 last, u32 actor size, actor, request ID}
+ * The index is two levels of hash maps (by identity, then by request ID), each small enough to grow
+ * without a stall. Every removal depends only on replicated state (sequence, time, counts), so all
+ * members keep the same entries. */
 #include "store/once.h"
 
 #include "base/intmath.h"
@@ -20,8 +19,8 @@ struct once_actor {
 };
 struct once_entry {
     struct tt_list link;      /* actor->entries */
-    struct once_actor *actor; /* owns the entry; freed with its last one */
-    struct store_item *item;  /* the tree's */
+    struct once_actor *actor; /* owns the entry; freed with its last entry */
+    struct store_item *item;  /* borrowed from the tree */
 };
 struct store_once {
     struct tt_map *actors; /* identity → struct once_actor */
@@ -177,7 +176,7 @@ static struct once_actor *actor_get(struct store_once *once, struct tt_str name)
         actor->ids = tt_map_new(STORE_ONCE_ACTOR_MAX, NULL);
         tt_list_init(&actor->entries);
         int r = tt_map_set(once->actors, name, actor, NULL);
-        TT_ASSERT(r == 0); /* each identity has an entry, and there are fewer than the map holds */
+        TT_ASSERT(r == 0); /* identities never outnumber entries, which fit the map */
     }
     return actor;
 }

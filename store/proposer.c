@@ -1,4 +1,4 @@
-/* Names of what proposer.h declares. */
+/* Display names for the enums of proposer.h. */
 #include "store/proposer.h"
 
 const char *tt_server_state_name(enum tt_server_state state)

@@ -1,10 +1,8 @@
-/* Scans: the tree's order, and at an older revision the tree overlaid with history.
- *
- * What a key was at revision r is the `prev` of its first change after r. A scan at r collects
- * those from the changes after r that lie in the range, sorts them by key once, and then merges two
- * ordered streams: an overlaid key hides the tree's item, and shows its prev when it had one.
- * Bounded by what history keeps.
- */
+/* Range scans in key order. A scan at an older revision overlays the tree with the history.
+ * The state of a key at revision r is the `prev` of its first change after r. A scan at r collects
+ * these from the changes in its range, sorts them by key once, and merges them with the tree: an
+ * overlaid key hides the tree's item and yields its `prev`, if any. The cost is bounded by the
+ * retained history. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -13,17 +11,17 @@
 struct overlay {
     struct tt_str key;          /* borrowed from the version's history */
     const struct tt_item *prev; /* NULL: absent at the scan's revision */
-    uint64_t revision;          /* of the change: the first of a key counts */
+    uint64_t revision;          /* revision of the change; the earliest per key wins */
 };
 struct tt_scan {
-    struct tt_version *version;      /* referenced */
-    struct store_tree_cursor cursor; /* in the version's tree, behind ahead */
-    const struct tt_item *ahead;     /* the tree's next item in range, NULL at its end */
+    struct tt_version *version;      /* holds a reference */
+    struct store_tree_cursor cursor; /* in the version's tree, just after `ahead` */
+    const struct tt_item *ahead;     /* the tree's next item in range; NULL at the end */
     char *to;                        /* owned copy */
-    size_t to_size;                  /* 0: no upper end */
-    struct overlay *overlays;        /* owned; by key, NULL for the version's own revision */
-    size_t overlay_count;            /* of overlays; one per key */
-    size_t overlay_next;             /* the first that was not passed yet */
+    size_t to_size;                  /* 0: no upper bound */
+    struct overlay *overlays;        /* owned; sorted by key; NULL at the version's own revision */
+    size_t overlay_count;            /* one overlay per key */
+    size_t overlay_next;             /* next overlay to merge */
 };
 
 static bool in_range(struct tt_str key, struct tt_str from, struct tt_str to)

@@ -1,8 +1,10 @@
-/* What the two ends of a snapshot stream share: the frame.
+/* The frame format shared by the snapshot writer and reader.
+ * A frame is {u32 payload size, u32 CRC-32C of the payload, payload}, little-endian. The payload is
+ * one SnapshotRecord; proto/snapshot.proto defines their order.
  *
- * A frame is {u32 size of the payload, u32 CRC-32C of the payload, payload}, little-endian; the
- * payload is one SnapshotRecord (proto/snapshot.proto says in which order).
- * Ownership: constants. Thread: any. Errors: those of reader and writer. */
+ * Ownership: constants only.
+ * Thread: any.
+ * Errors: see the reader and the writer. */
 #ifndef STORE_SNAPSHOT_H
 #define STORE_SNAPSHOT_H
 
@@ -12,9 +14,9 @@
 enum {
     STORE_SNAPSHOT_FORMAT = 1,
     STORE_FRAME_HEAD_SIZE = 8,
-    STORE_FRAME_SIZE_MAX = 2 << 20,   /* payload: the largest row and its envelope fit */
-    STORE_RECORD_SIZE_AIM = 64 << 10, /* rows are added to a record until it has this many bytes */
-    STORE_RECORD_COUNT_MAX = 256      /* or this many rows */
+    STORE_FRAME_SIZE_MAX = 2 << 20,   /* payload; fits the largest row and its envelope */
+    STORE_RECORD_SIZE_AIM = 64 << 10, /* a record is closed at this many bytes */
+    STORE_RECORD_COUNT_MAX = 256      /* maximum rows per record */
 };
 
 #endif

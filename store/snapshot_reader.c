@@ -1,13 +1,11 @@
-/* Restoring a store from a stream, frame by frame.
- *
- * Each frame is checked (size, checksum, known fields), each record against the head and its
- * predecessors (order of keys, consecutive revisions), and the whole against the foot (counts,
- * content hash). Rows are put into the tree in key order, which packs it; changes are replayed
- * through the code that applied them first. Nothing is published before finish. A stream that ends
- * early or is wrong in any way is TT_ECORRUPT, sticky; the store is empty again then.
- *
+/* Restores a store from a snapshot stream, frame by frame.
  *   HEAD → ROWS* → CHANGES* → ONCES* → FOOT → END
- */
+ * Each frame is validated (size, checksum, known fields), each record against the header and
+ * earlier records (key order, consecutive revisions), and the whole stream against the footer
+ * (counts, content hash). Rows are inserted in key order, which packs the tree. Changes are
+ * replayed through the code that originally applied them. Nothing is published before
+ * tt_snapshot_reader_finish. A truncated or invalid stream yields a sticky TT_ECORRUPT and leaves
+ * the store empty. */
 #include <inttypes.h>
 
 #include "base/crc32c.h"
@@ -18,20 +16,20 @@ enum phase { PHASE_HEAD, PHASE_ROWS, PHASE_CHANGES, PHASE_ONCES, PHASE_END, PHAS
 enum { DECODER_SIZE_MAX = 8 << 20 };
 
 struct tt_snapshot_reader {
-    struct tt_store *store;            /* kept; its working copy is being filled */
-    enum phase phase;                  /* of the newest record */
-    bool finished;                     /* published: the store is the caller's again */
-    struct tt_buf partial;             /* the beginning of a frame that is not complete */
-    struct store_decoder decoder;      /* of one record at a time */
-    const struct store_item *last_row; /* in the tree */
-    uint64_t once_sequence;            /* of the newest entry */
-    /* From the head, set in the state at the end: */
+    struct tt_store *store;            /* borrowed; its working copy is being filled */
+    enum phase phase;                  /* phase of the last record */
+    bool finished;                     /* published; the store is back with the caller */
+    struct tt_buf partial;             /* start of an incomplete frame */
+    struct store_decoder decoder;
+    const struct store_item *last_row; /* borrowed from the tree */
+    uint64_t once_sequence;            /* sequence of the last entry read */
+    /* From the header; copied to the state at the end: */
     uint64_t index;
-    uint64_t revision;           /* of the store: the newest change's */
+    uint64_t revision;           /* the store's newest revision */
     uint64_t time_ms;            /* latest leader time */
-    uint64_t chain_hash;         /* over all changes; the foot has the content hash */
-    uint64_t once_sequence_last; /* the last one given, maybe expired since */
-    uint32_t feature_level;      /* one this program knows */
+    uint64_t chain_hash;         /* over all changes; the footer has the content hash */
+    uint64_t once_sequence_last; /* last one assigned; may have expired */
+    uint32_t feature_level;      /* supported by this build */
 };
 
 struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store)
@@ -193,7 +191,7 @@ static int take_foot(struct tt_snapshot_reader *reader, const Tt__SnapshotFoot *
     state->once_sequence = reader->once_sequence_last;
     state->feature_level = reader->feature_level;
     for (size_t i = 0; i < TT_MARK_COUNT; i++) {
-        state->marked[i] = state->history.revision; /* what was deleted before it is not known */
+        state->marked[i] = state->history.revision; /* earlier deletions are unknown */
     }
     reader->phase = PHASE_END;
     return 0;
@@ -219,7 +217,7 @@ static int take_onces(struct tt_snapshot_reader *reader, const Tt__SnapshotOnces
     return r;
 }
 
-/* The one body of a record, when it may come now. */
+/* Checks that the record is in order and loads its body. */
 static int take_body(struct tt_snapshot_reader *reader, const Tt__SnapshotRecord *record,
                      struct tt_err *err)
 {
@@ -268,7 +266,8 @@ static int take_frame(struct tt_snapshot_reader *reader, const char *head, size_
     return take_body(reader, record, err);
 }
 
-/* Size of the payload whose head is at the front, 0 while the head is not complete. */
+/* Reads the payload size from the frame header at the start of `bytes`. The size is 0 while the
+ * header is incomplete. */
 static int frame_size(struct tt_str bytes, size_t *ret_size, struct tt_err *err)
 {
     *ret_size = 0;
@@ -283,7 +282,8 @@ static int frame_size(struct tt_str bytes, size_t *ret_size, struct tt_err *err)
     return 0;
 }
 
-/* Adds from *bytes to the partial frame what it still needs, and takes it when it is complete. */
+/* Moves the missing bytes from *bytes to the partial frame, and loads the frame once it is
+ * complete. */
 static int feed_partial(struct tt_snapshot_reader *reader, struct tt_str *bytes, struct tt_err *err)
 {
     struct tt_buf *partial = &reader->partial;
@@ -297,7 +297,7 @@ static int feed_partial(struct tt_snapshot_reader *reader, struct tt_str *bytes,
     tt_buf_append(partial, bytes->ptr, part);
     *bytes = tt_str_skip(*bytes, part);
     if (part < need || size == 0) {
-        return 0; /* the head may be complete now: the next turn knows the size */
+        return 0; /* if the header is now complete, the next call has the size */
     }
     r = take_frame(reader, partial->ptr, size, err);
     tt_buf_reset(partial);
@@ -350,7 +350,7 @@ int tt_snapshot_reader_finish(struct tt_snapshot_reader *reader, struct tt_err *
         return TT_FAIL(err, TT_ECORRUPT, "snapshot stream failed before");
     }
     if (reader->phase != PHASE_END || reader->partial.len > 0) {
-        (void)fail(reader); /* always the code below */
+        (void)fail(reader); /* always returns TT_ECORRUPT */
         return TT_FAIL(err, TT_ECORRUPT, "snapshot stream ends early");
     }
     reader->finished = true;

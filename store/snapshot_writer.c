@@ -1,42 +1,39 @@
-/* Encoding a pinned version as a stream.
- *
- * The rows are the state at the compaction mark (a scan of that revision), the changes are what
- * came after: replayed on the rows they give the state, the history and the sharing of values
- * between them, and nothing is sent twice. Records are built from message structs kept in the
- * writer that borrow from the version, and packed straight into the caller's buffer.
- *
- *   HEAD → ROWS → CHANGES → ONCES → FOOT → END      (a phase without records is passed over)
- */
+/* Encodes a pinned version as a snapshot stream.
+ *   HEAD → ROWS → CHANGES → ONCES → FOOT → END      (empty phases are skipped)
+ * The rows are the state at the compaction revision, and the changes are everything after it.
+ * Replaying the changes on the rows restores the state, the history and the values that they share,
+ * and nothing is sent twice. Records are built from message structs in the writer, which borrow
+ * from the version, and are packed directly into the caller's buffer. */
 #include "base/crc32c.h"
 #include "base/intmath.h"
 #include "store/snapshot.h"
 
 enum phase { PHASE_HEAD, PHASE_ROWS, PHASE_CHANGES, PHASE_ONCES, PHASE_FOOT, PHASE_END };
-enum { PARTS = 16 /* of the rows: behind each the writer may let go of what was replaced */ };
+enum { PARTS = 16 /* replaced rows may be released after each part */ };
 
 struct tt_snapshot_writer {
-    struct tt_version *version;     /* a twin, owned: nobody else reads it */
-    enum phase phase;               /* of the next record */
-    struct tt_scan *rows;           /* at the compaction mark; NULL: there are none */
+    struct tt_version *version;     /* owned private clone */
+    enum phase phase;               /* phase of the next record */
+    struct tt_scan *rows;           /* at the compaction revision; NULL: no rows */
     const struct tt_item *row;      /* next to send */
-    bool releases_early;            /* lets go of rows before its end */
-    uint64_t sent;                  /* rows since the writer let go of some */
-    uint64_t revision;              /* of the next change to send */
-    struct store_tree_cursor onces; /* in the tree of exactly-once entries, behind once */
+    bool releases_early;            /* release replaced rows while writing */
+    uint64_t sent;                  /* rows sent since the last release */
+    uint64_t revision;              /* revision of the next change to send */
+    struct store_tree_cursor onces; /* in the exactly-once tree, just after `once` */
     const struct store_item *once;  /* next to send */
-    /* Messages of one record. */
+    /* The messages of one record. */
     Tt__Value values[STORE_RECORD_COUNT_MAX];
     union {
         Tt__SnapshotRow rows[STORE_RECORD_COUNT_MAX];       /* PHASE_ROWS */
         Tt__SnapshotChange changes[STORE_RECORD_COUNT_MAX]; /* PHASE_CHANGES */
         Tt__SnapshotOnce onces[STORE_RECORD_COUNT_MAX];     /* PHASE_ONCES */
-    } messages;                                             /* of the phase under way */
+    } messages;                                             /* for the current phase */
     union {
-        /* [i] at messages.rows[i]: as protobuf-c wants it */
+        /* [i] points to the phase's messages[i], as protobuf-c requires */
         Tt__SnapshotRow *rows[STORE_RECORD_COUNT_MAX];
-        Tt__SnapshotChange *changes[STORE_RECORD_COUNT_MAX]; /* likewise */
-        Tt__SnapshotOnce *onces[STORE_RECORD_COUNT_MAX];     /* likewise */
-    } pointers;                                              /* likewise */
+        Tt__SnapshotChange *changes[STORE_RECORD_COUNT_MAX];
+        Tt__SnapshotOnce *onces[STORE_RECORD_COUNT_MAX];
+    } pointers;
 };
 
 struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version)
@@ -105,7 +102,7 @@ static int emit_head(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
     head.once_sequence = state->once_sequence;
     record.head = &head;
     writer->phase = PHASE_ROWS;
-    if (state->history.compacted > 0) { /* at revision 0 there was nothing */
+    if (state->history.compacted > 0) { /* revision 0 has no rows */
         int r = tt_scan_new(writer->version, TT_STR_NONE, TT_STR_NONE, state->history.compacted,
                             &writer->rows, err);
         if (r != 0) {
@@ -116,7 +113,8 @@ static int emit_head(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
     return emit(&record, out, err);
 }
 
-/* What was replaced since the snapshot began is there twice, which may be nearly everything. */
+/* Releases replaced rows that were already sent. Rows replaced since the snapshot began are in
+ * memory twice, and that can be nearly all of them. */
 static void let_go(struct tt_snapshot_writer *writer, size_t sent)
 {
     writer->sent += sent;
@@ -179,7 +177,7 @@ static int emit_changes(struct tt_snapshot_writer *writer, struct tt_buf *out, s
     changes.first_revision = writer->revision;
     const struct store_chunk *chunk = store_history_chunk(history, writer->revision);
     uint64_t chunk_last = (chunk->number + 1) * STORE_CHUNK_CHANGES - 1;
-    /* The store's writer still writes to a chunk that is not full. */
+    /* The store's writer may still modify a chunk that is not full. */
     changes.has_time_ms = true;
     changes.time_ms = chunk_last <= history->revision ? chunk->time_ms : state->time_ms;
     uint64_t last = tt_u64_min(chunk_last, history->revision);

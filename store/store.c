@@ -1,14 +1,11 @@
-/* Applying commands.
- *
- * tt_store_apply: decode and check everything, then change the working copy; there is no way to
- * fail in between, so a transaction is all or nothing without undo. The time is raised, expired
- * exactly-once entries go, a known request id repeats its answer, compares are checked, and each
- * put or delete takes its own revision. tt_store_publish turns the working copy into a version
- * (copying a struct: the trees are shared) and opens the next batch.
- *
- * Failure modes: TT_ECORRUPT before anything was changed. A failed compare is not a failure of
- * apply: the result says TT_ECONFLICT.
- */
+/* Applies commands.
+ * tt_store_apply decodes and validates the whole command before it changes the working copy.
+ * Nothing can fail after that, so a transaction is atomic without rollback. It then advances the
+ * time, removes expired exactly-once entries, returns the recorded result for a known request ID,
+ * checks the compares, and gives each put or delete its own revision. tt_store_publish turns the
+ * working copy into a version (a struct copy; the trees are shared) and opens the next batch.
+ * Failure modes: TT_ECORRUPT, before anything has changed. A failed compare is not an apply error;
+ * it is reported as TT_ECONFLICT in the result. */
 #include "store/apply.h"
 
 #include <inttypes.h>
@@ -18,7 +15,7 @@
 
 enum {
     HISTORY_BYTES_MAX = 64 << 20,
-    HISTORY_BYTES_KEEP = 56 << 20, /* compaction goes down to here, so that it is not due at once */
+    HISTORY_BYTES_KEEP = 56 << 20, /* compaction target, so that it is not due again immediately */
     HISTORY_MS_MAX = 300000,
     HISTORY_MS_KEEP = 290000,
     DECODER_SIZE_MAX = 8 << 20 /* a command of 2 MiB and its message structs */
@@ -64,10 +61,10 @@ void tt_store_reclaim_with(struct tt_store *store, struct tt_store_reclaimer *re
 void tt_store_mark(struct tt_store *store, enum tt_store_mark mark, struct tt_str prefix)
 {
     store->marks[mark] = prefix;
-    store->state.marked[mark] = store->state.history.revision; /* what was before is not known */
+    store->state.marked[mark] = store->state.history.revision; /* earlier changes are unknown */
 }
 
-/* Behind the change. */
+/* Updates the revision of each marked prefix that matches `key`. Call it after the change. */
 static void note_marked(struct tt_store *store, struct tt_str key)
 {
     for (size_t i = 0; i < TT_MARK_COUNT; i++) {
@@ -91,7 +88,7 @@ void tt_store_clear(struct tt_store *store)
 void store_discard(struct tt_store *store)
 {
     struct store_garbage_list all = {0};
-    TT_ASSERT(!store->dirty && !store->writer.retired.first); /* everything is of this batch */
+    TT_ASSERT(!store->dirty && !store->writer.retired.first); /* everything belongs to this batch */
     store_tree_collect(&store->state.rows, &all);
     store_tree_collect(&store->state.onces, &all);
     store_history_collect(&store->state.history, &all);
@@ -106,7 +103,7 @@ struct tt_version *tt_store_version(struct tt_store *store)
     return store_slot_acquire(&store->slot);
 }
 
-/* The item has gone to history. */
+/* Updates the totals for an item that has moved to the history. */
 static void row_removed(struct tt_store *store, const struct store_item *item)
 {
     store->state.content_hash -= item->digest;
@@ -130,17 +127,18 @@ struct store_item *store_row_new(const struct tt_store *store, struct tt_str key
 void store_apply_row(struct tt_store *store, struct store_item *item)
 {
     struct store_item *replaced = store_tree_put(&store->state.rows, &store->writer, item);
-    TT_ASSERT(!replaced); /* rows of a snapshot come in order */
+    TT_ASSERT(!replaced); /* snapshot rows have ascending keys */
     row_added(store, item);
 }
 
-/* A put that has begun: what can be done before it is certain that it takes place. */
+/* The part of a put that can be prepared before the compares are checked. */
 struct put_start {
-    struct store_tree_path path; /* to the key; good until the next change */
+    struct store_tree_path path; /* path to the key; valid until the next change */
     struct store_item *item;     /* owned; not sealed */
 };
 
-/* Two reads from far memory overlap here: of what the put replaces and of the new value. */
+/* Prepares a put. Overlaps two cache misses: reading the replaced item and reading the new
+ * value. */
 static void put_start(const struct tt_store *store, struct tt_str key, const struct tt_value *value,
                       struct put_start *ret_start)
 {
@@ -175,8 +173,9 @@ void store_apply_put(struct tt_store *store, struct tt_str key, const struct tt_
     put_finish(store, &start);
 }
 
-/* The sender compared the revision, so it knew the value. Whatever an edit says has one outcome, on
- * every member: its ends go as far as the value does, and what would not be one changes nothing. */
+/* Applies an edit. The sender compared the revision, so it knew the value. Every edit is still
+ * deterministic: head and tail are clamped to the value's size, and an edit that would produce an
+ * invalid value changes nothing. */
 static void apply_edit(struct tt_store *store, const struct tt_txn_op *op,
                        struct tt_apply_result *ret)
 {
@@ -223,8 +222,8 @@ bool store_apply_delete(struct tt_store *store, struct tt_str key)
     return true;
 }
 
-/* Most transactions compare the key that they put first, and hold: that put is begun before the
- * compares, which then need not search for the key. */
+/* Checks the compares. Most transactions compare the key of their first put and succeed, so that
+ * put is prepared first and the compares reuse its search. */
 static bool compares_hold(const struct tt_store *store, const struct tt_txn *txn,
                           struct put_start *first, int32_t *ret_failed)
 {
@@ -249,7 +248,7 @@ static void apply_ops(struct tt_store *store, const struct tt_txn *txn, struct p
     for (size_t i = 0; i < txn->op_count; i++) {
         const struct tt_txn_op *op = &txn->ops[i];
         if (op->kind == TT_OP_DELETE) {
-            (void)store_apply_delete(store, op->key); /* absent: changes nothing */
+            (void)store_apply_delete(store, op->key); /* a missing key is a no-op */
         } else if (op->kind == TT_OP_EDIT) {
             apply_edit(store, op, ret);
         } else if (i == 0 && first) {
@@ -302,7 +301,8 @@ static void apply_txn(struct tt_store *store, const struct tt_txn *txn, struct t
     }
 }
 
-/* Below the mark or in the future: nothing to do, on every member alike. */
+/* Compacts the history. A revision that is already compacted or in the future is a no-op on every
+ * member. */
 static void apply_compact(struct tt_store *store, uint64_t revision)
 {
     struct store_state *state = &store->state;
@@ -341,7 +341,7 @@ static void apply_leap(struct tt_store *store, const struct tt_leap *leap)
     uint64_t revision = state->history.revision;
     if (leap->by > TT_LEAP_REVISION_MAX || leap->at_least > TT_LEAP_REVISION_MAX ||
         revision + leap->by > TT_LEAP_REVISION_MAX) {
-        return; /* on every member alike */
+        return; /* a no-op on every member */
     }
     revision = tt_u64_max(revision + leap->by, leap->at_least);
     if (revision > state->history.revision) {

@@ -1,10 +1,11 @@
-/* The store: what is replicated, and how it is applied. Small, pure, deterministic: no clock, no
- * random numbers, no I/O, no JSON.
+/* The store: the replicated state machine. It is deterministic and uses no clock, randomness, I/O
+ * or JSON.
+ * The writer (the core thread) applies commands and publishes one version per batch. Readers use
+ * version.h.
  *
- * The writer (core thread) applies commands and publishes one version per batch; readers use
- * version.h. Ownership: the store owns its state; versions keep what they need alive. Thread:
- * everything here on the writer's thread, but for tt_store_version. Errors: an unknown or
- * undecodable command is TT_ECORRUPT and must stop the member. */
+ * Ownership: the store owns its state; versions keep alive what they need.
+ * Thread: the writer's, except for tt_store_version.
+ * Errors: an unknown or undecodable command is TT_ECORRUPT and must stop the member. */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
@@ -12,101 +13,103 @@
 #include "store/txn.h"
 
 struct tt_apply_result {
-    int code; /* 0, TT_ECONFLICT (compare failed), TT_EEXISTS never: an exactly-once retry repeats
-                 the old result */
-    uint64_t revision_first; /* 0 when the command changed nothing */
-    uint64_t revision_last;  /* 0 likewise; else the store's newest now */
+    int code; /* 0 or TT_ECONFLICT (a compare failed); an exactly-once retry repeats the original result */
+    uint64_t revision_first; /* 0 if the command changed nothing */
+    uint64_t revision_last;  /* 0 if nothing changed, else the newest revision */
     int32_t failed_compare;  /* -1 unless TT_ECONFLICT */
-    uint64_t edited; /* bytes of all values that edits made: work that the command's size hides */
+    uint64_t edited; /* total size of edited values: work not reflected in the command's size */
 };
-/* Called on the writer's thread after each publish: must only wake somebody. */
+/* Called on the writer's thread after each publish. The callback must only wake another thread. */
 struct tt_store_listener {
-    struct tt_list link; /* the store's, while it listens */
-    /* revision: the newest that readers can see now */
+    struct tt_list link; /* used by the store while registered */
+    /* `revision` is the newest one visible to readers */
     void (*published)(struct tt_store_listener *listener, uint64_t revision);
 };
 
 struct tt_cold; /* base/cold.h */
 struct tt_pace; /* base/pace.h */
-/* Takes dead versions that are costly to free off the thread that dropped them: hand_over must see
- * to it that tt_version_reclaim runs once, on any thread (the pool), not necessarily soon.
- *
- * Values that are hardly ever read go to the disk instead of memory. That is a matter of this
- * server alone: nothing that can be seen of the store depends on where its bytes lie. */
+/* Offloads released versions that are expensive to free from the thread that dropped them.
+ * `offload` must ensure that tt_version_reclaim eventually runs once, on any thread (the pool).
+ * It also selects rarely read values to keep on disk instead of in memory. That choice is local to
+ * this server and has no observable effect on the store. */
 struct tt_store_reclaimer {
-    /* any thread; takes dead */
+    /* any thread; takes ownership of `dead` */
     void (*hand_over)(struct tt_store_reclaimer *reclaimer, struct tt_version *dead);
-    struct tt_cold *cold; /* keeps; NULL: all values stay in memory */
-    /* Whether this one goes there; asked for each put, so by a glance. NULL when cold is. */
+    struct tt_cold *cold; /* borrowed; NULL: all values stay in memory */
+    /* Reports whether a value goes to `cold`. Called for each put, so it must be fast. NULL if
+     * `cold` is NULL. */
     bool (*is_cold)(struct tt_str key, const struct tt_value *value);
 };
-/* What a version held for long left behind may be a million items: between thousands of them it
- * rests (NULL: never), for the memory goes back to threads that others wait for. */
+/* Frees a released version. A long-held version can leave a million items, so `pace` (NULL: none)
+ * pauses every few thousand: the memory returns to threads that are latency-sensitive. */
 void tt_version_reclaim(struct tt_version *dead, struct tt_pace *pace);
 
 struct tt_store *tt_store_new(void);
-/* Versions that readers still hold stay valid. */
+/* Frees the store. Versions that readers still hold stay valid. */
 void tt_store_free(struct tt_store *store);
 TT_DEFINE_AUTO(tt_store)
-/* Before the first apply; keeps it until the store and all its versions are gone. */
+/* Sets the reclaimer; call it before the first apply. Borrows `reclaimer` until the store and all
+ * its versions are freed. */
 void tt_store_reclaim_with(struct tt_store *store, struct tt_store_reclaimer *reclaimer);
-/* Versions tell from now on when a key with this prefix changed last (tt_version_marked): for what
- * is compiled from such rows. prefix: static. */
+/* Starts tracking the last revision at which a key with `prefix` changed (tt_version_marked), for
+ * caches compiled from such rows. `prefix` must be static. */
 void tt_store_mark(struct tt_store *store, enum tt_store_mark mark, struct tt_str prefix);
-/* Back to the empty store at revision 0, published: before a snapshot is installed. Listeners stay
- * and are not called. */
+/* Resets the store to empty at revision 0 and publishes that, before a snapshot is installed.
+ * Listeners stay registered but are not called. */
 void tt_store_clear(struct tt_store *store);
-/* Applies one encoded Command at a raft index (strictly rising). Not visible to readers before
- * publish. */
+/* Applies one encoded Command at the Raft index `index`, which must be strictly increasing. Readers
+ * see the result after tt_store_publish. */
 int tt_store_apply(struct tt_store *store, uint64_t index, struct tt_str command,
                    struct tt_apply_result *ret, struct tt_err *err) TT_MUST_USE;
-/* Would apply take it, and is it a transaction? For commands of others, before they are in the log.
- * The writer's thread. TT_ECORRUPT; TT_EFORBIDDEN for another command. */
+/* Validates a command from another server before it enters the log. Returns TT_ECORRUPT if
+ * tt_store_apply would reject it, and TT_EFORBIDDEN if it is not a transaction. Runs on the
+ * writer's thread. */
 int tt_store_check(struct tt_store *store, struct tt_str command, struct tt_err *err) TT_MUST_USE;
 void tt_store_publish(struct tt_store *store);
-void tt_store_listen(struct tt_store *store, struct tt_store_listener *listener); /* keeps */
+void tt_store_listen(struct tt_store *store, struct tt_store_listener *listener); /* borrows the listener */
 void tt_store_unlisten(struct tt_store *store, struct tt_store_listener *listener);
 uint64_t tt_store_hash(
-    const struct tt_store *store); /* rolling hash of all applied state, equal on equal members */
-/* Formats that older programs cannot read are written only at a level that was raised on purpose,
- * so that one can go back until then (docs/ops/install.md). */
-enum { TT_FEATURE_LEVEL_MAX = 2 /* that this program understands */ };
+    const struct tt_store *store); /* rolling hash of the applied state; equal on members at the same index */
+/* Formats that older binaries cannot read are written only after the feature level has been raised
+ * explicitly, so a downgrade is possible until then (docs/ops/install.md). */
+enum { TT_FEATURE_LEVEL_MAX = 2 /* highest level that this build supports */ };
 uint32_t tt_store_feature_level(const struct tt_store *store);
-/* Commands other than transactions. */
+/* tt_command_compact and tt_command_feature_level encode a compaction and a feature level
+ * change. */
 struct tt_bytes *tt_command_compact(uint64_t revision);
 struct tt_bytes *tt_command_feature_level(uint32_t level);
-/* Of recovery and restore: whoever saw a revision that this state has lost is told to list again.
- */
+/* Encodes a revision leap for recovery and restore, which forces clients that saw a lost revision
+ * to relist. */
 struct tt_bytes *tt_command_leap(const struct tt_leap *leap);
-/* The leader stamps a command with its time just before it is appended (monotone at apply). In
- * place, fixed width: in bytes that nobody else reads yet. */
+/* Writes the leader's time into a command just before it is appended; apply makes the time
+ * monotonic. The fixed-width field is overwritten in place, so the bytes must not be shared yet. */
 int tt_command_stamp(uint8_t *command, size_t size, uint64_t wall_ms,
                      struct tt_err *err) TT_MUST_USE;
-/* What history wants compacted now (64 MiB or 5 minutes of leader time); 0 = nothing. The leader
- * proposes it. */
+/* Returns the revision to compact to when the history exceeds 64 MiB or 5 minutes of leader time,
+ * otherwise 0. The leader proposes the compaction. */
 uint64_t tt_store_compaction_due(const struct tt_store *store);
 
-/* Snapshots, streamed: encode a pinned version on a pool thread, restore incrementally into an
- * empty store. */
+/* Streamed snapshots: a writer encodes a pinned version on a pool thread, and a reader restores it
+ * incrementally into an empty store. */
 struct tt_snapshot_writer;
-struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version); /* refs */
-/* Rows that were sent and replaced do not wait for the writer's end, but go a sixteenth at a time.
- * That can take 100 ms: not for a thread that others wait for. */
+struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version); /* keeps the version's contents alive */
+/* Makes the writer release rows that were sent and have since been replaced, after each sixteenth
+ * of the rows instead of at the end. A release can take 100 ms, so avoid it on a latency-sensitive
+ * thread. */
 void tt_snapshot_writer_release_early(struct tt_snapshot_writer *writer);
-/* Appends at most about max_size bytes of the stream to out (beyond it by less than one frame, 2
- * MiB). *ret_done when it was the last. */
+/* Appends about `max_size` bytes of the stream to `out`, exceeding that by less than one frame (2
+ * MiB). Sets *ret_done after the last frame. */
 int tt_snapshot_writer_next(struct tt_snapshot_writer *writer, size_t max_size, struct tt_buf *out,
                             bool *ret_done, struct tt_err *err) TT_MUST_USE;
 void tt_snapshot_writer_free(struct tt_snapshot_writer *writer);
 TT_DEFINE_AUTO(tt_snapshot_writer)
 struct tt_snapshot_reader;
-struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store); /* keeps */
+struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store); /* borrows the store */
 int tt_snapshot_reader_feed(struct tt_snapshot_reader *reader, struct tt_str bytes,
-                            struct tt_err *err) TT_MUST_USE; /* any cut */
+                            struct tt_err *err) TT_MUST_USE; /* the stream may be split anywhere */
 int tt_snapshot_reader_finish(struct tt_snapshot_reader *reader,
-                              struct tt_err *err) TT_MUST_USE; /* checks completeness and hash,
-                                                                  then publishes */
-/* Without a successful finish the store is empty again. */
+                              struct tt_err *err) TT_MUST_USE; /* verifies completeness and hash, then publishes */
+/* Frees the reader. Leaves the store empty unless tt_snapshot_reader_finish succeeded. */
 void tt_snapshot_reader_free(struct tt_snapshot_reader *reader);
 TT_DEFINE_AUTO(tt_snapshot_reader)
 

@@ -1,21 +1,19 @@
-/* Reading the tree and putting into it.
- *
- * A put finds its path, then walks down it, making each node on its way writable (tree_*_writable),
- * and walks up again: a node that was full has split, and hands the new right half and a separator
- * to its parent. A node that is appended to splits so that the left one stays full: keys that
- * arrive in order (restore, time-ordered names) give a dense tree. Depth is at most 12: with 16
- * children at least on average, far beyond memory.
- *
- *   inner   [ sep0 | sep1 | … ]          keys < sep0 → child 0, sep0 <= keys < sep1 → child 1 …
+/* Tree lookups and inserts.
+ * A put finds its path and descends it, making each node writable (tree_*_writable). On the way
+ * back up, a full node splits and passes its new right half and a separator to its parent. A split
+ * caused by an append leaves the left node full, so keys that arrive in order (restore,
+ * time-ordered names) produce a dense tree. The depth is at most 12, which with at least 16
+ * children on average far exceeds what fits in memory.
+ *   inner   [ sep0 | sep1 | ... ]      keys < sep0 → child 0, sep0 <= keys < sep1 → child 1
  *             /      |      \
  *   leaf   [items] [items] [items]
  */
 #include "store/tree_node.h"
 
-/* What a split hands to the parent. */
+/* The result of a split, to be inserted into the parent. */
 struct tree_split {
     struct store_node *right;          /* NULL: no split */
-    struct store_separator *separator; /* not greater than any key in right; NULL: no split */
+    struct store_separator *separator; /* at most every key in `right`; NULL: no split */
 };
 
 void store_tree_retire(struct store_tree_writer *writer, struct store_node *node)
@@ -79,7 +77,7 @@ struct store_inner *tree_inner_writable(struct store_tree_writer *writer, struct
     return copy;
 }
 
-/* The struct and, right behind it, the key: three lines of memory, all on their way at once. */
+/* Prefetches the item and the key that follows it: three cache lines in parallel. */
 static void fetch_item(const struct store_item *item)
 {
     __builtin_prefetch(item);
@@ -111,7 +109,7 @@ size_t tree_inner_find(const struct store_inner *inner, struct tt_str key)
     struct tree_keys keys = tree_inner_keys(inner);
     bool found;
     size_t at = tree_hints_find(&inner->hints, &keys, key, &found);
-    return found ? at + 1 : at; /* a separator belongs to the right */
+    return found ? at + 1 : at; /* a key equal to a separator goes right */
 }
 
 uint32_t tree_node_items(struct store_node *node)
@@ -135,7 +133,7 @@ struct store_separator *tree_separator_new(struct store_tree_writer *writer, str
     while (size < left.len && size < right.len && left.ptr[size] == right.ptr[size]) {
         size++;
     }
-    TT_ASSERT(size < right.len); /* right > left: it differs here, or goes on */
+    TT_ASSERT(size < right.len); /* right > left, so it differs here or is longer */
     size++;
     struct store_separator *separator = tt_xmalloc(sizeof *separator + size);
     separator->node = (struct store_node){.kind = STORE_NODE_SEPARATOR};
@@ -231,12 +229,12 @@ static struct tree_split inner_insert(struct store_tree_writer *writer, struct s
     return split;
 }
 
-/* A put on its way down and up again. */
+/* The state of one put during its descent and ascent. */
 struct tree_put {
-    struct store_tree_writer *writer;   /* of the batch */
-    const struct store_tree_path *path; /* where the item goes */
-    struct store_item *item;            /* put */
-    struct store_item *replaced;        /* out: what was there before; NULL: nothing */
+    struct store_tree_writer *writer;
+    const struct store_tree_path *path; /* insert position */
+    struct store_item *item;
+    struct store_item *replaced;        /* out: the previous item, or NULL */
 };
 
 static struct tree_split put_leaf(struct tree_put *put, struct store_node **slot)
@@ -316,7 +314,7 @@ struct store_item *store_tree_put(struct store_tree *tree, struct store_tree_wri
 {
     struct store_tree_path path;
     store_tree_find_begin(tree, item->item.key, &path);
-    (void)store_tree_find_end(&path, item->item.key); /* it is in the path */
+    (void)store_tree_find_end(&path, item->item.key); /* the path records the result */
     return store_tree_put_at(tree, writer, &path, item);
 }
 
@@ -385,7 +383,7 @@ uint64_t store_tree_rank(const struct store_tree *tree, struct tt_str key)
     return rank + tree_leaf_find(tree_leaf(node), key, &found);
 }
 
-/* Down the leftmost way from `node` to a leaf, recording it. */
+/* Descends to the leftmost leaf below `node`, recording the path. */
 static void descend_first(struct store_tree_cursor *cursor, struct store_node *node)
 {
     while (!tree_is_leaf(node)) {

@@ -1,13 +1,14 @@
 /* The ordered map: a copy-on-write B+tree of items.
+ * A struct store_tree is a root pointer, so copying it takes a snapshot. The writer modifies nodes
+ * of the current batch in place; it copies all other nodes and retires the originals, so it never
+ * modifies a node that a published version can reach. Only leaves hold items. Inner nodes count the
+ * items below each child and have their own separators (the shortest that separate), so they do not
+ * pin deleted items.
  *
- * A struct store_tree is a root pointer; copying it is a snapshot. The writer changes nodes that
- * were made in its own batch in place and copies all others, handing the old ones to its retired
- * list; it never touches a node that a published version reaches. Items lie in leaves only; inner
- * nodes separate their children by short strings of their own (the shortest that separates), so a
- * deleted item is not pinned by them, and count the items below each child. Ownership: nodes and
- * items belong to the lineage (item.h); what a root reaches stays until the versions that hold it
- * are gone. Thread: changes on the writer's thread, reads from any. Errors: none.
- */
+ * Ownership: nodes and items belong to the lineage (item.h); everything reachable from a root lives
+ * until the versions that hold it are released.
+ * Thread: changes on the writer's thread; reads from any.
+ * Errors: none. */
 #ifndef STORE_TREE_H
 #define STORE_TREE_H
 
@@ -16,87 +17,90 @@
 
 enum { STORE_TREE_LEAF_MAX = 64, STORE_TREE_INNER_MAX = 64, STORE_TREE_DEPTH_MAX = 12 };
 
-/* Shared by all inner nodes that copy it. */
+/* A separator key, shared by all copies of an inner node. */
 struct store_separator {
-    struct store_node node; /* first; retired when no inner node of the new tree has it */
-    size_t size;            /* of bytes */
-    char bytes[]; /* greater than every key left of it, not greater than any key right of it */
+    struct store_node node; /* must be first; retired when the tree no longer uses it */
+    size_t size;
+    char bytes[]; /* greater than all keys to its left, at most the keys to its right */
 };
 struct store_leaf {
-    struct store_node node;  /* first; its birth says if the batch may change it in place */
-    size_t count;            /* of items; at least 1 (an empty tree has no root) */
-    struct tree_hints hints; /* of the items' keys */
-    struct store_item *items[STORE_TREE_LEAF_MAX]; /* by key, strictly rising */
+    struct store_node node;  /* must be first; `birth` decides copy-on-write */
+    size_t count;            /* at least 1 (an empty tree has no root) */
+    struct tree_hints hints; /* over the items' keys */
+    struct store_item *items[STORE_TREE_LEAF_MAX]; /* in strictly ascending key order */
 };
 struct store_inner {
-    struct store_node node;  /* first; its birth says if the batch may change it in place */
-    size_t count;            /* of children; at least 2 */
-    struct tree_hints hints; /* of the separators */
+    struct store_node node;  /* must be first; `birth` decides copy-on-write */
+    size_t count;            /* children; at least 2 */
+    struct tree_hints hints; /* over the separators */
     struct store_node *children[STORE_TREE_INNER_MAX];        /* all leaves or all inner */
-    struct store_separator *separators[STORE_TREE_INNER_MAX]; /* [i] lies before child i + 1 */
+    struct store_separator *separators[STORE_TREE_INNER_MAX]; /* [i] precedes child i + 1 */
     uint32_t counts[STORE_TREE_INNER_MAX];                    /* items below child i */
 };
 struct store_tree {
     struct store_node *root; /* NULL when empty */
     uint64_t count;          /* items */
 };
-/* What a change needs to know of the batch it belongs to. */
+/* The batch that a change belongs to. */
 struct store_tree_writer {
-    uint64_t batch;                    /* nodes of this birth are changed in place */
-    struct store_garbage_list retired; /* of this batch */
+    uint64_t batch;                    /* nodes of this batch are modified in place */
+    struct store_garbage_list retired; /* nodes removed by this batch */
 };
 
-/* Where a key is, or would be. Good until the tree changes. */
+/* The position where a key is or would be inserted. Valid until the tree changes. */
 struct store_tree_path {
     const struct store_leaf *leaf;       /* NULL: the tree is empty */
-    struct store_item *item;             /* there; NULL: absent, or not known yet */
+    struct store_item *item;             /* NULL: absent, or not yet confirmed */
     uint8_t depth;                       /* inner nodes above the leaf */
-    uint8_t child[STORE_TREE_DEPTH_MAX]; /* taken at each of them; [0, depth) */
-    uint8_t index;                       /* in the leaf */
-    bool maybe;                          /* not known yet: the key may be at the index */
+    uint8_t child[STORE_TREE_DEPTH_MAX]; /* child index per level; [0, depth) */
+    uint8_t index;                       /* position in the leaf */
+    bool maybe;                          /* unconfirmed: the key may be at `index` */
 };
 _Static_assert(STORE_TREE_INNER_MAX <= UINT8_MAX && STORE_TREE_LEAF_MAX < UINT8_MAX,
                "places in nodes fit a path");
 
 struct store_item *store_tree_get(const struct store_tree *tree, struct tt_str key);
-/* The same in two steps, and with the way there for a put. The first only has the item brought near
- * from memory: whoever has something else to do meanwhile does it before the second. */
+/* store_tree_find_begin and store_tree_find_end look up a key in two steps and record its path for
+ * a put. The first step only prefetches the item, so the caller can do other work before the
+ * second, which returns the item or NULL. */
 void store_tree_find_begin(const struct store_tree *tree, struct tt_str key,
                            struct store_tree_path *ret_path);
 struct store_item *store_tree_find_end(struct store_tree_path *path, struct tt_str key);
-/* Takes the item's first reference. Returns what it replaces (NULL: nothing), still referenced: the
- * caller retires it. */
+/* Inserts `item`, taking its initial reference. Returns the replaced item, which the caller must
+ * retire, or NULL. */
 struct store_item *store_tree_put(struct store_tree *tree, struct store_tree_writer *writer,
                                   struct store_item *item);
-/* The same when the path of the item's key was walked already and the tree is as it was then. */
+/* Inserts `item` at `path`, which must have been found for its key in the unchanged tree. Takes the
+ * item's initial reference and returns the replaced item, which the caller must retire, or NULL. */
 struct store_item *store_tree_put_at(struct store_tree *tree, struct store_tree_writer *writer,
                                      const struct store_tree_path *path, struct store_item *item);
-/* Returns what was removed, to be retired by the caller; NULL when the key is absent. */
+/* Removes `key`. Returns its item, which the caller must retire, or NULL if the key is absent. */
 struct store_item *store_tree_remove(struct store_tree *tree, struct store_tree_writer *writer,
                                      struct tt_str key);
-/* Frees what this batch made itself, keeps the rest on the retired list. */
+/* Frees `node` if the current batch created it, and otherwise adds it to the retired list. */
 void store_tree_retire(struct store_tree_writer *writer, struct store_node *node);
-/* Items with a key smaller than `key`. */
+/* Returns the number of items whose key is less than `key`. */
 uint64_t store_tree_rank(const struct store_tree *tree, struct tt_str key);
-/* Everything the root reaches goes onto the list. */
+/* Adds everything reachable from the root to the garbage list. */
 void store_tree_collect(const struct store_tree *tree, struct store_garbage_list *list);
-/* Order, counts and fill of every node: for tests and for a restored tree in tests. */
+/* Checks the order, counts and occupancy of every node. For tests. */
 bool store_tree_valid(const struct store_tree *tree);
 
 struct store_tree_cursor {
     const struct store_leaf *leaf;                         /* NULL at the end */
-    size_t index;                                          /* in leaf */
+    size_t index;                                          /* position in the leaf */
     size_t depth;                                          /* inner nodes above */
-    const struct store_inner *inner[STORE_TREE_DEPTH_MAX]; /* the way from the root; [0, depth) */
-    size_t child[STORE_TREE_DEPTH_MAX];                    /* taken at each of them */
+    const struct store_inner *inner[STORE_TREE_DEPTH_MAX]; /* path from the root; [0, depth) */
+    size_t child[STORE_TREE_DEPTH_MAX];                    /* child index per level */
 };
-/* At the first item whose key is not smaller than `key`. The tree's nodes must stay. */
+/* Positions a cursor at the first item whose key is not less than `key`. The tree's nodes must
+ * outlive the cursor. */
 void store_tree_seek(const struct store_tree *tree, struct tt_str key,
                      struct store_tree_cursor *ret_cursor);
-/* The item at the cursor, which moves on; NULL at the end. */
+/* Returns the item at the cursor and advances, or returns NULL at the end. */
 struct store_item *store_tree_next(struct store_tree_cursor *cursor);
 
-/* Bytewise, a prefix before what it begins. */
+/* Compares keys bytewise; a prefix sorts before its extensions. */
 static inline int store_key_cmp(struct tt_str a, struct tt_str b)
 {
     size_t common = a.len < b.len ? a.len : b.len;

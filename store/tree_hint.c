@@ -1,7 +1,6 @@
-/* See tree_hint.h. Entries with equal words (keys that go on alike, or that end: missing bytes
- * count as zero) are told apart by comparing them in full. Different words say which key is the
- * smaller one, also when one of them ends: where they differ first, a byte that is missing counts
- * as the smallest. */
+/* See tree_hint.h. Entries with equal words (the same four bytes, with missing bytes counted as
+ * zero) are distinguished by comparing the full keys. Different words order their keys correctly
+ * even if one key ends early, because a missing byte sorts lowest. */
 #include "store/tree_hint.h"
 
 #include "base/intmath.h"
@@ -33,7 +32,7 @@ static size_t common_size(struct tt_str a, struct tt_str b)
     return size;
 }
 
-/* Binary search in [low, high) comparing whole keys. */
+/* Runs a binary search over the full keys in [low, high). */
 static size_t find_plain(const struct tree_keys *keys, size_t low, size_t high, struct tt_str key,
                          bool *ret_found)
 {
@@ -54,7 +53,8 @@ static size_t find_plain(const struct tree_keys *keys, size_t low, size_t high, 
     return low;
 }
 
-/* What all keys begin with; entry `holder` is one of them, if there are any. */
+/* Returns the common prefix. If it is too long to be stored inline, reads it from entry
+ * `holder`. */
 static struct tt_str common_part(const struct tree_hints *hints, const struct tree_keys *keys,
                                  size_t holder)
 {
@@ -67,7 +67,7 @@ static bool begins_with(struct tt_str key, struct tt_str common)
     return key.len >= common.len && memcmp(key.ptr, common.ptr, common.len) == 0;
 }
 
-/* First entry whose word is not smaller. */
+/* Returns the first entry whose word is not less than `word`. */
 static size_t find_word(const struct tree_hints *hints, size_t count, uint32_t word)
 {
     size_t low = 0;
@@ -97,7 +97,7 @@ size_t tree_hints_guess(const struct tree_hints *hints, const struct tree_keys *
 size_t tree_hints_confirm(const struct tree_hints *hints, const struct tree_keys *keys,
                           struct tt_str key, size_t guess, bool *ret_found)
 {
-    /* Mostly this is the one. */
+    /* The guess is usually correct. */
     int order = store_key_cmp(keys->at(keys->node, guess), key);
     *ret_found = order == 0;
     if (order >= 0) {
@@ -145,7 +145,7 @@ void tree_hints_insert(struct tree_hints *hints, const struct tree_keys *keys, s
     size_t count = keys->count;
     TT_ASSERT(at < count && count <= TREE_HINT_MAX);
     struct tt_str key = keys->at(keys->node, at);
-    /* A key between two others begins with what they have in common. */
+    /* A key between two others shares their common prefix. */
     bool begins = at > 0 && at < count - 1;
     if (!begins && count > 2) {
         begins = begins_with(key, common_part(hints, keys, at == 0 ? 1 : 0));
@@ -163,7 +163,7 @@ void tree_hints_remove(struct tree_hints *hints, size_t count, size_t at)
     TT_ASSERT(at <= count);
     memmove(hints->words + at, hints->words + at + 1, (count - at) * sizeof hints->words[0]);
     if (count == 0) {
-        hints->prefix = 0; /* no key has it */
+        hints->prefix = 0; /* an empty node has no prefix */
     }
 }
 

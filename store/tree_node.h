@@ -1,5 +1,9 @@
-/* Shared by the files of the tree (tree.c reads and inserts, tree_remove.c removes): making nodes
- * writable and finding places in them. Ownership, thread, errors: as in tree.h. */
+/* Node operations shared by tree.c (lookups and inserts) and tree_remove.c (removals):
+ * copy-on-write and searching within a node.
+ *
+ * Ownership: as in tree.h.
+ * Thread: as in tree.h.
+ * Errors: as in tree.h. */
 #ifndef STORE_TREE_NODE_H
 #define STORE_TREE_NODE_H
 
@@ -17,13 +21,14 @@ static inline struct store_inner *tree_inner(struct store_node *node)
 {
     return TT_CONTAINER_OF(node, struct store_inner, node);
 }
-/* The node itself when this batch made it, otherwise a copy that took its place. */
+/* tree_leaf_writable and tree_inner_writable return the node in *slot if the current batch created
+ * it. Otherwise they replace it with a copy and return that. */
 struct store_leaf *tree_leaf_writable(struct store_tree_writer *writer, struct store_node **slot);
 struct store_inner *tree_inner_writable(struct store_tree_writer *writer, struct store_node **slot);
-/* First index whose key is not smaller; *ret_found when equal. */
+/* Returns the first index whose key is not less than `key`, and sets *ret_found if it is equal. */
 size_t tree_leaf_find(const struct store_leaf *leaf, struct tt_str key, bool *ret_found);
 struct tt_str tree_leaf_key(const void *leaf, size_t i);
-struct tt_str tree_inner_key(const void *inner, size_t i); /* of separator i */
+struct tt_str tree_inner_key(const void *inner, size_t i); /* returns separator i */
 static inline struct tree_keys tree_leaf_keys(const struct store_leaf *leaf)
 {
     return (struct tree_keys){leaf, leaf->count, tree_leaf_key};
@@ -42,20 +47,19 @@ static inline void tree_inner_hint(struct store_inner *inner)
     struct tree_keys keys = tree_inner_keys(inner);
     tree_hints_build(&inner->hints, &keys);
 }
-/* The child that holds the key if any does. */
+/* Returns the index of the child whose range contains `key`. */
 size_t tree_inner_find(const struct store_inner *inner, struct tt_str key);
 uint32_t tree_node_items(struct store_node *node);
-/* The shortest string above left and not above right. */
+/* Creates the shortest separator that is greater than `left` and at most `right`. */
 struct store_separator *tree_separator_new(struct store_tree_writer *writer, struct tt_str left,
                                            struct tt_str right);
 
-/* Children of one or two neighbours laid out in a row, to be dealt out again. */
+/* The concatenated children of one or two siblings, before they are redistributed. */
 enum { TREE_RUN_MAX = 2 * STORE_TREE_INNER_MAX };
 struct tree_run {
-    size_t count; /* of children */
-    /* of one or two neighbours, before they are dealt out again */
+    size_t count; /* number of children */
     struct store_node *children[TREE_RUN_MAX];
-    struct store_separator *separators[TREE_RUN_MAX]; /* [i] before child i + 1 */
+    struct store_separator *separators[TREE_RUN_MAX]; /* [i] precedes child i + 1 */
     uint32_t counts[TREE_RUN_MAX];                    /* items below child i */
 };
 void tree_run_add(struct tree_run *run, const struct store_inner *inner);

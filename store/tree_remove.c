@@ -1,10 +1,9 @@
-/* Removing from the tree, and walking it whole.
- *
- * A remove walks down making nodes writable; on the way up a child that fell below a quarter is
- * joined with a neighbour, or the two share evenly when together they would be nearly full (so that
- * puts and removes in turn do not split and join the same nodes for ever). An inner root with one
- * child is replaced by it; an empty leaf as root by nothing.
- */
+/* Tree removals and full traversals.
+ * A removal descends, making nodes writable. On the way back up, a child that is less than a
+ * quarter full is merged with a sibling. If the merged node would be nearly full, the two are
+ * rebalanced evenly instead, so that alternating puts and removals do not keep splitting and
+ * merging the same nodes. An inner root with one child is replaced by that child, and an empty root
+ * leaf is removed. */
 #include "store/tree_node.h"
 
 enum {
@@ -14,7 +13,7 @@ enum {
     INNER_JOIN_MAX = STORE_TREE_INNER_MAX * 3 / 4
 };
 
-/* Takes child `at` and the separator before it out of the row. */
+/* Removes child `at` and the separator before it. */
 static void inner_drop(struct store_inner *inner, size_t at)
 {
     size_t tail = inner->count - at - 1;
@@ -103,7 +102,7 @@ static void balance(struct store_tree_writer *writer, struct store_inner *parent
     }
 }
 
-/* The key is known to be there. Recursion is bounded by the depth. */
+/* Removes `key`, which must exist. Recursion is bounded by the tree's depth. */
 static struct store_item *remove_node(struct store_tree_writer *writer, struct store_node **slot,
                                       struct tt_str key)
 {
@@ -189,7 +188,7 @@ static bool leaf_valid(const struct store_leaf *leaf, struct tt_str low, struct 
            (high.len == 0 || store_key_cmp(leaf->items[leaf->count - 1]->item.key, high) < 0);
 }
 
-/* Every key of the node lies in [low, high); an empty high means no end. */
+/* Validates a subtree whose keys must be in [low, high). An empty `high` means no upper bound. */
 static bool node_valid(struct store_node *node, struct tt_str low, struct tt_str high)
 {
     if (tree_is_leaf(node)) {

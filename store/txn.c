@@ -1,6 +1,6 @@
-/* Encoding of commands. The time stamp is the first field, required and of fixed width, so an
- * encoded command always begins with the byte 0x09 and eight bytes of time: the leader writes it
- * in place just before it appends the command. */
+/* Encodes commands. The timestamp is the first field, required and of fixed width, so every encoded
+ * command begins with the byte 0x09 and eight bytes of time. The leader overwrites these in place
+ * just before it appends the command. */
 #include "store/txn.h"
 
 #include <inttypes.h>
@@ -77,7 +77,7 @@ static int check_txn(const struct tt_txn *txn, struct tt_err *err)
     return 0;
 }
 
-/* Bytes that both begin with. */
+/* Returns the length of the common prefix. */
 static size_t same_head(struct tt_str a, struct tt_str b)
 {
     size_t end = tt_size_min(a.len, b.len), at = 0;
@@ -90,7 +90,7 @@ static size_t same_head(struct tt_str a, struct tt_str b)
     return at;
 }
 
-/* Bytes that both end with. */
+/* Returns the length of the common suffix. */
 static size_t same_tail(struct tt_str a, struct tt_str b)
 {
     size_t end = tt_size_min(a.len, b.len), count = 0;
@@ -148,7 +148,7 @@ int tt_txn_encode(const struct tt_txn *txn, struct tt_bytes **ret_command, struc
     return 0;
 }
 
-/* The rare commands, by protobuf-c. */
+/* Encodes an infrequent command with protobuf-c. */
 static struct tt_bytes *pack(const Tt__Command *command)
 {
     size_t size = tt__command__get_packed_size(command);

@@ -1,8 +1,10 @@
-/* The store's main command: compares, then puts and deletes, all or nothing. Build it as this
- * struct, send it encoded.
+/* Transactions, the store's main command: compares followed by puts and deletes, applied
+ * atomically. Callers fill in a struct tt_txn and propose its encoding (proto/store.proto, message
+ * Command).
  *
- * Ownership: everything is borrowed until tt_txn_encode returns. Thread: any.
- * Errors: TT_ETOOLARGE over the limits below. Encoding: proto/store.proto, message Command. */
+ * Ownership: everything is borrowed until tt_txn_encode returns.
+ * Thread: any.
+ * Errors: TT_ETOOLARGE if a limit below is exceeded. */
 #ifndef STORE_TXN_H
 #define STORE_TXN_H
 
@@ -17,45 +19,44 @@ enum {
 };
 
 struct tt_compare {
-    struct tt_str key;     /* any, also one that ops do not touch */
-    uint64_t mod_revision; /* must be exactly this; 0 = the key must be absent */
+    struct tt_str key;     /* may be a key that no operation touches */
+    uint64_t mod_revision; /* must match exactly; 0 = the key must be absent */
 };
 enum tt_txn_op_kind { TT_OP_PUT = 1, TT_OP_DELETE = 2, TT_OP_EDIT = 3 };
 struct tt_txn_op {
-    enum tt_txn_op_kind kind; /* a delete or an edit of an absent key does nothing */
+    enum tt_txn_op_kind kind; /* a delete or edit of an absent key is a no-op */
     struct tt_str key;        /* not empty */
-    struct tt_value value;    /* for puts; of an edit its bytes alone */
-    uint32_t head, tail;      /* of an edit: bytes of the key's value that stay before and behind */
+    struct tt_value value;    /* put: the value; edit: only `bytes`, the new middle */
+    uint32_t head, tail;      /* edit: leading and trailing bytes of the old value to keep */
 };
-/* The next change takes the revision behind max(newest + by, at_least), and all history is
- * compacted. Beyond TT_LEAP_REVISION_MAX nothing leaps. */
+/* A revision leap: advances the revision to max(newest + by, at_least) and compacts all history.
+ * The revision is left unchanged if it would exceed TT_LEAP_REVISION_MAX. */
 struct tt_leap {
     uint64_t by;          /* revisions */
     uint64_t at_least;    /* revision; 0 = any */
-    struct tt_str forget; /* rows whose keys begin so are deleted; empty: none */
+    struct tt_str forget; /* key prefix of rows to delete; empty: none */
 };
 #define TT_LEAP_REVISION_MAX (UINT64_C(1) << 62) /* revisions stay below INT64_MAX */
 
 struct tt_txn {
-    const struct tt_compare *compares; /* all must hold, else nothing is done */
+    const struct tt_compare *compares; /* if any fails, nothing is applied */
     size_t compare_count;              /* at most TT_TXN_COMPARES_MAX */
-    const struct tt_txn_op *ops; /* done in order; each that changes something takes a revision */
+    const struct tt_txn_op *ops; /* applied in order; each effective one consumes a revision */
     size_t op_count;             /* at most TT_TXN_OPS_MAX */
     struct tt_str actor;         /* SPIFFE identity of the caller */
     struct tt_str impersonator;  /* empty unless impersonating */
-    struct tt_str verb;          /* create, update, patch, delete, … for audit */
-    struct tt_str request_id;    /* empty: not retried exactly-once. Otherwise unique per actor. */
+    struct tt_str verb;          /* create, update, patch, delete, ...; for audit */
+    struct tt_str request_id;    /* unique per actor; empty: no exactly-once retry */
 };
-/* Most writes change a small part of a large object: makes an edit of such a put, which is a
- * fraction of its size in the log and on the way to the other members. The transaction has to have
- * this compare, of the put's key, and no operation on that key before. Leaves the put as it is
- * where that gains little, and while the cluster's members may not know edits
- * (TT_FEATURE_LEVEL_MAX). */
+/* Converts a put into an edit that carries only the changed bytes, which shrinks the log and
+ * replication traffic because most writes change a small part of a large object. The transaction
+ * must contain `compare`, for the put's key, and no earlier operation on that key. Leaves the put
+ * unchanged if the saving is small or the cluster's feature level does not allow edits. */
 void tt_txn_op_shorten(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version);
-/* Ops are applied in order and each takes the next revision, but for a delete of an absent key,
- * which changes nothing and takes none (compare the key where that matters). → bytes of a Command,
- * ready for the proposer. */
+/* Encodes `txn` as a Command for the proposer. Operations apply in order and each consumes the next
+ * revision, except that a delete of an absent key changes nothing and consumes none (add a compare
+ * where that matters). */
 int tt_txn_encode(const struct tt_txn *txn, struct tt_bytes **ret_command,
                   struct tt_err *err) TT_MUST_USE;
 

@@ -1,5 +1,5 @@
-/* Reading versions: gets, counts, history. Everything here touches only what the version reaches,
- * so it needs no lock. */
+/* Reads from versions: gets, counts and history. These access only immutable data reachable from
+ * the version, so they need no lock. */
 #include "store/apply.h"
 
 #include <inttypes.h>

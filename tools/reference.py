@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Manual pages and completions, made from what the programs say of themselves (--help).
+"""Generates manual pages and shell completions from the executables' --help output.
 
 Usage: reference.py PROGRAMS OUT VERSION DATE
-Writes below OUT, as in /usr/share: man/man1/tuttictl.1, man/man8/tuttid.8 and completions for bash,
-zsh and fish.
+
+Writes man/man1/tuttictl.1, man/man8/tuttid.8 and completions for bash, zsh and fish under OUT,
+using the layout of /usr/share.
 """
 import os
 import re
@@ -16,7 +17,7 @@ EXIT_CODE = re.compile(r"^\| (\d) \| ([^|]+) \|")
 
 
 class Command:
-    """One entry of the help: its name, a line about it, its help and its options."""
+    """A subcommand, with its name, summary, help text and options."""
 
     def __init__(self, name, summary, text):
         self.name = name
@@ -33,7 +34,9 @@ def help_of(program, *words):
 
 
 def commands_of(program):
-    """Lines of its help: "  pki init   what it does" or "  tuttid server …   what it does"."""
+    """Returns the subcommands that an executable's help lists, in lines such as "  pki init
+    SUMMARY" or "  tuttid server ...   SUMMARY".
+    """
     commands = []
     for line in help_of(program).splitlines():
         match = re.match(r"^  (?:tuttid )?([a-z][a-z-]*(?: [a-z-]+)?)(?: …)?  +(.+)$", line)

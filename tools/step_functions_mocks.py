@@ -1,10 +1,11 @@
-"""Writes api/stepfunctions/mock_shapes.c: what services answer, for the mocks of TestState.
+"""Generates api/stepfunctions/mock_shapes.c: the shapes of AWS responses, for TestState mocks.
 
     pip download --no-deps botocore==1.41.2 -d /tmp
     python3 tools/step_functions_mocks.py /tmp/botocore-*.whl
 
-That version is of the days in which the mocks of our tests were recorded. Kept are the operations
-that state machines call most; api/stepfunctions/mock.c explains the notation."""
+That botocore version dates from when the mocks in the tests were recorded. Only the operations that
+state machines call most often are included. api/stepfunctions/mock.c explains the notation.
+"""
 import gzip
 import json
 import os
@@ -24,7 +25,7 @@ OPERATIONS = {
     "secretsmanager": "GetSecretValue",
     "ssm": "GetParameter",
 }
-# As state machines call the services: by themselves, and behind "aws-sdk:".
+# Service names in state machines: for the optimized integration, and after "aws-sdk:".
 NAMES = {"events": ("events", "eventbridge"), "stepfunctions": ("states", "sfn")}
 LETTERS = {"string": "s", "blob": "s", "boolean": "b", "timestamp": "a"}
 HEAD = """/* What services answer; written by tools/step_functions_mocks.py from botocore %s.
@@ -38,13 +39,13 @@ const struct states_shape states_shapes[] = {
 
 
 class Service:
-    """The shapes of one service that answers are made of."""
+    """Collects the shapes that the responses of one service use."""
 
     def __init__(self, name, shapes):
         self.name, self.shapes, self.texts = name, shapes, {}
 
     def kind(self, name):
-        """How a value of this shape is written."""
+        """Returns the notation for a value of the named shape."""
         shape = self.shapes[name]
         kind = shape["type"]
         if kind == "structure" and not shape.get("document"):
@@ -64,11 +65,11 @@ class Service:
     def add(self, name, shape):
         if name in self.texts:
             return
-        self.texts[name] = ""  # it may contain itself
+        self.texts[name] = ""  # placeholder for recursive shapes
         fields = []
         for field, member in shape["members"].items():
             needed = "!" if field in shape.get("required", ()) else ""
-            # A function answers with any JSON.
+            # A Lambda function can return any JSON value.
             kind = "a" if field == "Payload" else self.kind(member["shape"])
             fields.append(f"{needed}{field[0].upper()}{field[1:]}:{kind}")
         self.texts[name] = " ".join(fields)
@@ -82,7 +83,7 @@ def model(wheel, service):
 
 
 def entry(name, text):
-    """A member of the table, in lines that are short enough."""
+    """Formats one table entry, wrapped to the line length limit."""
     lines = re.findall(r".{1,88}(?:[ |]|$)", text) or [""]
     quoted = "\n     ".join(f'"{line}"' for line in lines)
     return f'    {{"{name}",\n     {quoted}}},\n'

@@ -1,8 +1,9 @@
-/* The network plugin that the container runtime runs: it hands on what the runtime says to the
- * node's agent and prints its answer. The agent owns all addresses and rules.
+/* The CNI plugin that the container runtime executes. It forwards the runtime's request to the node
+ * agent and prints the response. The agent owns all addresses and rules.
  *
- * Installed under two names: "tutti", and "loopback" where the runtime wants a plugin of that name
- * and has none. Failure modes: no agent: the runtime is told so, and asks again with the next try.
+ * The binary is installed as "tutti", and also as "loopback" if the runtime needs a plugin of that
+ * name and has none. If the agent is not running, the plugin returns an error and the runtime
+ * retries.
  * Source: CNI specification 1.0.0. */
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +26,7 @@ static int fail(const struct tt_err *err)
     TT_AUTO_BUF struct tt_buf out;
     struct tt_json_writer json;
     char text[512];
-    (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+    (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
     tt_buf_init(&out, ANSWER_MAX);
     tt_json_begin(&json, &out);
     tt_json_object(&json, NULL);
@@ -33,7 +34,7 @@ static int fail(const struct tt_err *err)
     tt_json_u64(&json, "code", 11); /* "try again later" */
     tt_json_c(&json, "msg", text);
     tt_json_object_end(&json);
-    (void)puts(out.ptr); /* the exit code tells, too */
+    (void)puts(out.ptr); /* the exit code also reports failure */
     return EXIT_FAILURE;
 }
 
@@ -78,7 +79,7 @@ static int run_loopback(const char *command)
     struct tt_err err;
     tt_err_init(&err);
     if (strcmp(command, "ADD") != 0) {
-        return EXIT_SUCCESS; /* it ends with its namespace */
+        return EXIT_SUCCESS; /* lo is removed with its namespace */
     }
     if (set_loopback_up(&err) != TT_OK) {
         return fail(&err);
@@ -173,6 +174,6 @@ int main(int argc, char **argv)
     if (run_tutti(command, &answer, &err) != TT_OK) {
         return fail(&err);
     }
-    (void)fwrite(answer.ptr + 1, 1, answer.len - 1, stdout); /* the exit code tells, too */
+    (void)fwrite(answer.ptr + 1, 1, answer.len - 1, stdout); /* the exit code also reports the result */
     return answer.ptr[0] == '0' ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,4 +1,4 @@
-/* tutti-node: `tuttid agent` and `tuttid site`, which become this program. */
+/* Entry point of tutti-node, the executable that `tuttid agent` and `tuttid site` exec. */
 #include <malloc.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -10,7 +10,7 @@
 
 enum { EXIT_USAGE = 2, HELP_MAX = 64 << 10, MAPPED_SIZE_MIN = 64 << 10 };
 
-/* Gives the exit code. */
+/* Prints the output of `write` to stdout and returns the exit code. */
 static int print(void (*write)(struct tt_buf *buf))
 {
     TT_AUTO_BUF struct tt_buf buf;
@@ -80,10 +80,10 @@ static int run_site(int argc, char **argv)
     return r != TT_OK ? report("site", &err) : 0;
 }
 
-/* A process that mostly rests: its threads share one heap, and large buffers go back at once. */
+/* Tunes malloc for a mostly idle process: one arena, and large buffers are unmapped when freed. */
 static void keep_little(void)
 {
-    (void)mallopt(M_ARENA_MAX, 1); /* both may be refused: nothing depends on them */
+    (void)mallopt(M_ARENA_MAX, 1); /* best effort, as is the next call */
     (void)mallopt(M_MMAP_THRESHOLD, MAPPED_SIZE_MIN);
 }
 

@@ -1,5 +1,5 @@
-/* Told as if the cluster had stored it: a Service with a known address, and a slice for each
- * server, for each may have a port of its own. */
+/* Feeds the service table as if the cluster had stored these objects: a Service with a well-known
+ * address, and one EndpointSlice per server because their ports may differ. */
 #include "agent/network/api_service.h"
 
 #include <stdio.h>
@@ -20,7 +20,7 @@ static void put(struct services *services, set_object *set, const char *name, yy
     tt_buf_init(&text, ARENA_MAX);
     tt_json_mut_write(&text, value);
     int r = tt_json_read(arena, tt_buf_view(&text), &doc, NULL);
-    TT_ASSERT(r == TT_OK); /* a few lines of our own */
+    TT_ASSERT(r == TT_OK); /* small, locally generated JSON */
     set(services, TT_STR("default"), tt_str_c(name), yyjson_doc_get_root(doc));
 }
 

@@ -1,7 +1,8 @@
-/* The service "kubernetes": the servers that this agent talks to, for the pods of its node.
+/* Defines the "kubernetes" Service, which routes this node's pods to the agent's API servers.
  *
- * Ownership: copies. Thread: one. Errors: none; servers that only this machine reaches are left
- * out, as are those with names for addresses. */
+ * Ownership: the arguments are copied.
+ * Thread: a single thread.
+ * Errors: none; servers that are local to this machine or given by host name are omitted. */
 #ifndef AGENT_NETWORK_API_SERVICE_H
 #define AGENT_NETWORK_API_SERVICE_H
 

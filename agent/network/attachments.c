@@ -1,7 +1,7 @@
-/* A list that is searched from its beginning: a node has some hundred pods at most.
+/* Entries are searched linearly, since a node has at most a few hundred pods.
  *
- * Failure modes: a file that cannot be written refuses the sandbox, for its address would be given
- * to another after the next start; one that cannot be read is told in the log and removed. */
+ * If an entry's file cannot be written, the sandbox is rejected, because its address would be
+ * reallocated after a restart. An unreadable file is logged and skipped. */
 #include "agent/network/attachments.h"
 
 #include <dirent.h>
@@ -20,17 +20,17 @@ enum {
     PATH_SIZE = 1024,
     DIRECTORY_MODE = 0700,
     FILE_MODE = 0600,
-    OWN = 1,  /* of the range: the node itself */
-    FIRST = 2 /* of the range: what pods get; the last one is left out, too */
+    OWN = 1,  /* offset of the node's own address */
+    FIRST = 2 /* offset of the first pod address; the last address is not used */
 };
 
 struct attachments {
-    char directory[512];         /* of the files */
-    struct attachment **entries; /* owned, each one, too */
-    size_t count;                /* of entries; at most ENTRIES_MAX */
-    struct tt_cidr range;        /* of new addresses */
-    bool has_range;              /* range counts */
-    uint64_t next;               /* the address to try first, as its place in the range */
+    char directory[512];
+    struct attachment **entries; /* owned, including the entries */
+    size_t count;                /* at most ENTRIES_MAX */
+    struct tt_cidr range;        /* CIDR for new allocations */
+    bool has_range;              /* range is valid */
+    uint64_t next;               /* offset in range of the next candidate */
 };
 
 static bool is_id(struct tt_str text)
@@ -59,8 +59,8 @@ static void entry_free(struct attachment *entry)
 
 /* ---- ports ---- */
 
-/* CNI writes "hostPort"; containerd "HostPort", which programs in its language take for the same.
- */
+/* Looks up a key case-insensitively, as Go does: CNI specifies "hostPort", but containerd writes
+ * "HostPort". */
 static yyjson_val *member(yyjson_val *object, const char *name)
 {
     size_t index;
@@ -79,7 +79,7 @@ static yyjson_val *member(yyjson_val *object, const char *name)
 static int64_t number(yyjson_val *object, const char *name)
 {
     int64_t value = 0;
-    TT_IGNORE(tt_json_to_i64(member(object, name), &value)); /* absent: none */
+    TT_IGNORE(tt_json_to_i64(member(object, name), &value)); /* 0 if absent */
     return value;
 }
 
@@ -122,7 +122,7 @@ static int read_ports(struct attachment *entry, yyjson_val *ports, struct tt_err
     yyjson_arr_foreach(ports, index, count, port)
     {
         if (number(port, "hostPort") == 0) {
-            continue; /* runtimes tell of ports that no port of the node leads to */
+            continue; /* runtimes also list ports without a hostPort */
         }
         int r = read_port(port, &entry->ports[entry->port_count], err);
         if (r != TT_OK) {
@@ -192,7 +192,7 @@ void attachments_set_range(struct attachments *book, struct tt_cidr range)
     TT_ASSERT(tt_cidr_count(range) > FIRST + 1);
     book->range = range;
     book->has_range = true;
-    for (size_t i = 0; i < book->count; i++) { /* those before a restart rest, too */
+    for (size_t i = 0; i < book->count; i++) { /* continue after the loaded addresses */
         uint32_t address = book->entries[i]->address;
         if (tt_cidr_has(range, address) && address - range.first >= book->next) {
             book->next = address - range.first + 1;
@@ -304,7 +304,7 @@ void attachments_remove(struct attachments *book, struct tt_str sandbox)
         return;
     }
     path_of(book, book->entries[i]->sandbox, path);
-    (void)unlink(path); /* one that stays is dropped at the next start: its link is gone */
+    (void)unlink(path); /* a leftover is removed at the next start */
     entry_free(book->entries[i]);
     book->entries[i] = book->entries[--book->count];
 }
@@ -314,7 +314,7 @@ const struct attachment *attachments_next(const struct attachments *book, size_t
     return *cursor < book->count ? book->entries[(*cursor)++] : NULL;
 }
 
-/* ---- start ---- */
+/* ---- startup ---- */
 
 static int load_entry(struct attachments *book, const char *path, struct tt_str sandbox,
                       struct tt_err *err)
@@ -348,12 +348,12 @@ static void load(struct attachments *book, struct tt_str sandbox)
     struct tt_err err;
     tt_err_init(&err);
     if (!is_id(sandbox) || book->count == ENTRIES_MAX) {
-        return; /* "..", or what a write left that was cut short */
+        return; /* "..", or the remains of an interrupted write */
     }
     (void)snprintf(path, sizeof path, "%s/%.*s", book->directory, TT_STR_ARG(sandbox));
     pod_link_name(sandbox, link);
     if (if_nametoindex(link) == 0) {
-        (void)unlink(path); /* nobody can have the address */
+        (void)unlink(path); /* the interface is gone, so the address is free */
     } else if (load_entry(book, path, sandbox, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "network", "whose address this was cannot be read",
                TT_F_STR("name", sandbox), TT_F_ERR(&err));

@@ -1,10 +1,12 @@
-/* Which sandbox has which address of this node's range, and which ports of the node lead to it.
+/* Tracks the pod IP and host ports that are allocated to each sandbox on this node (IPAM).
  *
- * One file per sandbox below a directory, so that an agent that starts again knows them; one whose
- * link is gone (the machine started anew) counts no longer. Addresses are given out in turn: one
- * that was given back rests as long as there are others. Ownership: the book owns its entries.
- * Thread: one that may wait for small files. Errors: TT_EBUSY when every address is taken,
- * TT_EEXISTS when a port of the node is. */
+ * Each sandbox has a file in a directory, so allocations survive an agent restart. An allocation
+ * whose network interface no longer exists, as after a reboot, is discarded. Addresses are
+ * allocated round-robin, so a released address is reused as late as possible.
+ *
+ * Ownership: the table owns its entries.
+ * Thread: a single thread that may block on small files.
+ * Errors: TT_EBUSY if no address is free; TT_EEXISTS if a host port is in use. */
 #ifndef AGENT_NETWORK_ATTACHMENTS_H
 #define AGENT_NETWORK_ATTACHMENTS_H
 
@@ -14,16 +16,16 @@
 enum { ATTACHMENT_ID_SIZE = 129, ATTACHMENT_UID_SIZE = 64, ATTACHMENT_PORTS_MAX = 256 };
 
 struct attachment_port {
-    uint32_t node_address; /* which one of the node's; 0: all */
-    uint16_t node_port;    /* what others connect to */
-    uint16_t port;         /* the pod's */
+    uint32_t node_address; /* hostIP; 0 = all node addresses */
+    uint16_t node_port;    /* hostPort */
+    uint16_t port;         /* containerPort */
     char protocol[5];      /* "tcp", "udp", "sctp" */
 };
 struct attachment {
-    char sandbox[ATTACHMENT_ID_SIZE]; /* its id at the runtime */
-    char name[384];                   /* of the pod: namespace/name */
-    char uid[ATTACHMENT_UID_SIZE];    /* of the pod; "": the runtime does not tell it */
-    uint32_t address;                 /* in the node's range, or in one that it had before */
+    char sandbox[ATTACHMENT_ID_SIZE]; /* the runtime's sandbox ID */
+    char name[384];                   /* the pod's namespace/name */
+    char uid[ATTACHMENT_UID_SIZE];    /* pod UID; "" if the runtime omits it */
+    uint32_t address;                 /* in the node's current or a previous CIDR */
     struct attachment_port *ports;    /* owned */
     size_t port_count;                /* at most ATTACHMENT_PORTS_MAX */
 };
@@ -32,22 +34,22 @@ struct attachment_pod {
     struct tt_str uid;  /* may be empty */
 };
 struct attachments;
-/* Reads what lies in directory, which is made. */
+/* Creates `directory` if necessary and loads the allocations stored in it. */
 int attachments_new(const char *directory, struct attachments **ret_book,
                     struct tt_err *err) TT_MUST_USE;
-void attachments_free(struct attachments *book); /* the files stay; NULL is fine */
-/* New ones get their addresses from here; the first is the node's own. */
+void attachments_free(struct attachments *book); /* keeps the files; accepts NULL */
+/* Sets the CIDR for new allocations. Its first host address is reserved for the node. */
 void attachments_set_range(struct attachments *book, struct tt_cidr range);
 uint32_t
-attachments_gateway(const struct attachments *book); /* the node's own address; 0: no range */
-/* Gives the sandbox an address. ports: as CNI's portMappings; NULL: none. The same again gives the
- * same address. ret_entry is borrowed until it is removed. */
+attachments_gateway(const struct attachments *book); /* node's address; 0 = no CIDR */
+/* Allocates an address and host ports for `sandbox`, or returns its existing entry. `ports` is
+ * CNI's portMappings, or NULL. *ret_entry is borrowed until the sandbox is removed. */
 int attachments_add(struct attachments *book, struct tt_str sandbox,
                     const struct attachment_pod *pod, yyjson_val *ports,
                     const struct attachment **ret_entry, struct tt_err *err) TT_MUST_USE;
 const struct attachment *attachments_get(const struct attachments *book, struct tt_str sandbox);
-void attachments_remove(struct attachments *book, struct tt_str sandbox); /* fine when absent */
-/* For all: *cursor begins at 0; NULL at the end. */
+void attachments_remove(struct attachments *book, struct tt_str sandbox); /* no-op if absent */
+/* Returns the next entry, or NULL after the last. Start with *cursor set to 0. */
 const struct attachment *attachments_next(const struct attachments *book, size_t *cursor);
 
 #endif

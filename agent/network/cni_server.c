@@ -1,8 +1,7 @@
-/* A connection reads until the plugin has said all, answers, and closes:
- *
- *   READ --end of what it says--> handled at once --> WRITE --written--> closed
- * Only root reaches the socket: it lies in the agent's own directory. What does not end, or says
- * too much, is closed without an answer. */
+/* Each connection reads the request until EOF, responds and closes:
+ *   READ --EOF--> handle synchronously --> WRITE --written--> closed
+ * Only root can reach the socket, which is in the agent's directory. An incomplete or oversized
+ * request is closed without a response. */
 #include "agent/network/cni_server.h"
 
 #include <stdio.h>
@@ -14,12 +13,12 @@
 enum { REQUEST_MAX = 256 << 10, ANSWER_MAX = 64 << 10, BACKLOG = 128, FAILURE_CODE = 100 };
 
 struct connection {
-    struct tt_list link;       /* of the server's connections */
-    struct cni_server *server; /* borrowed; outlives it */
-    uv_pipe_t pipe;            /* closed once */
-    uv_write_t write;          /* of the answer */
-    struct tt_buf in;          /* what was said so far */
-    struct tt_buf out;         /* the answer */
+    struct tt_list link;       /* in the server's connection list */
+    struct cni_server *server; /* borrowed; outlives the connection */
+    uv_pipe_t pipe;
+    uv_write_t write;
+    struct tt_buf in;          /* request received so far */
+    struct tt_buf out;         /* response */
 };
 
 static void closed(uv_handle_t *handle)
@@ -42,13 +41,13 @@ static void end(struct connection *connection)
 static void written(uv_write_t *write, int status)
 {
     struct connection *connection = write->data;
-    (void)status; /* a plugin that went away asks again */
+    (void)status; /* the runtime retries if the plugin has exited */
     end(connection);
 }
 
-/* ---- one request ---- */
+/* ---- request handling ---- */
 
-/* "IgnoreUnknown=1;K8S_POD_NAMESPACE=default;K8S_POD_NAME=web" */
+/* Returns the value of `name` in CNI_ARGS, e.g. "IgnoreUnknown=1;K8S_POD_NAME=web". */
 static struct tt_str argument(struct tt_str arguments, struct tt_str name)
 {
     struct tt_str pair;
@@ -65,7 +64,7 @@ static void write_failure(struct tt_buf *out, const struct tt_err *err)
 {
     struct tt_json_writer json;
     char text[512];
-    (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+    (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
     tt_buf_reset(out);
     tt_buf_char(out, '1');
     tt_json_begin(&json, out);
@@ -124,19 +123,19 @@ static void answer(struct connection *connection)
 static void room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct connection *connection = handle->data;
-    (void)suggested; /* a request is small */
+    (void)suggested; /* requests are small */
     char *at = tt_buf_reserve(&connection->in, 4096);
-    *ret = uv_buf_init(at, at != NULL ? 4096 : 0); /* none: the read ends with an error */
+    *ret = uv_buf_init(at, at != NULL ? 4096 : 0); /* an empty buffer fails the read */
 }
 
 static void read_some(uv_stream_t *stream, ssize_t size, const uv_buf_t *bytes)
 {
     struct connection *connection = stream->data;
-    (void)bytes; /* they lie in `in` */
+    (void)bytes; /* the data is already in `in` */
     if (size > 0) {
         connection->in.len += (size_t)size;
     } else if (size == UV_EOF) {
-        (void)uv_read_stop(stream); /* it never fails */
+        (void)uv_read_stop(stream); /* cannot fail */
         answer(connection);
     } else if (size < 0) {
         end(connection);
@@ -147,7 +146,7 @@ static void connected(uv_stream_t *listener, int status)
 {
     struct cni_server *server = listener->data;
     if (status != 0) {
-        return; /* out of descriptors: the plugin fails, and the runtime asks again */
+        return; /* out of file descriptors; the runtime retries */
     }
     struct connection *connection = TT_NEW(struct connection);
     connection->server = server;
@@ -155,7 +154,7 @@ static void connected(uv_stream_t *listener, int status)
     tt_list_push_back(&server->connections, &connection->link);
     server->connection_count++;
     int r = uv_pipe_init(listener->loop, &connection->pipe, 0);
-    TT_ASSERT(r == 0); /* it allocates nothing */
+    TT_ASSERT(r == 0); /* allocates nothing */
     connection->pipe.data = connection;
     if (uv_accept(listener, (uv_stream_t *)&connection->pipe) != 0 ||
         server->connection_count > CNI_CONNECTIONS_MAX ||
@@ -171,9 +170,9 @@ int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char
         return TT_FAIL(err, TT_EBADREQUEST, "%s: the path is longer than a socket may have", path);
     }
     (void)snprintf(server->path, sizeof server->path, "%s", path);
-    (void)unlink(path); /* of an agent that was killed; absent is usual */
+    (void)unlink(path); /* stale socket of a killed agent, if any */
     int r = uv_pipe_init(tt_loop_uv(loop), &server->listener, 0);
-    TT_ASSERT(r == 0); /* it allocates nothing */
+    TT_ASSERT(r == 0); /* allocates nothing */
     tt_list_init(&server->connections);
     server->connection_count = 0;
     server->listener.data = server;

@@ -1,9 +1,12 @@
-/* Where the runtime's network plugin (agent/cni) gets its answers: a unix socket of the agent.
+/* The Unix socket server that handles calls from the CNI plugin (agent/cni).
  *
- * One connection a call: a JSON object with what the runtime said, to its end; back come the digit
- * of the exit code and what the plugin prints. Ownership: the caller's struct, until closed.
- * Thread: that of the loop; handle may wait. Errors: of start-up; a request that cannot be read is
- * answered. Source: CNI specification 1.0.0. */
+ * Each call uses one connection. The request is a JSON object with the runtime's parameters, ended
+ * by EOF. The response is the exit code as one digit, followed by the plugin's output.
+ * Source: CNI specification 1.0.0.
+ *
+ * Ownership: the caller owns the struct and keeps it until it is closed.
+ * Thread: the loop thread; `handle` may block.
+ * Errors: only from startup; a malformed request gets an error response. */
 #ifndef AGENT_NETWORK_CNI_SERVER_H
 #define AGENT_NETWORK_CNI_SERVER_H
 
@@ -12,30 +15,30 @@
 
 enum { CNI_CONNECTIONS_MAX = 64 };
 
-/* All borrowed. */
+/* One CNI call. All fields are borrowed. */
 struct cni_request {
     struct tt_str command;   /* "ADD", "DEL", "CHECK" */
-    struct tt_str sandbox;   /* id at the runtime */
-    struct tt_str namespace; /* path of the pod's network namespace; may be empty for DEL */
-    struct tt_str interface; /* its name inside */
+    struct tt_str sandbox;   /* the runtime's sandbox ID */
+    struct tt_str namespace; /* network namespace path; may be empty for DEL */
+    struct tt_str interface; /* interface name in the pod */
     struct tt_str pod;       /* namespace/name */
-    struct tt_str uid;       /* of the pod; empty: the runtime does not tell it */
-    yyjson_val *ports;       /* portMappings; NULL: none */
+    struct tt_str uid;       /* pod UID; empty if the runtime omits it */
+    yyjson_val *ports;       /* portMappings; NULL = none */
 };
 struct cni_server {
-    /* What ADD prints goes to answer; a failure is told in the words of CNI. */
+    /* Handles a call and appends the result of ADD to `response`. An error becomes a CNI error. */
     int (*handle)(void *ctx, const struct cni_request *request, struct tt_buf *answer,
                   struct tt_err *err);
-    void *ctx; /* of handle */
-    /* While it runs. */
-    uv_pipe_t listener;         /* open from start to close */
+    void *ctx;
+    /* Internal state: */
+    uv_pipe_t listener;
     size_t connection_count;    /* at most CNI_CONNECTIONS_MAX */
-    struct tt_list connections; /* all of them */
-    char path[108];             /* of the socket */
+    struct tt_list connections;
+    char path[108];             /* socket path */
 };
-/* The socket replaces one that an earlier agent left. handle and ctx are set by the caller. */
+/* Starts listening at `path`, replacing any stale socket. Set `handle` and `ctx` first. */
 int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char *path,
                      struct tt_err *err) TT_MUST_USE;
-void cni_server_close(struct cni_server *server); /* all handles; the loop's end says when */
+void cni_server_close(struct cni_server *server); /* completes before the loop exits */
 
 #endif

@@ -20,9 +20,9 @@ static struct dns_note *choose(struct dns_notes *notes, const struct sockaddr_in
         }
     }
     if (own_count >= DNS_NOTES_ASKER_MAX) {
-        return own; /* its oldest */
+        return own; /* the client's oldest query */
     }
-    /* Most likely it is one of whoever asks most. */
+    /* A random victim most likely belongs to the busiest client. */
     return free_one != NULL ? free_one : &notes->all[tt_random_u64() % DNS_NOTES_MAX];
 }
 

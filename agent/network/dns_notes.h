@@ -1,9 +1,11 @@
-/* Questions that others were asked for pods over UDP, until their answers come.
+/* The table of UDP queries that were forwarded upstream for pods and await a response.
  *
- * There is room for so many at a time. One pod takes a part of it at most, and when all of it is
- * taken, somebody gives way: who lost his question asks again, as with any lost packet.
- * Ownership: a value, zero at first; dns_notes_fini frees what it holds. Thread: one. Errors: none.
- */
+ * The table has a fixed size and a per-pod limit. When a limit is reached, an entry is evicted; its
+ * client retries, as it would after packet loss.
+ *
+ * Ownership: a zero-initialized value; dns_pending_fini frees its contents.
+ * Thread: a single thread.
+ * Errors: none. */
 #ifndef AGENT_NETWORK_DNS_NOTES_H
 #define AGENT_NETWORK_DNS_NOTES_H
 
@@ -13,20 +15,19 @@
 enum { DNS_NOTES_MAX = 1024, DNS_NOTES_ASKER_MAX = 256 };
 
 struct dns_note {
-    uint64_t until_ms;        /* 0: free */
-    struct sockaddr_in asker; /* who gets the answer */
-    uint64_t question;        /* hash of its question */
-    uint16_t id;              /* ours */
-    uint16_t asker_id;        /* the asker's */
-    uint8_t server;           /* who was asked */
-    uint16_t alias_size;      /* of alias */
-    char *alias; /* owned: its question about a name that stands for a foreign one; NULL:
-                    what was asked is what it wants to know */
+    uint64_t until_ms;        /* deadline; 0 = free slot */
+    struct sockaddr_in asker; /* recipient of the response */
+    uint64_t question;        /* hash of the question section */
+    uint16_t id;              /* message ID sent upstream */
+    uint16_t asker_id;        /* the client's message ID */
+    uint8_t server;           /* index of the upstream server */
+    uint16_t alias_size;
+    char *alias; /* The client's original query if it was for an alias of an external name; owned. NULL if the query was forwarded unchanged. */
 };
 struct dns_notes {
-    struct dns_note all[DNS_NOTES_MAX]; /* in no order */
+    struct dns_note all[DNS_NOTES_MAX]; /* unordered */
 };
-/* A place for a question of this asker; what may stand there is forgotten. */
+/* Returns a cleared slot for a query from `client`, evicting another query if necessary. */
 struct dns_note *dns_notes_place(struct dns_notes *notes, const struct sockaddr_in *asker);
 void dns_notes_fini(struct dns_notes *notes);
 

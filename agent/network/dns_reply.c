@@ -1,5 +1,5 @@
-/* Names are looked at from their end. What is below cluster.local is ours alone: a name that nobody
- * has there does not exist, and nobody else is asked. */
+/* Names are parsed from the last label. This server is authoritative for cluster.local: an unknown
+ * name in that domain yields NXDOMAIN and is never forwarded. */
 #include "agent/network/dns_reply.h"
 
 #include <arpa/inet.h>
@@ -13,9 +13,9 @@ enum {
     TTL_S = 5,
     ADDRESSES_MAX = 256,
     LABELS_MAX = 8,
-    ALIASES_MAX = 8, /* one behind the other */
+    ALIASES_MAX = 8, /* maximum CNAME chain length */
     UDP_SIZE_MAX = 1232,
-    /* passes every link whole */ NAME_SIZE = 256
+     NAME_SIZE = 256
 };
 #define DOMAIN  "cluster.local"
 #define REVERSE ".in-addr.arpa"
@@ -24,10 +24,10 @@ struct reply {
     const struct services *services; /* borrowed */
     ldns_pkt *packet;                /* owned by dns_reply */
     const ldns_rr *question;         /* borrowed */
-    const ldns_rdf *owner;  /* whom records are about: the question's name, or an alias's */
-    const char *other_name; /* what owner stands for; NULL: itself */
-    bool is_name;           /* there is something of this name */
-    size_t count;           /* of answers */
+    const ldns_rdf *owner;  /* record owner: the queried name or a CNAME target */
+    const char *other_name; /* CNAME target of owner; NULL = none */
+    bool is_name;           /* the name exists */
+    size_t count;           /* records in the answer section */
 };
 
 /* ---- records ---- */
@@ -36,13 +36,13 @@ static void push(struct reply *reply, ldns_rr_type type, ldns_rdf *data)
 {
     ldns_rr *record = data != NULL ? ldns_rr_new() : NULL;
     if (record == NULL) {
-        return; /* memory is out: the asker asks again */
+        return; /* out of memory; the client retries */
     }
     ldns_rr_set_owner(record, ldns_rdf_clone(reply->owner));
     ldns_rr_set_type(record, type);
     ldns_rr_set_class(record, LDNS_RR_CLASS_IN);
     ldns_rr_set_ttl(record, TTL_S);
-    (void)ldns_rr_push_rdf(record, data); /* the same: memory */
+    (void)ldns_rr_push_rdf(record, data); /* these fail only when out of memory */
     (void)ldns_pkt_push_rr(reply->packet, LDNS_SECTION_ANSWER, record);
     reply->count++;
 }
@@ -57,7 +57,7 @@ static void push_address(struct reply *reply, uint32_t address)
     }
 }
 
-/* data: the record's content as people write it. */
+/* Adds an SRV or PTR record. `data` is its RDATA in zone file syntax. */
 static void push_text(struct reply *reply, ldns_rr_type type, const char *data)
 {
     char text[4 * NAME_SIZE];
@@ -68,7 +68,7 @@ static void push_text(struct reply *reply, ldns_rr_type type, const char *data)
     LDNS_FREE(owner);
     if (size > 0 && (size_t)size < sizeof text &&
         ldns_rr_new_frm_str(&record, text, TTL_S, NULL, NULL) == LDNS_STATUS_OK) {
-        (void)ldns_pkt_push_rr(reply->packet, LDNS_SECTION_ANSWER, record); /* memory */
+        (void)ldns_pkt_push_rr(reply->packet, LDNS_SECTION_ANSWER, record); /* fails only on OOM */
         reply->count++;
     }
 }
@@ -103,7 +103,7 @@ static void answer_service(struct reply *reply, struct tt_str ns, struct tt_str 
         return;
     }
     size_t count = services_endpoints(reply->services, ns, name, host, addresses, ADDRESSES_MAX);
-    size_t start = count > 0 ? ldns_pkt_id(reply->packet) % count : 0; /* each is first at times */
+    size_t start = count > 0 ? ldns_pkt_id(reply->packet) % count : 0; /* rotates the order */
     for (size_t i = 0; i < count; i++) {
         push_address(reply, addresses[(start + i) % count]);
     }
@@ -124,7 +124,7 @@ static void answer_pod(struct reply *reply, struct tt_str dashed)
     }
 }
 
-/* Of endpoints without a hostname: the address with dashes. */
+/* Formats the DNS label of an endpoint without a hostname: its address with dashes. */
 static void name_endpoint(const struct services_target *target, char out[TT_IPV4_TEXT_SIZE])
 {
     tt_ipv4_format(target->address, out);
@@ -133,7 +133,7 @@ static void name_endpoint(const struct services_target *target, char out[TT_IPV4
     }
 }
 
-/* labels: _PORT, _PROTOCOL, the service and its namespace. */
+/* Resolves an SRV name. `labels` holds _PORT, _PROTOCOL, the Service name and its namespace. */
 static void answer_port(struct reply *reply, const struct tt_str labels[4])
 {
     struct services_target targets[ADDRESSES_MAX];
@@ -171,7 +171,7 @@ static void answer_address(struct reply *reply, uint32_t address)
     }
 }
 
-/* name: without the domain. */
+/* Resolves a cluster name. `name` excludes the cluster domain. */
 static void answer_name(struct reply *reply, struct tt_str name)
 {
     struct tt_str labels[LABELS_MAX];
@@ -181,11 +181,11 @@ static void answer_name(struct reply *reply, struct tt_str name)
         count++;
     }
     if (name.ptr != NULL || count == 0) {
-        return; /* deeper than any name of ours */
+        return; /* too many labels for a cluster name */
     }
     struct tt_str kind = labels[count - 1];
     if (tt_str_eq_c(kind, "svc")) {
-        reply->is_name = count < 3; /* others are below it */
+        reply->is_name = count < 3; /* empty non-terminal */
         if (count == 3 || count == 4) {
             answer_service(reply, labels[count - 2], labels[count - 3],
                            count == 4 ? labels[0] : TT_STR(""));
@@ -197,7 +197,7 @@ static void answer_name(struct reply *reply, struct tt_str name)
     }
 }
 
-/* ---- the message ---- */
+/* ---- messages ---- */
 
 static void finish(struct reply *reply)
 {
@@ -210,7 +210,7 @@ static void finish(struct reply *reply)
                             DOMAIN ". 5 IN SOA ns.dns." DOMAIN ". hostmaster." DOMAIN
                                    ". 1 7200 1800 86400 5",
                             TTL_S, NULL, NULL) == LDNS_STATUS_OK) {
-        (void)ldns_pkt_push_rr(reply->packet, LDNS_SECTION_AUTHORITY, authority); /* memory */
+        (void)ldns_pkt_push_rr(reply->packet, LDNS_SECTION_AUTHORITY, authority); /* fails only on OOM */
     }
 }
 
@@ -238,18 +238,18 @@ static ldns_pkt *begin(const ldns_pkt *query, const ldns_rr *question)
         ldns_pkt_set_aa(packet, true);
         ldns_pkt_set_rd(packet, ldns_pkt_rd(query));
         ldns_pkt_set_ra(packet, true);
-        (void)ldns_pkt_push_rr(packet, LDNS_SECTION_QUESTION, ldns_rr_clone(question)); /* memory */
+        (void)ldns_pkt_push_rr(packet, LDNS_SECTION_QUESTION, ldns_rr_clone(question)); /* fails only on OOM */
     }
     return packet;
 }
 
-/* What is asked about: a name below the domain, or the address of a service. */
+/* The subject of a query: a name in the cluster domain, or a Service address. */
 struct subject {
-    struct tt_str name; /* without the domain; NONE: the domain itself */
-    uint32_t address;   /* 0: a name */
+    struct tt_str name; /* without the domain; NONE = the domain itself */
+    uint32_t address;   /* 0 for a name query */
 };
 
-/* Takes the packet. */
+/* Serializes and frees `packet`. */
 static enum dns_outcome write_answer(const ldns_pkt *query, ldns_pkt *packet, size_t size_max,
                                      struct tt_buf *out)
 {
@@ -257,7 +257,7 @@ static enum dns_outcome write_answer(const ldns_pkt *query, ldns_pkt *packet, si
     size_max = size_max != 0 && taken > size_max ? tt_size_min(taken, UDP_SIZE_MAX) : size_max;
     bool is_written = write_packet(packet, size_max, out);
     ldns_pkt_free(packet);
-    if (!is_written) { /* the question alone, and that there is more: TCP has it all */
+    if (!is_written) { /* send a truncated response, so the client uses TCP */
         packet = begin(query, ldns_rr_list_rr(ldns_pkt_question(query), 0));
         if (packet != NULL) {
             ldns_pkt_set_tc(packet, true);
@@ -268,7 +268,7 @@ static enum dns_outcome write_answer(const ldns_pkt *query, ldns_pkt *packet, si
     return is_written ? DNS_ANSWERED : DNS_IGNORED;
 }
 
-/* "4.3.2.1.in-addr.arpa" is about 1.2.3.4; of services only. */
+/* Parses a reverse name ("4.3.2.1.in-addr.arpa") and reports whether it is a Service address. */
 static bool own_address(struct tt_str name, uint32_t *ret_address)
 {
     struct tt_str part;
@@ -288,7 +288,8 @@ static bool own_address(struct tt_str name, uint32_t *ret_address)
     return name.ptr == NULL && tt_cidr_has(tt_service_range(), address);
 }
 
-/* out: takes the name in lower case, without its last dot. false: it is not the cluster's. */
+/* Reports whether `owner` is a cluster name. Writes it to `out` in lower case; *ret_subject points
+ * into `out` and omits the trailing dot. */
 static bool is_own(const ldns_rdf *owner, char out[NAME_SIZE], struct subject *ret_subject)
 {
     char *text = ldns_rdf2str(owner);
@@ -310,7 +311,7 @@ static bool is_own(const ldns_rdf *owner, char out[NAME_SIZE], struct subject *r
 
 /* ---- aliases ---- */
 
-/* The same question about another name. */
+/* Writes a copy of `query` for `name` to `out`. */
 static enum dns_outcome ask_instead(const ldns_pkt *query, const ldns_rdf *name, struct tt_buf *out)
 {
     const ldns_rr *question = ldns_rr_list_rr(ldns_pkt_question(query), 0);
@@ -326,7 +327,7 @@ static enum dns_outcome ask_instead(const ldns_pkt *query, const ldns_rdf *name,
     return is_written ? DNS_ALIAS : DNS_IGNORED;
 }
 
-/* Adds what the alias stands for, as far as the cluster knows it. */
+/* Follows CNAMEs within the cluster. Returns DNS_ALIAS if the chain leads to an external name. */
 static enum dns_outcome follow(struct reply *reply, const ldns_pkt *query, struct tt_buf *out)
 {
     enum dns_outcome outcome = DNS_ANSWERED;
@@ -395,7 +396,7 @@ static enum dns_outcome join_answers(const ldns_pkt *query, const ldns_pkt *answ
     push(&reply, LDNS_RR_TYPE_CNAME, ldns_rdf_clone(ldns_rr_owner(instead)));
     for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_answer(answer)); i++) {
         ldns_rr *record = ldns_rr_clone(ldns_rr_list_rr(ldns_pkt_answer(answer), i));
-        (void)ldns_pkt_push_rr(reply.packet, LDNS_SECTION_ANSWER, record); /* memory */
+        (void)ldns_pkt_push_rr(reply.packet, LDNS_SECTION_ANSWER, record); /* fails only on OOM */
     }
     return write_answer(query, reply.packet, size_max, out);
 }

@@ -1,10 +1,9 @@
-/* UDP: a query is answered at once, or asked on under an id of ours and noted until its answer
- * comes:
+/* A UDP query is either resolved immediately or forwarded upstream under a new message ID and kept
+ * in the pending table. An upstream response is relayed to the client only if its server, ID and
+ * question section match.
  *
- *   query → answer here | noted → upstream → answer: same server, id and question → the asker
- * Nobody asks an upstream twice for the same: who gets no answer asks again, and a server that let
- * an asker wait is left for the next one. Servers are those of the node's resolv.conf, read anew
- * every half minute. */
+ * The server never retransmits; clients retry. After a timeout, the next upstream is used. The
+ * upstreams come from the node's resolv.conf, which is reread every 30 s. */
 #include "agent/network/dns_server.h"
 
 #include <arpa/inet.h>
@@ -33,20 +32,20 @@ enum {
 struct dns_server {
     struct tt_loop *loop;                    /* borrowed */
     const struct services *services;         /* borrowed until close */
-    uv_udp_t asked;                          /* where pods ask */
-    uv_udp_t asking;                         /* from where others are asked */
-    struct dns_stream stream;                /* the same over TCP */
-    struct tt_timer tick;                    /* forgets what has no answer */
-    unsigned ticks;                          /* since the file was read */
-    struct sockaddr_in servers[SERVERS_MAX]; /* of the node */
-    uint8_t server_count;                    /* of servers */
-    uint8_t server;                          /* who is asked now */
-    struct dns_notes notes;                  /* of what others were asked */
-    char in[MESSAGE_MAX];                    /* of one read */
-    unsigned open;                           /* handles that are not closed yet */
+    uv_udp_t asked;                          /* receives queries from pods */
+    uv_udp_t asking;                         /* sends queries upstream */
+    struct dns_stream stream;                /* TCP listener */
+    struct tt_timer tick;                    /* expires pending queries */
+    unsigned ticks;                          /* since resolv.conf was read */
+    struct sockaddr_in servers[SERVERS_MAX]; /* upstream name servers */
+    uint8_t server_count;
+    uint8_t server;                          /* index of the current upstream */
+    struct dns_notes notes;
+    char in[MESSAGE_MAX];                    /* receive buffer */
+    unsigned open;                           /* handles not yet closed */
 };
 
-/* ---- the node's servers ---- */
+/* ---- upstream servers ---- */
 
 static void read_line(struct dns_server *server, struct tt_str line)
 {
@@ -66,7 +65,7 @@ static void read_servers(struct dns_server *server)
     struct tt_buf text;
     struct tt_str line;
     if (tt_file_read("/etc/resolv.conf", FILE_MAX, &text, NULL) != TT_OK) {
-        return; /* it may be being written */
+        return; /* the file may be being rewritten */
     }
     struct tt_str rest = tt_buf_view(&text);
     server->server_count = 0;
@@ -100,31 +99,32 @@ static void set_id(char *message, uint16_t id)
     message[1] = (char)(id & 255);
 }
 
-/* Of the one question, letters as they are: who answers repeats it. 0: there is none. */
+/* Returns a case-sensitive hash of the question section, which a response repeats; 0 if absent. */
 static uint64_t question_of(struct tt_str message)
 {
     size_t at = HEADER;
     while (at < message.len && message.ptr[at] != 0) {
         at += 1 + (size_t)(uint8_t)message.ptr[at];
     }
-    at += 5; /* the end of the name, type and class */
+    at += 5; /* name terminator, type and class */
     return at <= message.len ? tt_str_hash(tt_str(message.ptr + HEADER, at - HEADER)) : 0;
 }
 
 static void send_to(uv_udp_t *udp, struct tt_str message, const struct sockaddr_in *address)
 {
     const uv_buf_t bytes = uv_buf_init((char *)(uintptr_t)message.ptr, (unsigned)message.len);
-    (void)uv_udp_try_send(udp, &bytes, 1, (const struct sockaddr *)address); /* lost: asked again */
+    (void)uv_udp_try_send(udp, &bytes, 1, (const struct sockaddr *)address); /* the client retries */
 }
 
-/* ---- foreign names ---- */
+/* ---- forwarding ---- */
 
-/* alias: what the asker asked, if that is something else; kept as a copy. */
+/* Forwards `query` upstream. `alias` is the client's original query if it differs, and is
+ * copied. */
 static void ask_on(struct dns_server *server, struct tt_str query, struct tt_str alias,
                    const struct sockaddr_in *asker)
 {
     if (server->server_count == 0 || query.len < HEADER || alias.len > UDP_SIZE) {
-        return; /* nobody to ask: the asker asks again */
+        return; /* cannot forward; the client retries */
     }
     struct dns_note *note = dns_notes_place(&server->notes, asker);
     *note = (struct dns_note){.until_ms = tt_loop_now_ms(server->loop) + WAIT_MS,
@@ -174,7 +174,7 @@ static void take_answer(struct dns_server *server, struct tt_str answer,
 static void room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct dns_server *server = handle->data;
-    (void)suggested; /* longer ones come over TCP */
+    (void)suggested; /* larger messages use TCP */
     *ret = uv_buf_init(server->in, sizeof server->in);
 }
 
@@ -183,7 +183,7 @@ static void received(uv_udp_t *udp, ssize_t size, const uv_buf_t *bytes,
 {
     struct dns_server *server = udp->data;
     struct sockaddr_in from;
-    (void)bytes; /* they lie in `in` */
+    (void)bytes; /* the data is already in `in` */
     if (size < HEADER || address == NULL || (flags & UV_UDP_PARTIAL) != 0) {
         return;
     }
@@ -224,7 +224,7 @@ static void tick_fired(struct tt_timer *timer)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void one_gone(struct dns_server *server)
 {
@@ -261,7 +261,7 @@ void dns_server_close(struct dns_server *server)
 static int open_udp(struct dns_server *server, uv_udp_t *udp, const struct sockaddr_in *address)
 {
     int r = uv_udp_init(tt_loop_uv(server->loop), udp);
-    TT_ASSERT(r == 0); /* it allocates nothing */
+    TT_ASSERT(r == 0); /* allocates nothing */
     udp->data = server;
     r = uv_udp_bind(udp, (const struct sockaddr *)address, 0);
     return r != 0 ? r : uv_udp_recv_start(udp, room, received);

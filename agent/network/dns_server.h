@@ -1,9 +1,12 @@
-/* The name service of a node's pods: the cluster's names from what the network knows of services,
- * all others from the name servers of the node.
+/* The DNS server for a node's pods. It resolves cluster names from the service table and forwards
+ * all other names to the node's name servers.
  *
- * It listens on an address that is the same on every node and leaves none (TT_SERVICE_NAMES), over
- * UDP and TCP. Ownership: keeps services; closes with the loop's other handles and frees itself.
- * Thread: that of the loop. Errors: of the start; an asker who gets no answer asks again. */
+ * It listens on UDP and TCP at TT_SERVICE_NAMES, a node-local address that is the same on all
+ * nodes.
+ *
+ * Ownership: borrows `services`; closes with the loop's other handles and frees itself.
+ * Thread: the loop thread.
+ * Errors: only from startup; a client that gets no response retries. */
 #ifndef AGENT_NETWORK_DNS_SERVER_H
 #define AGENT_NETWORK_DNS_SERVER_H
 
@@ -13,7 +16,7 @@
 struct dns_server;
 int dns_server_new(struct tt_loop *loop, const struct services *services,
                    struct dns_server **ret_server, struct tt_err *err) TT_MUST_USE;
-/* services may go afterwards. */
+/* Closes the server. `services` may be freed after this call. */
 void dns_server_close(struct dns_server *server);
 
 #endif

@@ -1,12 +1,12 @@
-/* One connection:
+/* Each connection runs this cycle:
+ *   READ --complete message--> resolved locally ---------------------> WRITE --> READ
+ *                          --> external: connect, send, read upstream --> WRITE --> READ
+ * Clients may pipeline queries. The next query waits until the previous response is written and its
+ * upstream connection is closed (process_next). Each side has one read buffer.
  *
- *   READ --a whole message--> answered here --> WRITE --> READ
- *                         --> foreign: the upstream is connected, asked, read --> WRITE --> READ
- *
- * Programs send several questions at once; the next one waits until the answer is written and the
- * upstream of the one before is closed (go_on). Both sides are read into one buffer each. Whatever
- * takes longer than LIFE_MS, or fails, closes the connection with its upstream. Failure: a pod that
- * opens many has its own closed, and when there are too many of all, the oldest one goes. */
+ * Any error, or exceeding LIFE_MS, closes the connection and its upstream. A pod that exceeds its
+ * connection limit loses its own oldest connection; at the global limit, the oldest of all is
+ * closed. */
 #include "agent/network/dns_stream.h"
 
 #include "agent/network/dns_reply.h"
@@ -14,7 +14,7 @@
 
 enum {
     CONNECTIONS_MAX = 256,
-    ASKER_MAX = 64, /* of them, from one address */
+    ASKER_MAX = 64, /* connections per client address */
     BACKLOG = 64,
     LIFE_MS = 10000,
     MESSAGE_MAX = 65535 + 2,
@@ -22,25 +22,25 @@ enum {
 };
 
 struct side {
-    uv_tcp_t tcp;      /* its close callback is due while is_there */
-    uv_write_t write;  /* of out */
-    struct tt_buf in;  /* what was read and is not used up */
+    uv_tcp_t tcp;      /* close callback pending while is_in_use */
+    uv_write_t write;
+    struct tt_buf in;  /* received, not yet consumed */
     struct tt_buf out; /* being written */
-    bool is_open;      /* tcp is */
-    bool is_there;     /* tcp is not free for another connection yet */
+    bool is_open;      /* tcp is open */
+    bool is_there;     /* tcp cannot be reused yet */
 };
 struct connection {
-    struct tt_list link;       /* of the stream's connections; the oldest first */
+    struct tt_list link;       /* in the stream's list, oldest first */
     struct dns_stream *stream; /* borrowed */
     struct side asker;         /* the pod */
-    struct side upstream;      /* whom it is asked on for; open while it is asked */
-    struct tt_buf alias;       /* the question, while another name is asked for; else empty */
-    uint32_t address;          /* of the asker */
-    struct tt_timer life;      /* closes what is too slow */
-    uv_connect_t connect;      /* of the upstream */
-    unsigned open;             /* handles that are not closed yet */
-    bool is_answering;         /* a question is not answered to its end yet */
-    bool is_closing;           /* no more callbacks count */
+    struct side upstream;      /* open while a query is forwarded */
+    struct tt_buf alias;       /* original query while resolving its alias */
+    uint32_t address;          /* client address */
+    struct tt_timer life;      /* closes the connection after LIFE_MS */
+    uv_connect_t connect;
+    unsigned open;             /* handles not yet closed */
+    bool is_answering;         /* a query is in progress */
+    bool is_closing;           /* further callbacks are ignored */
 };
 
 static void go_on(struct connection *connection);
@@ -106,14 +106,14 @@ static void life_fired(struct tt_timer *timer)
 static void open_side(struct connection *connection, struct side *side)
 {
     int r = uv_tcp_init(tt_loop_uv(connection->stream->loop), &side->tcp);
-    TT_ASSERT(r == 0); /* it allocates nothing */
+    TT_ASSERT(r == 0); /* allocates nothing */
     side->tcp.data = connection;
     side->write.data = connection;
     side->is_open = side->is_there = true;
     connection->open++;
 }
 
-/* The first message, without its size; false: it is not whole. */
+/* Gets the first message, without its length prefix. Returns false if it is incomplete. */
 static bool whole(const struct tt_buf *in, struct tt_str *ret_message)
 {
     struct tt_str bytes = tt_buf_view(in);
@@ -138,7 +138,7 @@ static void written(uv_write_t *write, int status)
     struct connection *connection = write->data;
     bool is_answer = write == &connection->asker.write;
     if (connection->is_closing || (!is_answer && !connection->upstream.is_open)) {
-        return; /* closed, with what it was about */
+        return; /* the write's socket is already closed */
     }
     if (status != 0) {
         end(connection);
@@ -148,7 +148,7 @@ static void written(uv_write_t *write, int status)
     }
 }
 
-/* One message at a time: the one before is written. */
+/* Writes side->out. The previous write must have completed. */
 static void write_out(struct connection *connection, struct side *side)
 {
     const uv_buf_t bytes = uv_buf_init(side->out.ptr, (unsigned)side->out.len);
@@ -166,7 +166,7 @@ static void room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
     struct side *side = side_of(connection, handle);
     (void)suggested; /* messages are small */
     char *at = tt_buf_reserve(&side->in, PART);
-    *ret = uv_buf_init(at, at != NULL ? PART : 0); /* none: the read ends with an error */
+    *ret = uv_buf_init(at, at != NULL ? PART : 0); /* an empty buffer fails the read */
 }
 
 static void pass_on(struct connection *connection, struct tt_str message)
@@ -186,14 +186,14 @@ static void upstream_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *bytes)
 {
     struct connection *connection = tcp->data;
     struct tt_str message;
-    (void)bytes; /* they lie in `in` */
+    (void)bytes; /* the data is already in `in` */
     if (size < 0) {
         end(connection);
         return;
     }
     connection->upstream.in.len += (size_t)size;
     if (whole(&connection->upstream.in, &message)) {
-        (void)uv_read_stop(tcp); /* what follows is no answer */
+        (void)uv_read_stop(tcp); /* ignore any further data */
         pass_on(connection, message);
         close_side(&connection->upstream);
     }
@@ -230,7 +230,7 @@ static void ask_on(struct connection *connection, struct tt_str query)
     }
 }
 
-/* ---- asker ---- */
+/* ---- client ---- */
 
 static void answer(struct connection *connection, struct tt_str query)
 {
@@ -256,7 +256,7 @@ static void answer(struct connection *connection, struct tt_str query)
     }
 }
 
-/* Answers the next question when it is here and nothing is left of the one before. */
+/* Handles the next query once it is complete and the previous one has finished. */
 static void go_on(struct connection *connection)
 {
     struct tt_str query;
@@ -267,11 +267,11 @@ static void go_on(struct connection *connection)
     }
 }
 
-/* Who sends more than fits while he takes no answers is closed: there is no room to read into. */
+/* Reads from the client. A client that overflows the buffer by not reading responses is closed. */
 static void asker_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *bytes)
 {
     struct connection *connection = tcp->data;
-    (void)bytes; /* they lie in `in` */
+    (void)bytes; /* the data is already in `in` */
     if (size < 0) {
         end(connection);
         return;
@@ -287,7 +287,7 @@ static uint32_t address_of(const uv_tcp_t *tcp)
     return uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &size) == 0 ? peer.sin_addr.s_addr : 0;
 }
 
-/* Of those who have too many, or of all, the oldest goes: it had the most time. */
+/* Enforces the per-client and global connection limits by closing the oldest connection. */
 static void make_room(struct dns_stream *stream, const struct connection *newcomer)
 {
     struct connection *oldest = NULL;
@@ -310,7 +310,7 @@ static void connected(uv_stream_t *listener, int status)
 {
     struct dns_stream *stream = listener->data;
     if (status != 0) {
-        return; /* out of descriptors: the asker asks again */
+        return; /* out of file descriptors; the client retries */
     }
     struct connection *connection = TT_NEW(struct connection);
     connection->stream = stream;
@@ -341,7 +341,7 @@ int dns_stream_start(struct dns_stream *stream, struct tt_loop *loop,
     tt_list_init(&stream->connections);
     stream->connection_count = 0;
     int r = uv_tcp_init(tt_loop_uv(loop), &stream->listener);
-    TT_ASSERT(r == 0); /* it allocates nothing */
+    TT_ASSERT(r == 0); /* allocates nothing */
     stream->listener.data = stream;
     r = uv_tcp_bind(&stream->listener, (const struct sockaddr *)address, 0);
     r = r != 0 ? r : uv_listen((uv_stream_t *)&stream->listener, BACKLOG, connected);

@@ -1,8 +1,9 @@
-/* DNS over TCP: messages behind their size, one answer at a time.
+/* Serves DNS over TCP (RFC 7766): length-prefixed messages, one response at a time. Queries for
+ * external names are also forwarded over TCP.
  *
- * Foreign names are asked for over TCP, too. Ownership: the listener is the caller's until the loop
- * has ended; connections free themselves. Thread: that of the loop. Errors: of the start; a
- * connection in trouble is closed. Source: RFC 7766. */
+ * Ownership: the caller keeps the listener until the loop exits; connections free themselves.
+ * Thread: the loop thread.
+ * Errors: only from startup; a connection that fails is closed. */
 #ifndef AGENT_NETWORK_DNS_STREAM_H
 #define AGENT_NETWORK_DNS_STREAM_H
 
@@ -13,14 +14,14 @@
 
 struct dns_stream {
     const struct services *services; /* borrowed until close */
-    /* Whom to ask for foreign names; false: nobody. */
+    /* Gets the upstream name server's address. Returns false if there is none. */
     bool (*upstream)(void *ctx, struct sockaddr_in *ret_address);
-    void *ctx; /* of upstream */
-    /* While it runs. */
+    void *ctx;
+    /* Internal state: */
     struct tt_loop *loop;       /* borrowed */
-    uv_tcp_t listener;          /* open from start to close */
-    struct tt_list connections; /* all of them */
-    size_t connection_count;    /* of connections */
+    uv_tcp_t listener;
+    struct tt_list connections;
+    size_t connection_count;
 };
 int dns_stream_start(struct dns_stream *stream, struct tt_loop *loop,
                      const struct sockaddr_in *address, struct tt_err *err) TT_MUST_USE;

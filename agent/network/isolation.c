@@ -1,10 +1,9 @@
-/* Packets meet two chains of the base (pod_rules.c), one for who sends and one for who receives.
- * For an isolated pod a map leads on from there:
- *
- *   address of the pod → entering-ADDRESS: jump to each of its policies, then drop
- *   policy             → entering-NAMESPACE-PLACE: accept who is let through
- * Only policies of pods that are here are written. All of a namespace is one section, so that no
- * packet meets half of a change. */
+/* Packets traverse two base chains (pod_rules.c), one for the sender and one for the receiver. For
+ * an isolated pod, a verdict map continues from there:
+ *   pod address -> entering-ADDRESS: jump to each of the pod's policies, then drop
+ *   policy      -> entering-NAMESPACE-INDEX: accept the allowed peers
+ * Only the policies of local pods are written. Each namespace is one section, so no packet sees a
+ * partial update. */
 #include "agent/network/isolation.h"
 
 #include <stdio.h>
@@ -13,7 +12,7 @@
 #include "base/map.h"
 
 enum {
-    NAMESPACES_MAX = 1 << 18, /* twice what an informer tells: those that went, too */
+    NAMESPACES_MAX = 1 << 18, /* twice the informer's limit, to include deleted ones */
     TEXT_MAX = 64 << 20,
     NAME_SIZE = 64,
     SIDES = 2,
@@ -22,29 +21,29 @@ enum {
 };
 
 static const struct side {
-    const char *list;  /* of policies, in the object */
-    const char *chain; /* begins the names of its chains; also that of the map */
-    const char *peer;  /* where a packet has the other side's address */
+    const char *list;  /* key of the policy list in the object */
+    const char *chain; /* chain name prefix and map name */
+    const char *peer;  /* packet field with the peer's address */
 } sides[SIDES] = {{"ingress", "entering", "saddr"}, {"egress", "leaving", "daddr"}};
 
 struct space {
-    char *json;      /* owned; the object; NULL: there is none */
-    bool is_changed; /* the ruleset does not know yet */
+    char *json;      /* owned; NULL if the object does not exist */
+    bool is_changed; /* not yet applied to the ruleset */
 };
 struct isolation {
-    struct tt_map *spaces; /* owned, with its values: struct space by namespace */
-    bool is_behind;        /* one of them is changed */
+    struct tt_map *spaces; /* owned; namespace -> struct ns_state */
+    bool is_behind;        /* at least one namespace has changed */
 };
-/* The section of a namespace while it is written. */
+/* A namespace's ruleset section under construction. */
 struct section {
     const struct isolation_target *to; /* borrowed */
     struct tt_str ns;                  /* borrowed */
-    yyjson_val *root;                  /* the object; NULL: it says nothing that can be read */
-    struct tt_buf policies;            /* what adds their chains */
-    struct tt_buf pods;                /* what adds those of pods, and the elements */
-    struct tt_buf remove;          /* what takes the elements away, then the chains of pods ... */
-    struct tt_buf remove_policies; /* ... then these */
-    uint8_t is_used[SIDES][POLICIES_MAX]; /* a pod here needs the policy */
+    yyjson_val *root;                  /* the object; NULL if unusable */
+    struct tt_buf policies;            /* commands that add policy chains */
+    struct tt_buf pods;                /* commands that add pod chains and elements */
+    struct tt_buf remove;          /* commands that delete elements and pod chains */
+    struct tt_buf remove_policies; /* commands that delete policy chains; run last */
+    uint8_t is_used[SIDES][POLICIES_MAX]; /* a local pod needs the policy */
 };
 
 /* ---- policies ---- */
@@ -53,7 +52,7 @@ static void policy_chain(const struct section *section, size_t side, size_t plac
                          char out[NAME_SIZE])
 {
     (void)snprintf(out, NAME_SIZE, "%s-%016llx-%zu", sides[side].chain,
-                   (unsigned long long)tt_str_hash(section->ns), place); /* it fits */
+                   (unsigned long long)tt_str_hash(section->ns), place); /* always fits */
 }
 
 static bool read_range(struct tt_str text, uint32_t *ret_first, uint32_t *ret_last)
@@ -68,7 +67,8 @@ static bool read_range(struct tt_str text, uint32_t *ret_first, uint32_t *ret_la
            tt_ipv4_parse(text, ret_last) && *ret_first <= *ret_last;
 }
 
-/* " ip saddr { 10.0.0.1, 10.1.0.0-10.1.0.9 }"; nothing for everybody. False: it is nobody. */
+/* Appends a match such as " ip saddr { 10.0.0.1, 10.1.0.0-10.1.0.9 }", or nothing if `list` covers
+ * all addresses. Returns false if it covers none. */
 static bool write_addresses(yyjson_val *list, const char *field, struct tt_buf *out)
 {
     size_t i, n;
@@ -99,7 +99,7 @@ static bool write_addresses(yyjson_val *list, const char *field, struct tt_buf *
     return count > 0;
 }
 
-/* " tcp dport 80-90"; False: there is no such port. */
+/* Appends a match such as " tcp dport 80-90". Returns false if `ports` is invalid. */
 static bool write_ports(yyjson_val *ports, struct tt_buf *out)
 {
     static const char *const protocols[][2] = {{"TCP", "tcp"}, {"UDP", "udp"}, {"SCTP", "sctp"}};
@@ -162,7 +162,7 @@ static void write_policy(struct section *section, size_t side, size_t place, yyj
 
 /* ---- pods ---- */
 
-/* What the object says of a pod that is here. NULL: nothing yet. */
+/* Returns the object's entry for a local pod, or NULL if it is not listed yet. */
 static yyjson_val *find_pod(const struct section *section, const struct attachment *pod)
 {
     size_t i, n;
@@ -211,9 +211,9 @@ static void write_pod(struct section *section, const struct attachment *pod, str
         const char *map = sides[side].chain;
         yyjson_val *places = yyjson_obj_get(entry, sides[side].list);
         if (entry != NULL && yyjson_arr_size(places) == 0) {
-            continue; /* no policy is about it */
+            continue; /* no policy selects the pod */
         }
-        (void)snprintf(chain, sizeof chain, "%s-%s", map, address); /* it fits */
+        (void)snprintf(chain, sizeof chain, "%s-%s", map, address); /* always fits */
         tt_buf_printf(&section->pods, "add chain ip %s %s\n", table, chain);
         jump_to_policies(section, side, chain, places);
         tt_buf_printf(&section->pods,
@@ -290,7 +290,7 @@ static int apply_space(struct tt_str ns, const struct space *space,
     }
     bool is_read = tt_json_read(arena, tt_str_c(space->json), &doc, NULL) == TT_OK;
     int r = put_section(ns, is_read ? yyjson_doc_get_root(doc) : NULL, to, err);
-    return r == TT_ETOOLARGE ? put_section(ns, NULL, to, err) : r; /* all of its pods are closed */
+    return r == TT_ETOOLARGE ? put_section(ns, NULL, to, err) : r; /* isolates all of its pods */
 }
 
 int isolation_apply(struct isolation *isolation, const struct isolation_target *target,
@@ -308,14 +308,14 @@ int isolation_apply(struct isolation *isolation, const struct isolation_target *
         r = apply_space(ns, space, target, err);
         space->is_changed = r != TT_OK;
         if (r == TT_OK && space->json == NULL) {
-            (void)tt_map_remove(isolation->spaces, ns); /* the current one may go */
+            (void)tt_map_remove(isolation->spaces, ns); /* safe during iteration */
         }
     }
     isolation->is_behind = r != TT_OK;
     return r;
 }
 
-/* ---- what is told ---- */
+/* ---- updates ---- */
 
 static void note(struct isolation *isolation, struct space *space)
 {
@@ -329,7 +329,7 @@ void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str 
     if (space == NULL) {
         space = TT_NEW(struct space);
         int r = tt_map_set(isolation->spaces, ns, space, NULL);
-        TT_ASSERT(r == TT_OK); /* the informer has no more objects than fit */
+        TT_ASSERT(r == TT_OK); /* within the informer's limit */
     }
     tt_free(space->json);
     space->json = json.len > 0 ? tt_str_xdup(json) : NULL;
@@ -350,7 +350,7 @@ bool isolation_is_behind(const struct isolation *isolation)
     return isolation->is_behind;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void space_free(void *value)
 {

@@ -1,9 +1,12 @@
-/* Whom the pods of this node may talk to: what the leading server made of the NetworkPolicies.
+/* Enforces NetworkPolicies for this node's pods, in the form that the leader compiled them to.
  *
- * Fed with the NetworkIsolation of each namespace; apply turns those that changed into sections of
- * the ruleset. A pod of such a namespace that its object does not list is closed to all but the
- * node: so its rules are always there before its first packet. Ownership: keeps a copy of the
- * objects' text. Thread: one. Errors: those of ruleset.h. */
+ * The input is each namespace's NetworkIsolation object; isolation_apply turns the changed ones
+ * into ruleset sections. In such a namespace, a pod that the object does not list yet can only
+ * communicate with the node, so a pod's rules are always in place before its first packet.
+ *
+ * Ownership: keeps a copy of each object's JSON.
+ * Thread: a single thread.
+ * Errors: as in ruleset.h. */
 #ifndef AGENT_NETWORK_ISOLATION_H
 #define AGENT_NETWORK_ISOLATION_H
 
@@ -12,19 +15,21 @@
 
 struct isolation;
 struct isolation *isolation_new(void);
-void isolation_free(struct isolation *isolation); /* NULL is fine */
-/* json: the object; empty: it is gone, and the namespace is open. */
+void isolation_free(struct isolation *isolation); /* accepts NULL */
+/* Sets a namespace's NetworkIsolation. Empty `json` means that it was deleted, which lifts
+ * isolation. */
 void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str json);
-/* A pod comes or goes: its namespace is to be applied anew. pod: namespace/name. */
+/* Marks the namespace of `pod` (namespace/name) for reapplying, after the pod is added or
+ * removed. */
 void isolation_touch(struct isolation *isolation, struct tt_str pod);
-bool isolation_is_behind(const struct isolation *isolation); /* there is something to apply */
+bool isolation_is_behind(const struct isolation *isolation); /* changes are pending */
 
 struct isolation_target {
-    const struct attachments *pods;  /* of this node */
-    const struct attachment *leaves; /* one that counts no longer; NULL: none */
+    const struct attachments *pods;  /* this node's pods */
+    const struct attachment *leaves; /* pod to exclude; NULL = none */
     struct ruleset *rules;           /* the caller commits */
-    const char *table;               /* of the rules */
-    bool is_new;                     /* the ruleset knows nothing yet */
+    const char *table;               /* nftables table name */
+    bool is_new;                     /* the ruleset is empty; apply everything */
 };
 int isolation_apply(struct isolation *isolation, const struct isolation_target *target,
                     struct tt_err *err) TT_MUST_USE;

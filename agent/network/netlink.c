@@ -1,5 +1,5 @@
-/* One message out, one answer back: every request asks for an acknowledgement, so the kernel has
- * done the work, or said why not, when send returns. */
+/* Every request sets NLM_F_ACK, so by the time netlink_send returns the kernel has either completed
+ * the operation or reported an error. */
 #include "agent/network/netlink.h"
 
 #include <errno.h>
@@ -24,14 +24,14 @@ int netlink_open_in(struct netlink *netlink, int namespace_fd, struct tt_err *er
                 ? netlink_open(netlink, err)
                 : TT_FAIL_ERRNO(err, errno, "enter the pod's network namespace");
     int back = setns(own, CLONE_NEWNET);
-    TT_ASSERT(back == 0); /* all that follows would happen to the pod */
-    (void)close(own);     /* nothing was written */
+    TT_ASSERT(back == 0); /* must not stay in the pod's namespace */
+    (void)close(own);     /* read-only */
     return r;
 }
 
 void netlink_close(struct netlink *netlink)
 {
-    (void)close(netlink->fd); /* nothing is lost with a socket */
+    (void)close(netlink->fd); /* no data can be lost */
     netlink->fd = -1;
 }
 
@@ -73,7 +73,7 @@ void netlink_nest_end(struct netlink *netlink, size_t nest)
 
 void netlink_attr(struct netlink *netlink, uint16_t type, const void *value, size_t size)
 {
-    (void)netlink_nest(netlink, type, value, size); /* nothing goes inside of it */
+    (void)netlink_nest(netlink, type, value, size); /* no nested attributes */
 }
 
 void netlink_text(struct netlink *netlink, uint16_t type, const char *text)
@@ -88,7 +88,7 @@ void netlink_u32(struct netlink *netlink, uint16_t type, uint32_t value)
 
 int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err)
 {
-    union netlink_message in; /* an acknowledgement repeats no more than the request */
+    union netlink_message in; /* an ack echoes at most the request */
     struct nlmsgerr answer;
     if (netlink->is_full) {
         return TT_FAIL(err, TT_ETOOLARGE, "%s: the message is too long", what);

@@ -1,9 +1,11 @@
-/* Requests to the kernel about links, addresses, routes and neighbours (rtnetlink), one at a time.
+/* Sends rtnetlink requests for links, addresses, routes and neighbours, one at a time.
  *
- *   netlink_begin → netlink_attr … netlink_nest … netlink_nest_end → netlink_send, which waits for
- * the kernel's answer. Ownership: the caller's struct; close ends it. Thread: one; each call may
- * wait for other work of the kernel on links. Errors: the kernel's errno with what was asked for;
- * a message that does not fit fails when it is sent. */
+ * Start a message with netlink_begin, add attributes with netlink_attr or netlink_nest and
+ * netlink_nest_end, then call netlink_send.
+ *
+ * Ownership: the caller owns the struct; netlink_close releases the socket.
+ * Thread: a single thread; calls may block on other link operations in the kernel.
+ * Errors: the kernel's errno with the operation; an oversized message fails in netlink_send. */
 #ifndef AGENT_NETWORK_NETLINK_H
 #define AGENT_NETWORK_NETLINK_H
 
@@ -14,29 +16,30 @@
 enum { NETLINK_MESSAGE_MAX = 2048 };
 
 struct netlink {
-    int fd; /* of the network namespace it was opened in */
+    int fd; /* bound to the namespace it was opened in */
     union netlink_message {
-        struct nlmsghdr header;          /* how its bytes begin */
-        char bytes[NETLINK_MESSAGE_MAX]; /* all of it */
-    } out;                               /* the message that is being built */
+        struct nlmsghdr header;
+        char bytes[NETLINK_MESSAGE_MAX];
+    } out;                               /* message under construction */
     bool is_full;                        /* an attribute did not fit */
 };
 int netlink_open(struct netlink *netlink, struct tt_err *err) TT_MUST_USE;
-/* In another network namespace, given as an open file; this thread is back in its own afterwards.
- */
+/* Opens the socket in the network namespace `namespace_fd`. The calling thread returns to its own
+ * namespace afterwards. */
 int netlink_open_in(struct netlink *netlink, int namespace_fd, struct tt_err *err) TT_MUST_USE;
 void netlink_close(struct netlink *netlink);
 
-/* flags: NLM_F_CREATE and the like; body: the fixed part of this type of message. */
+/* Starts a message. `flags` are NLM_F_* flags; `body` is the fixed header of this message type. */
 void netlink_begin(struct netlink *netlink, uint16_t type, uint16_t flags, const void *body,
                    size_t size);
 void netlink_attr(struct netlink *netlink, uint16_t type, const void *value, size_t size);
-void netlink_text(struct netlink *netlink, uint16_t type, const char *text); /* with its NUL */
+void netlink_text(struct netlink *netlink, uint16_t type, const char *text); /* includes the NUL */
 void netlink_u32(struct netlink *netlink, uint16_t type, uint32_t value);
-/* Attributes inside of one, behind `size` bytes of its own. Returns what nest_end needs. */
+/* Starts a nested attribute with `size` bytes of its own payload. Returns the offset to pass to
+ * netlink_nest_end. */
 size_t netlink_nest(struct netlink *netlink, uint16_t type, const void *value, size_t size);
 void netlink_nest_end(struct netlink *netlink, size_t nest);
-/* what: of the error's text. */
+/* Sends the message and waits for the acknowledgement. `what` names the operation in errors. */
 int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err) TT_MUST_USE;
 
 #endif

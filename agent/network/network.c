@@ -1,12 +1,10 @@
-/* Everything waits for the runtime to answer and for the servers to tell all Nodes once, with the
- * range of addresses that a reconciler gave this one:
+/* Setup waits until the runtime is ready, the informers have synced and a controller has assigned
+ * this node a podCIDR. It then configures, in order: the gateway address and IP forwarding, routes
+ * to other nodes and nftables rules, the CNI socket, and the runtime's CNI configuration. For each
+ * pod, ADD sets up the address, the rules and then the interface.
  *
- *   podCIDR → address of the node, ways to the others, forwarding, packet rules → the plugin's
- *   socket → the runtime's configuration names the plugin → ADD: address, rules, link → the pod
- *   starts
- *
- * An agent that starts while the servers are away leaves the kernel as it is: pods that run keep
- * their network. A step that fails is tried again with the next tick; until then the runtime has no
+ * An agent that starts while the servers are unreachable does not touch the kernel, so running pods
+ * keep their connectivity. A failed step is retried on the next tick; until then the runtime has no
  * network, and pods wait with that reason. */
 #include "agent/network/network.h"
 
@@ -32,49 +30,49 @@
 #include "model/kinds/core/service_range.h"
 
 enum {
-    MAILBOX_MAX = 4096, /* all containers of a node may end at once, and each asks */
+    MAILBOX_MAX = 4096, /* each container may send a request at the same time */
     PATH_SIZE = 512,
     TICK_MS = 2000,
     SOON_MS = 5,
     CONNECTIONS_MAX = 2,
     INFORMERS = 4,
-    STALL_MS = 1000, /* this thread is there to wait */
+    STALL_MS = 1000, /* this thread is expected to block */
     RANGE_BITS_MIN = 8,
     RANGE_BITS_MAX = 29,
     RULES_MAX = 64 << 10,
-    VARIABLES_SIZE_MAX = 1 << 20, /* of SERVICES_VARIABLES_MAX short lines */
+    VARIABLES_SIZE_MAX = 1 << 20, /* SERVICES_VARIABLES_MAX short lines */
     QUESTION_MS = 10000
 };
 _Static_assert(NETWORK_LEFT_S * 1000 == 2 * TICK_MS, "who waits at two ticks is let go");
 
 struct network {
-    struct network_config config;             /* as told */
-    struct tt_loop *loop;                     /* owned; its thread owns all below */
-    struct tt_api_client *client;             /* owned; closes after the informer */
-    struct tt_informer *informers[INFORMERS]; /* of all that `watched` names */
-    size_t informer_count;                    /* of informers that are open */
-    size_t synced_count;                      /* of those that were told everything once */
+    struct network_config config;
+    struct tt_loop *loop;                     /* owned; its thread owns all fields below */
+    struct tt_api_client *client;             /* owned; closed after the informers */
+    struct tt_informer *informers[INFORMERS]; /* one per watched resource */
+    size_t informer_count;                    /* open informers */
+    size_t synced_count;                      /* informers that have synced */
     struct attachments *attachments;          /* owned */
-    struct ruleset *rules;                    /* owned; NULL until set up for the first time */
-    char table[POD_RULES_TABLE_SIZE];         /* of the rules */
+    struct ruleset *rules;                    /* owned; NULL until the first setup */
+    char table[POD_RULES_TABLE_SIZE];         /* nftables table name */
     struct cni_server server;                 /* open when is_listening */
-    struct tt_timer tick;                     /* tries again what failed */
-    struct tt_timer soon;                     /* applies what changed, with what follows at once */
-    struct peers *peers;                      /* owned: the other nodes */
+    struct tt_timer tick;                     /* retries failed steps */
+    struct tt_timer soon;                     /* batches changes before applying them */
+    struct peers *peers;                      /* owned; the other nodes */
     struct services *services;                /* owned */
     struct isolation *isolation;              /* owned */
-    struct tt_list leaving;                   /* network_ask_left, by link */
-    struct dns_server *names;                 /* closes before the loop ends; NULL: not open */
-    struct overlay_node own;    /* this one; address 0: others cannot reach its pods */
-    uint32_t mtu;               /* of the pods' links */
-    bool has_range;             /* own.range counts: the Node told it */
-    bool is_behind;             /* the kernel does not know yet of all changes of peers */
-    bool is_set_up;             /* the kernel goes by the range */
-    bool is_listening;          /* the plugin is answered */
-    bool is_installed;          /* the runtime's configuration names the plugin */
-    char plugin_dir[PATH_SIZE]; /* "" until the runtime is found */
-    char config_dir[PATH_SIZE]; /* likewise */
-    struct tt_err failure;      /* of the start on the loop */
+    struct tt_list leaving;                   /* network_wait_drained requests */
+    struct dns_server *names;                 /* closed before the loop exits; NULL = not open */
+    struct overlay_node own;    /* this node; address 0 = no overlay */
+    uint32_t mtu;               /* MTU of pod interfaces */
+    bool has_range;             /* own.range is set from the podCIDR */
+    bool is_behind;             /* peer changes are not yet applied */
+    bool is_set_up;             /* the kernel is configured for the CIDR */
+    bool is_listening;          /* the CNI socket is open */
+    bool is_installed;          /* the CNI configuration is installed */
+    char plugin_dir[PATH_SIZE]; /* "" until the runtime is ready */
+    char config_dir[PATH_SIZE]; /* "" until the runtime is ready */
+    struct tt_err failure;      /* startup error raised on the loop */
 };
 
 static void path_in(const struct network *network, const char *name, char out[PATH_SIZE])
@@ -82,7 +80,7 @@ static void path_in(const struct network *network, const char *name, char out[PA
     (void)snprintf(out, PATH_SIZE, "%s/network%s", network->config.root, name);
 }
 
-/* ---- one pod ---- */
+/* ---- CNI calls ---- */
 
 static void write_result(const struct cni_request *request, const struct pod_link *link,
                          struct tt_buf *out)
@@ -110,7 +108,8 @@ static void write_result(const struct cni_request *request, const struct pod_lin
     tt_json_object_end(&json);
 }
 
-/* Whom pods may talk to. leaves: one that counts no longer; NULL: none. The caller commits. */
+/* Applies network policies to `rules`, excluding the pod `removed` unless NULL. The caller
+ * commits. */
 static int apply_isolation(struct network *network, struct ruleset *rules,
                            const struct attachment *leaves, struct tt_err *err)
 {
@@ -134,13 +133,13 @@ static int detach(struct network *network, struct tt_str sandbox, struct tt_err 
         r = apply_isolation(network, network->rules, pod, err);
         r = r != TT_OK ? r : ruleset_commit(network->rules, err);
     }
-    if (r == TT_OK) { /* only now may another pod have the address */
+    if (r == TT_OK) { /* the address is now safe to reuse */
         attachments_remove(network->attachments, sandbox);
     }
     return r;
 }
 
-/* The rules come first: the pod never talks without them. */
+/* Installs the pod's rules before its interface, so that no packet bypasses them. */
 static int connect_pod(struct network *network, const struct attachment *pod, struct pod_link *link,
                        struct tt_err *err)
 {
@@ -149,7 +148,7 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
     int r = pod_rules_put(network->rules, network->table, pod, err);
     r = r != TT_OK ? r : apply_isolation(network, network->rules, NULL, err);
     r = r != TT_OK ? r : ruleset_commit(network->rules, err);
-    r = r != TT_OK ? r : pod_link_remove(link->name, err); /* of a try that was cut short */
+    r = r != TT_OK ? r : pod_link_remove(link->name, err); /* left by an interrupted attempt */
     return r != TT_OK ? r : pod_link_add(link, err);
 }
 
@@ -175,10 +174,10 @@ static int attach(struct network *network, const struct cni_request *request, st
     if (r == TT_OK) {
         r = connect_pod(network, pod, &link, err);
         if (r != TT_OK) {
-            TT_IGNORE(detach(network, request->sandbox, NULL)); /* else the runtime asks for it */
+            TT_IGNORE(detach(network, request->sandbox, NULL)); /* the runtime will also send DEL */
         }
     }
-    (void)close(link.namespace_fd); /* the link holds the namespace */
+    (void)close(link.namespace_fd); /* the interface is set up by now */
     if (r == TT_OK) {
         write_result(request, &link, answer);
     }
@@ -203,7 +202,7 @@ static int handle(void *ctx, const struct cni_request *request, struct tt_buf *a
     return r;
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void question_closed(struct tt_timer *timer)
 {
@@ -213,7 +212,7 @@ static void question_closed(struct tt_timer *timer)
 
 static void question_waits(struct tt_timer *timer)
 {
-    (void)timer; /* the kernel lets the thread wait: the answer comes */
+    (void)timer;
     TT_LOG(TT_LOG_WARN, "network", "a pod waits for an answer about services");
 }
 
@@ -227,7 +226,7 @@ static void answer_question(struct network_question *question)
 {
     question->msg.run = take_answer;
     int r = tt_mailbox_post_answer(tt_loop_mailbox(question->loop), &question->msg);
-    TT_ASSERT(r == TT_OK); /* the timer keeps that loop */
+    TT_ASSERT(r == TT_OK); /* the timer keeps that loop alive */
 }
 
 static void tell_services(struct tt_msg *msg)
@@ -240,8 +239,8 @@ static void tell_services(struct tt_msg *msg)
     answer_question(question);
 }
 
-/* Pods that end and that the kernel leads nobody to any more. is_tick: nor are those waited for
- * that have waited since the last one. */
+/* Completes the drain requests of pods that no Service routes to any more. If `is_tick` is set,
+ * also completes those that have waited since the previous tick. */
 static void answer_left(struct network *network, bool is_tick)
 {
     struct tt_list *next;
@@ -277,7 +276,7 @@ static void ask(struct network *network, struct network_question *question,
     tt_timer_init(&question->wait, question->loop, question_waits);
     tt_timer_start(&question->wait, QUESTION_MS, QUESTION_MS);
     if (tt_loop_post(network->loop, &question->msg) != TT_OK) {
-        take_answer(&question->msg); /* too many ask: nothing is known */
+        take_answer(&question->msg); /* mailbox full: return an empty result */
     }
 }
 
@@ -366,7 +365,7 @@ static int install(struct network *network, struct tt_err *err)
     return r;
 }
 
-/* Once the kernel goes by the range: what pods ask, and who asks for pods. */
+/* Starts the DNS and CNI servers and installs the plugin, once the kernel is configured. */
 static int serve(struct network *network, struct tt_err *err)
 {
     int r = TT_OK;
@@ -382,14 +381,14 @@ static int serve(struct network *network, struct tt_err *err)
     return r;
 }
 
-/* Does what is possible by now and not done yet. */
+/* Performs every setup step and update that is pending and whose preconditions are met. */
 static void go_on(struct network *network)
 {
     struct tt_err err;
     tt_err_init(&err);
     int r = TT_OK;
     if (network->plugin_dir[0] == '\0') {
-        return; /* nobody is there to run pods: the machine stays as it is */
+        return; /* no runtime yet: leave the machine unchanged */
     }
     if (network->synced_count == INFORMERS && network->has_range && !network->is_set_up) {
         r = set_up(network, &err);
@@ -409,7 +408,7 @@ static void go_on(struct network *network)
     }
 }
 
-/* ---- what the Nodes say ---- */
+/* ---- Node events ---- */
 
 static bool read_address(yyjson_val *node, uint32_t *ret_address)
 {
@@ -436,7 +435,7 @@ static void own_range(struct network *network, struct tt_cidr range)
     TT_LOG(TT_LOG_INFO, "network", "the node has a range of pod addresses", TT_F_C("name", text));
     network->own.range = range;
     network->has_range = true;
-    network->is_set_up = false; /* the old rules stay until the new ones replace them */
+    network->is_set_up = false; /* the old rules stay until they are replaced */
     attachments_set_range(network->attachments, range);
     go_on(network);
 }
@@ -454,7 +453,7 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     yyjson_val *root = is_there ? yyjson_doc_get_root(doc) : NULL;
     bool has_range = tt_cidr_parse(tt_json_get_str(root, "spec.podCIDR"), &node.range) &&
                      node.range.bits <= RANGE_BITS_MAX && node.range.bits >= RANGE_BITS_MIN;
-    if (is_own && has_range) { /* an own Node that is deleted comes again, with a range */
+    if (is_own && has_range) { /* this Node is recreated if it is deleted */
         own_range(network, node.range);
     }
     if (!is_own) {
@@ -464,7 +463,7 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     }
 }
 
-/* ---- what is said of services ---- */
+/* ---- Service and policy events ---- */
 
 typedef void set_object(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
@@ -473,7 +472,7 @@ static void take(struct network *network, enum tt_informer_change change,
                  const struct tt_informer_object *object, set_object *set)
 {
     if (tt_str_eq_c(object->namespace, "default") && tt_str_eq_c(object->name, "kubernetes")) {
-        return; /* what the agent itself was given counts: api_service.h */
+        return; /* defined locally; see api_service.h */
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 32 << 20);
     yyjson_doc *doc = NULL;
@@ -500,7 +499,7 @@ static void isolation_changed(void *ctx, enum tt_informer_change change,
                               const struct tt_informer_object *object)
 {
     struct network *network = ctx;
-    if (tt_str_eq_c(object->name, "policies")) { /* the one that the leading server writes */
+    if (tt_str_eq_c(object->name, "policies")) { /* the object that the leader writes */
         isolation_set(network->isolation, object->namespace,
                       change != TT_INFORMER_DELETED ? object->json : TT_STR(""));
         tt_timer_start(&network->soon, SOON_MS, 0);
@@ -520,17 +519,17 @@ static void synced(void *ctx)
 
 static void trouble(void *ctx, const struct tt_err *err)
 {
-    (void)ctx; /* the informer goes on by itself */
+    (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "network", "nodes or services cannot be watched now", TT_F_ERR(err));
 }
 
-/* ---- what the runtime says ---- */
+/* ---- runtime events ---- */
 
 struct found {
-    struct tt_msg msg;          /* to the network's loop, which frees it */
+    struct tt_msg msg;          /* freed on the network loop */
     struct network *network;    /* borrowed */
-    char plugin_dir[PATH_SIZE]; /* of the runtime */
-    char config_dir[PATH_SIZE]; /* likewise */
+    char plugin_dir[PATH_SIZE];
+    char config_dir[PATH_SIZE];
 };
 
 static void take_found(struct tt_msg *msg)
@@ -540,7 +539,7 @@ static void take_found(struct tt_msg *msg)
     memcpy(network->plugin_dir, found->plugin_dir, PATH_SIZE);
     memcpy(network->config_dir, found->config_dir, PATH_SIZE);
     tt_free(found);
-    network->is_installed = false; /* it may have begun anew, with nothing */
+    network->is_installed = false; /* a restarted runtime may have lost the files */
     go_on(network);
 }
 
@@ -552,7 +551,7 @@ void network_runtime_found(struct network *network, const char *plugin_dir, cons
     (void)snprintf(found->plugin_dir, PATH_SIZE, "%s", plugin_dir);
     (void)snprintf(found->config_dir, PATH_SIZE, "%s", config_dir);
     if (tt_loop_post(network->loop, &found->msg) != TT_OK) {
-        tt_free(found); /* it stops */
+        tt_free(found); /* the loop is stopping */
     }
 }
 
@@ -561,7 +560,7 @@ void network_withdraw(const char *config_dir)
     plugin_files_withdraw(config_dir);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void tick_fired(struct tt_timer *timer)
 {
@@ -591,8 +590,7 @@ static int open_client(struct network *network, struct tt_err *err)
 static int open_informers(struct network *network, struct tt_err *err)
 {
     static const struct {
-        struct tt_api_resource resource; /* what is watched */
-        /* As of an informer. */
+        struct tt_api_resource resource;
         void (*changed)(void *ctx, enum tt_informer_change change,
                         const struct tt_informer_object *object);
     } watched[INFORMERS] = {{{"", "v1", "nodes"}, node_changed},
@@ -628,7 +626,7 @@ static void loop_started(void *ctx)
 
 static void client_closed(void *ctx)
 {
-    (void)ctx; /* the loop ends when all handles are closed */
+    (void)ctx; /* the loop exits once all handles are closed */
 }
 
 static void informer_closed(void *ctx)

@@ -1,4 +1,4 @@
-/* Nothing is taken back when the agent ends: its pods run on. */
+/* Nothing is reverted when the agent exits, because its pods keep running. */
 #include "agent/network/node_link.h"
 
 #include <arpa/inet.h>
@@ -22,7 +22,7 @@ static int set_forwarding(struct tt_err *err)
         return TT_FAIL_ERRNO(err, errno, "open %s", path);
     }
     int r = write(fd, "1", 1) == 1 ? TT_OK : TT_FAIL_ERRNO(err, errno, "write %s", path);
-    (void)close(fd); /* the kernel has taken it */
+    (void)close(fd); /* the write has taken effect */
     return r;
 }
 
@@ -58,7 +58,7 @@ static uint32_t mtu_of(const char *name)
     (void)snprintf(request.ifr_name, sizeof request.ifr_name, "%s", name);
     int r = fd >= 0 ? ioctl(fd, SIOCGIFMTU, &request) : -1;
     if (fd >= 0) {
-        (void)close(fd); /* it was only asked */
+        (void)close(fd); /* only used for the ioctl */
     }
     return r == 0 && request.ifr_mtu > 0 ? (uint32_t)request.ifr_mtu : MTU_DEFAULT;
 }

@@ -1,6 +1,8 @@
-/* The node's own side of the pods' network: its address among them, and forwarding.
+/* Configures the host side of the pod network: the gateway address and IP forwarding.
  *
- * Ownership: values only. Thread: one that may wait for the kernel. Errors: those of netlink.h. */
+ * Ownership: values only.
+ * Thread: a single thread that may block on the kernel.
+ * Errors: as in netlink.h. */
 #ifndef AGENT_NETWORK_NODE_LINK_H
 #define AGENT_NETWORK_NODE_LINK_H
 
@@ -8,11 +10,11 @@
 
 enum { NODE_LINK_MTU_MIN = 1280 };
 
-/* The addresses (the node's among the pods, and that of its name service) are on the loopback
- * interface: they are there whatever others do to their links. */
+/* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
+ * changes to other interfaces cannot affect them. */
 int node_link_set_up(uint32_t gateway, uint32_t names, struct tt_err *err) TT_MUST_USE;
-/* Bytes that a packet between pods may have: what the link with this address takes, less what it is
- * wrapped in on its way to other nodes. */
+/* Returns the pod MTU: the MTU of the interface that has `node_address`, minus the VXLAN
+ * overhead. */
 uint32_t node_link_mtu(uint32_t node_address);
 
 #endif

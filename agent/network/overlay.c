@@ -1,6 +1,6 @@
-/* For each other node three entries: the route to its range by way of its address among the pods,
- * the hardware address behind that one, and the node behind the hardware address. The latter
- * follows from the node's own address, so nobody has to publish it. */
+/* Each remote node needs three entries: a route to its pod CIDR via its gateway address, a
+ * neighbour entry from that address to a MAC, and an FDB entry from the MAC to the node address.
+ * The MAC is derived from the node address, so it does not need to be published. */
 #include "agent/network/overlay.h"
 
 #include <arpa/inet.h>
@@ -14,7 +14,7 @@
 
 #include "agent/network/netlink.h"
 
-enum { MAC_SIZE = 6, NETWORK_ID = 8473, OWN = 1 /* of a range: its node */ };
+enum { MAC_SIZE = 6, NETWORK_ID = 8473, OWN = 1 /* gateway's offset in a pod CIDR */ };
 
 static void mac_of(uint32_t address, uint8_t out[MAC_SIZE])
 {
@@ -27,7 +27,7 @@ static void mac_of(uint32_t address, uint8_t out[MAC_SIZE])
     memcpy(out, mac, MAC_SIZE);
 }
 
-/* ---- the link ---- */
+/* ---- interface ---- */
 
 static int add_link(struct netlink *netlink, uint32_t address, uint32_t mtu, struct tt_err *err)
 {
@@ -60,7 +60,7 @@ static int remove_link(struct netlink *netlink, struct tt_err *err)
     return netlink_send(netlink, "remove the link that had another address", err);
 }
 
-/* Its hardware address tells which one of the node's it was made with. */
+/* Reports whether the interface was created for `address`, based on its MAC. */
 static bool is_made_with(uint32_t address)
 {
     struct ifreq request = {.ifr_name = OVERLAY_LINK};
@@ -68,7 +68,7 @@ static bool is_made_with(uint32_t address)
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     int r = fd >= 0 ? ioctl(fd, SIOCGIFHWADDR, &request) : -1;
     if (fd >= 0) {
-        (void)close(fd); /* it was only asked */
+        (void)close(fd); /* only used for the ioctl */
     }
     mac_of(address, mac);
     return r == 0 && memcmp(request.ifr_hwaddr.sa_data, mac, sizeof mac) == 0;
@@ -79,7 +79,7 @@ int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err)
     struct netlink netlink;
     bool is_there = if_nametoindex(OVERLAY_LINK) != 0;
     if (is_there && is_made_with(address)) {
-        return TT_OK; /* by an earlier agent: pods talk through it */
+        return TT_OK; /* left by a previous agent, and in use */
     }
     int r = netlink_open(&netlink, err);
     if (r == TT_OK) {
@@ -90,7 +90,7 @@ int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err)
     return r;
 }
 
-/* ---- the entries of a node ---- */
+/* ---- per-node entries ---- */
 
 static int send_route(struct netlink *netlink, const struct overlay_node *node, uint32_t gateway,
                       struct tt_err *err)
@@ -114,8 +114,8 @@ static int send_route(struct netlink *netlink, const struct overlay_node *node, 
     return netlink_send(netlink, "the route to another node's pods", err);
 }
 
-/* family AF_INET: which hardware address is behind the node's address among the pods; AF_BRIDGE:
- * which node is behind the hardware address. */
+/* Adds or deletes the node's neighbour entry (AF_INET: gateway to MAC) or FDB entry (AF_BRIDGE: MAC
+ * to node address). */
 static int send_neighbour(struct netlink *netlink, const struct overlay_node *node, uint8_t family,
                           bool is_new, struct tt_err *err)
 {
@@ -153,7 +153,7 @@ void overlay_remove(const struct overlay_node *node)
     if (netlink_open(&netlink, NULL) != TT_OK) {
         return;
     }
-    /* What is gone by now is no trouble to anybody, and what stays leads to a node that is gone. */
+    /* Errors are harmless: the entry is either already absent or points to a deleted node. */
     TT_IGNORE(send_route(&netlink, node, 0, NULL));
     TT_IGNORE(send_neighbour(&netlink, node, AF_INET, false, NULL));
     TT_IGNORE(send_neighbour(&netlink, node, AF_BRIDGE, false, NULL));

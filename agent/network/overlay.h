@@ -1,8 +1,11 @@
-/* The way to the pods of other nodes: their packets travel between nodes wrapped in UDP (VXLAN).
+/* The VXLAN overlay (RFC 7348) that carries pod traffic between nodes.
  *
- * Nothing is learned or asked for: who has which range, behind which address, is entered by hand,
- * so there are no broadcasts between nodes. Ownership: values only. Thread: one that may wait for
- * the kernel. Errors: those of netlink.h. Source: RFC 7348. */
+ * Learning and ARP are not used: each node's CIDR and address are programmed statically, so there
+ * are no broadcasts between nodes.
+ *
+ * Ownership: values only.
+ * Thread: a single thread that may block on the kernel.
+ * Errors: as in netlink.h. */
 #ifndef AGENT_NETWORK_OVERLAY_H
 #define AGENT_NETWORK_OVERLAY_H
 
@@ -13,13 +16,13 @@
 enum { OVERLAY_PORT = 8473 };
 
 struct overlay_node {
-    struct tt_cidr range; /* of its pods */
-    uint32_t address;     /* of the node itself, where others reach it */
+    struct tt_cidr range; /* pod CIDR */
+    uint32_t address;     /* node address (tunnel endpoint) */
 };
-/* Makes the link; one that was made with another address of the node goes. */
+/* Creates the VXLAN interface, replacing an existing one that has a different local address. */
 int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err) TT_MUST_USE;
-/* gateway: this node's address among the pods, which its own packets are sent from. */
+/* Adds the route to `node`'s pods. `gateway` is the source address for this node's own packets. */
 int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err *err) TT_MUST_USE;
-void overlay_remove(const struct overlay_node *node); /* fine when it is not there */
+void overlay_remove(const struct overlay_node *node); /* no-op if absent */
 
 #endif

@@ -1,7 +1,6 @@
-/* Each peer is in the kernel as it was (used), or waits for peers_apply:
- *
- *   set → changed → apply: the old way is taken back → the range is free: the new one is entered
- * A peer whose range or address is taken stays changed: it is looked at again with each apply. */
+/* Each peer is either applied to the kernel or marked as changed. peers_apply first removes the old
+ * routes of changed peers, then adds the new ones whose CIDR is free. A peer whose CIDR or address
+ * conflicts stays marked and is rechecked on every apply. */
 #include "agent/network/peers.h"
 
 #include <stdio.h>
@@ -13,15 +12,15 @@
 enum { PEERS_MAX = 1 << 16, TEXT_SIZE = 1024 };
 
 struct peer {
-    struct overlay_node wanted; /* range and address when has_wanted */
-    struct overlay_node used;   /* what the kernel has, when is_used */
-    bool has_wanted;            /* the Node says where its pods are */
-    bool is_used;               /* there is a way */
-    bool is_changed;            /* wanted differs from used, or there is trouble */
-    bool is_refused;            /* it was told that its range is taken */
+    struct overlay_node wanted; /* valid if has_desired */
+    struct overlay_node used;   /* kernel state; valid if is_applied */
+    bool has_wanted;            /* the Node has a CIDR and an address */
+    bool is_used;               /* the route exists */
+    bool is_changed;            /* desired differs from applied, or apply failed */
+    bool is_refused;            /* the conflict has been logged */
 };
 struct peers {
-    struct tt_map *all; /* owned, with its values: struct peer by name */
+    struct tt_map *all; /* owned; node name -> struct peer */
 };
 
 static bool is_same(const struct overlay_node *a, const struct overlay_node *b)
@@ -37,7 +36,7 @@ bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_nod
         peer = TT_NEW(struct peer);
         if (tt_map_set(peers->all, name, peer, NULL) != TT_OK) {
 
-            tt_free(peer); /* more nodes than a cluster has */
+            tt_free(peer); /* beyond any real cluster's size */
             return false;
         }
     }
@@ -50,8 +49,8 @@ bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_nod
     return peer->is_changed;
 }
 
-/* Whom a peer would take a range or an address from; "" when nobody. Nodes that share this machine
- * have its address, too, and need no way. */
+/* Returns the node whose CIDR or address conflicts with `peer`, or "" if there is none. Nodes on
+ * this machine may share its address and need no route. */
 static struct tt_str owner_of(const struct peers *peers, const struct peers_own *own,
                               const struct peer *peer)
 {
@@ -73,7 +72,7 @@ static struct tt_str owner_of(const struct peers *peers, const struct peers_own 
     return TT_STR("");
 }
 
-/* ---- the kernel ---- */
+/* ---- kernel updates ---- */
 
 static int put_rules(const struct peers_own *own, struct tt_str name, const struct peer *peer,
                      struct tt_err *err)
@@ -134,7 +133,7 @@ void peers_apply(struct peers *peers, const struct peers_own *own, bool is_new)
     size_t cursor = 0;
     struct tt_str name;
     void *value;
-    while (tt_map_next(peers->all, &cursor, &name, &value)) { /* first what frees ranges */
+    while (tt_map_next(peers->all, &cursor, &name, &value)) { /* removals first, to free CIDRs */
         struct peer *peer = value;
 
         if (peer->is_used && peer->is_changed) {
@@ -146,7 +145,7 @@ void peers_apply(struct peers *peers, const struct peers_own *own, bool is_new)
     while (tt_map_next(peers->all, &cursor, &name, &value)) {
         struct peer *peer = value;
         if (!peer->has_wanted) {
-            (void)tt_map_remove(peers->all, name); /* the current one may go */
+            (void)tt_map_remove(peers->all, name); /* safe during iteration */
         } else if (peer->is_changed) {
             struct tt_str owner = owner_of(peers, own, peer);
             if (owner.len > 0) {
@@ -159,7 +158,7 @@ void peers_apply(struct peers *peers, const struct peers_own *own, bool is_new)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct peers *peers_new(void)
 {

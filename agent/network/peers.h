@@ -1,9 +1,11 @@
-/* The other nodes of the cluster, as their Node objects say, and the ways to their pods.
+/* Tracks the cluster's other nodes from their Node objects and maintains routes to their pods.
  *
- * A Node is written by its agent, too, so it is believed only as far as it hurts nobody: a range
- * that another node has by now, or this one, is not used (and told in the log). Ownership: keeps
- * the ruleset. Thread: one that may wait for the kernel. Errors: told in the log; peers_apply tries
- * again. */
+ * A Node is writable by its own agent, so it is not fully trusted: a CIDR that this or another node
+ * already uses is logged and ignored.
+ *
+ * Ownership: borrows the ruleset.
+ * Thread: a single thread that may block on the kernel.
+ * Errors: logged; the next peers_apply retries. */
 #ifndef AGENT_NETWORK_PEERS_H
 #define AGENT_NETWORK_PEERS_H
 
@@ -12,17 +14,18 @@
 
 struct peers;
 struct peers *peers_new(void);
-void peers_free(struct peers *peers); /* the ways stay; NULL is fine */
-/* node NULL: it is gone, or has no range or address yet. True: peers_apply has something to do. */
+void peers_free(struct peers *peers); /* keeps the routes; accepts NULL */
+/* Updates a peer. `node` is NULL if the Node was deleted or has no CIDR or address yet. Returns
+ * true if peers_apply has work to do. */
 bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node);
 
 struct peers_own {
-    struct overlay_node node; /* this one */
-    uint32_t gateway;         /* its address among the pods */
-    struct ruleset *rules;    /* learns of the nodes; the caller commits */
-    const char *table;        /* of the rules */
+    struct overlay_node node; /* this node */
+    uint32_t gateway;         /* this node's gateway address */
+    struct ruleset *rules;    /* receives the peers' rules; the caller commits */
+    const char *table;        /* nftables table name */
 };
-/* Makes the kernel go by what was set; is_new: own differs from the last time. */
+/* Applies pending peer changes to the kernel. Set `is_new` if `own` changed since the last call. */
 void peers_apply(struct peers *peers, const struct peers_own *own, bool is_new);
 
 #endif

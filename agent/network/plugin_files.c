@@ -1,5 +1,5 @@
-/* The plugin lies beside this program and is copied, so that it stays when this one is replaced.
- * The configuration comes last: from then on the runtime uses it. */
+/* The plugin ships next to this executable and is copied, so that it stays available while the
+ * executable is replaced. The configuration is written last, because it activates the plugin. */
 #include "agent/network/plugin_files.h"
 
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include "base/json.h"
 
 #define PLUGIN        "tutti"
-#define CONFIGURATION "00-tutti.conflist" /* runtimes take the first one by name */
+#define CONFIGURATION "00-tutti.conflist" /* runtimes use the first file by name */
 
 enum { PATH_SIZE = 1200, PROGRAM_MAX = 64 << 20, PROGRAM_MODE = 0755, CONFIG_MODE = 0600 };
 
@@ -29,7 +29,7 @@ static int read_plugin(struct tt_buf *ret_program, struct tt_err *err)
     return r == TT_OK ? r : TT_WRAP(err, r, "the network plugin that belongs to this program");
 }
 
-/* Leaves a file alone that has this content by now. */
+/* Writes the executable unless an identical one is already installed. */
 static int put_program(const char *directory, const char *name, const struct tt_buf *program,
                        struct tt_err *err)
 {
@@ -51,7 +51,7 @@ static int put_programs(const char *directory, struct tt_err *err)
     int r = read_plugin(&program, err);
     r = r != TT_OK ? r : tt_dir_make(directory, PROGRAM_MODE, err);
     r = r != TT_OK ? r : put_program(directory, PLUGIN, &program, err);
-    if (r == TT_OK && !tt_path_exists(loopback)) { /* one that is there does as well */
+    if (r == TT_OK && !tt_path_exists(loopback)) { /* an existing one works too */
         r = put_program(directory, "loopback", &program, err);
     }
     return r;
@@ -91,5 +91,5 @@ void plugin_files_withdraw(const char *config_dir)
 {
     char path[PATH_SIZE];
     (void)snprintf(path, sizeof path, "%s/" CONFIGURATION, config_dir);
-    (void)unlink(path); /* absent is usual */
+    (void)unlink(path); /* usually absent */
 }

@@ -1,7 +1,7 @@
-/* Order: both ends are made at once, the pod's already in its namespace → the node's route to the
- * pod → the pod's address and its routes. Neighbours are entered by hand on both sides: nobody has
- * to ask who has an address, and nobody else can answer. What fails on the way takes the link back,
- * and with it everything that hangs on it. */
+/* Setup creates the veth pair with one end already in the pod's namespace, then adds the node's
+ * route to the pod, then the pod's address and routes. Both sides get static neighbour entries, so
+ * ARP is not needed and cannot be spoofed. On failure the pair is deleted, which also removes
+ * everything attached to it. */
 #include "agent/network/pod_link.h"
 
 #include <arpa/inet.h>
@@ -17,7 +17,7 @@
 
 enum { MAC_SIZE = 6, WHOLE_ADDRESS = 32, LOOPBACK_INDEX = 1 };
 
-/* Locally administered, and told by the address. */
+/* Derives a locally administered MAC from `address`. */
 static void mac_of(uint32_t address, uint8_t out[MAC_SIZE])
 {
     const uint8_t mac[MAC_SIZE] = {0x0a,
@@ -81,7 +81,7 @@ static int add_neighbour(struct netlink *netlink, int index, uint32_t address, s
     return netlink_send(netlink, "enter the other end of the pod's link", err);
 }
 
-/* To one address behind the interface, or to everywhere by way of it. */
+/* Adds a host route to `address` through the interface `index`. */
 static int add_route(struct netlink *netlink, int index, uint32_t address, uint32_t source,
                      struct tt_err *err)
 {
@@ -122,7 +122,7 @@ static int add_address(struct netlink *netlink, int index, uint32_t address, str
     return netlink_send(netlink, "give the pod its address", err);
 }
 
-/* The kernel tells the index of the other end as IFLA_LINK only; asking for the name is as good. */
+/* Looks up the pod-side interface index by name; netlink reports it only as IFLA_LINK. */
 static int index_inside(struct netlink *pod, const char *name, int *ret_index, struct tt_err *err)
 {
     struct ifreq request = {.ifr_ifindex = 0};
@@ -146,8 +146,8 @@ static int fill_pod(struct netlink *pod, const struct pod_link *link, struct tt_
     return r != TT_OK ? r : add_default_route(pod, link->gateway, err);
 }
 
-/* Programs of the node reach its ports by way of 127.0.0.1, too: their packets may take this link.
- * What a pod itself sends there is dropped (pod_rules.c). */
+/* Enables route_localnet, so that processes on the node can reach host ports through 127.0.0.1.
+ * Packets that the pod sends to loopback addresses are dropped (pod_rules.c). */
 static int let_loopback_out(struct netlink *node, int index, struct tt_err *err)
 {
     const struct ifinfomsg link = {.ifi_index = index};
@@ -188,7 +188,7 @@ int pod_link_add(const struct pod_link *link, struct tt_err *err)
     if (r == TT_OK) {
         r = fill(&node, link, err);
         if (r != TT_OK) {
-            TT_IGNORE(pod_link_remove(link->name, NULL)); /* the first failure is the one to tell */
+            TT_IGNORE(pod_link_remove(link->name, NULL)); /* report the first error */
         }
     }
     netlink_close(&node);
@@ -210,5 +210,5 @@ int pod_link_remove(const char *name, struct tt_err *err)
     netlink_text(&node, IFLA_IFNAME, name);
     r = netlink_send(&node, "remove the pod's link", err);
     netlink_close(&node);
-    return r != TT_OK && if_nametoindex(name) == 0 ? TT_OK : r; /* it went with its namespace */
+    return r != TT_OK && if_nametoindex(name) == 0 ? TT_OK : r; /* deleted with its namespace */
 }

@@ -1,19 +1,19 @@
-/* Chains, in the order a packet meets them:
- *
- * - spoofed: what a pod sends under another address than its own is dropped, and what it sends to
- *   the node's loopback addresses
- * - wrapped: packets for pods that come from no node of the cluster are dropped
- * - knowing: names are told to pods and to the node itself, to nobody else
- * - arriving: at the address of a service, or at a port of the node that leads to a service or a
- *   pod: sent there
- * - asking: the same for programs of the node itself; those that ask 127.0.0.1 reach the ports of
- *   pods, not those of services, which may lead to other nodes
- * - handing_on, sending: for a service that nobody serves: refused, so that nobody waits
- * - leaving, entering: what the policies of a pod do not let through is dropped (isolation.c); each
- *   is asked for the first packet of a connection, never about the node itself
- * - departing: what a pod sends to none of the pods gets the node's address; so does what it sends
- *   to itself by way of the node, or it would not take it, and what the node hands on to pods of
- *   others, or the answer would take another way */
+/* Chains, in the order in which a packet traverses them:
+ *   spoofed     drops pod packets with a forged source or a loopback destination
+ *   wrapped     drops VXLAN packets that do not come from a cluster node
+ *   knowing     limits the DNS server to pods and the node itself
+ *   arriving    applies DNAT for cluster IPs, node ports and host ports
+ *   asking      applies DNAT for the node's own processes; 127.0.0.1 reaches host ports
+ *               but not node ports, whose endpoints may be on other nodes
+ *   handing_on, sending
+ *               reject traffic to Services without endpoints, so that clients fail fast
+ *   leaving, entering
+ *               enforce egress and ingress policies (isolation.c) on the first packet of a
+ *               connection; traffic from or to the node itself is exempt
+ *   departing   applies SNAT to pod traffic that leaves the pod network, to hairpin
+ *               traffic (which the pod would otherwise drop), and to traffic forwarded to
+ *               pods on other nodes (so that replies return by the same path)
+ */
 #include "agent/network/pod_rules.h"
 
 #include <stdio.h>
@@ -37,7 +37,7 @@ enum { TEXT_MAX = 64 << 10 };
 
 void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE])
 {
-    (void)snprintf(out, POD_RULES_TABLE_SIZE, "tutti-%s", node_name); /* cut is fine */
+    (void)snprintf(out, POD_RULES_TABLE_SIZE, "tutti-%s", node_name); /* truncation is acceptable */
 }
 
 static void add_lines(const char *table, const char *const *lines, size_t count, struct tt_buf *out)
@@ -45,12 +45,12 @@ static void add_lines(const char *table, const char *const *lines, size_t count,
     for (size_t i = 0; i < count; i++) {
         struct tt_str rest = tt_str_c(lines[i]);
         struct tt_str what = TT_STR("");
-        TT_IGNORE(tt_str_cut(&rest, ' ', &what)); /* there is one: "chain …" */
+        TT_IGNORE(tt_str_cut(&rest, ' ', &what)); /* every line has a space */
         tt_buf_printf(out, "add %.*s ip %s %.*s\n", TT_STR_ARG(what), table, TT_STR_ARG(rest));
     }
 }
 
-/* Programs of the node reach pods from there; pods send nothing there. */
+/* Lets the node's processes reach pods from loopback addresses, and blocks the reverse. */
 static void add_loopback(const char *table, const char *node, struct tt_buf *out)
 {
     tt_buf_printf(
@@ -130,7 +130,8 @@ void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, s
     tt_buf_printf(out, "add element ip %s pod_ranges { %s }\n", table, text);
 }
 
-/* verb: "add" or "delete"; only the former says where to. */
+/* Appends a host port command. `verb` is "add" or "delete"; `pod` is the target, NULL for
+ * "delete". */
 static void write_port(const char *verb, const char *table, const struct attachment_port *port,
                        const char *pod, struct tt_buf *out)
 {

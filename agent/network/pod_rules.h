@@ -1,6 +1,8 @@
-/* Packet rules of the pods of one node: what leaves them, and which ports of the node lead to them.
+/* Generates the nftables rules for a node's pods: outgoing traffic and host ports.
  *
- * Ownership: borrows. Thread: any. Errors: those of ruleset.h. */
+ * Ownership: arguments are borrowed.
+ * Thread: any.
+ * Errors: as in ruleset.h. */
 #ifndef AGENT_NETWORK_POD_RULES_H
 #define AGENT_NETWORK_POD_RULES_H
 
@@ -9,9 +11,9 @@
 
 enum { POD_RULES_TABLE_SIZE = 200 };
 
-/* Name of the table of this node: several agents may share one machine. */
+/* Formats the node's table name. It includes the node name, since agents may share a machine. */
 void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE]);
-/* What the ruleset begins with. */
+/* Appends the commands that create the ruleset's base sets, maps and chains. */
 void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out);
 int pod_rules_put(struct ruleset *ruleset, const char *table, const struct attachment *pod,
                   struct tt_err *err) TT_MUST_USE;

@@ -1,7 +1,6 @@
-/* Each section is clean (the kernel has what is wanted) or waits in the list of changes:
- *
- *   put, drop → changed → commit: first what changed sections take away, then what they add → clean
- * A commit that fails tells nothing about what the kernel has: the next one replaces the table. */
+/* Each section is either clean (the kernel has the desired state) or in the list of changes. A
+ * commit runs the removal scripts of all changed sections, then their add scripts. After a failed
+ * commit the kernel's state is unknown, so the next commit replaces the table. */
 #include "agent/network/ruleset.h"
 
 #include <nftables/libnftables.h>
@@ -15,18 +14,18 @@
 enum { SECTIONS_MAX = 1 << 17, TEXT_MAX = 256 << 20, NAME_MAX_SIZE = 200, KEY_SIZE = 640 };
 
 struct section {
-    struct tt_list link; /* in `changed`, or alone */
+    struct tt_list link; /* in `changed`, or unlinked */
     char *key;           /* owned */
-    char *add;           /* owned; what is wanted; NULL: nothing any more */
-    char *remove;        /* owned; takes `add` away; NULL like add */
-    char *applied;       /* owned; takes away what the kernel has; NULL: it has nothing */
+    char *add;           /* owned; desired script; NULL if dropped */
+    char *remove;        /* owned; reverts `add`; NULL if dropped */
+    char *applied;       /* owned; reverts the kernel's state; NULL = none */
 };
 struct ruleset {
-    char table[NAME_MAX_SIZE]; /* its name */
+    char table[NAME_MAX_SIZE];
     char *base;                /* owned */
-    struct tt_map *sections;   /* owned, with its sections, by key */
-    struct tt_list changed;    /* sections by link */
-    bool is_known;             /* the kernel's table is what the sections say of it */
+    struct tt_map *sections;   /* owned; key -> struct section */
+    struct tt_list changed;    /* sections awaiting commit */
+    bool is_known;             /* the kernel's table matches `applied` */
 };
 
 static void section_free(void *value)
@@ -107,12 +106,12 @@ static int run_with(struct nft_ctx *nft, const char *commands, struct tt_err *er
     }
     struct tt_str rest = tt_str_c(nft_ctx_get_error_buffer(nft));
     struct tt_str line = TT_STR("");
-    TT_IGNORE(tt_str_cut(&rest, '\n', &line)); /* without a line there is nothing to tell */
+    TT_IGNORE(tt_str_cut(&rest, '\n', &line)); /* the message may be empty */
     return TT_FAIL(err, TT_EIO, "nftables: %.*s", TT_STR_ARG(line));
 }
 
-/* A context keeps the kernel's rules as it read them, 0.7 MiB at least, and reads them again for
- * the next change: each gets a context of its own. */
+/* Runs `commands` in a temporary nft context. A long-lived context would cache the kernel's rules
+ * (at least 0.7 MiB) and still reread them for each change. */
 static int run(const struct tt_buf *commands, struct tt_err *err)
 {
     if (!tt_buf_ok(commands)) {
@@ -164,8 +163,8 @@ static void settle(struct ruleset *ruleset)
         tt_free(section->applied);
         section->applied = section->remove != NULL ? tt_xstrdup(section->remove) : NULL;
         if (section->add == NULL) {
-            TT_AUTO_FREE char *key = TT_TAKE(section->key); /* the map reads it while it frees */
-            (void)tt_map_remove(ruleset->sections, tt_str_c(key)); /* it is there */
+            TT_AUTO_FREE char *key = TT_TAKE(section->key); /* the map reads it while freeing */
+            (void)tt_map_remove(ruleset->sections, tt_str_c(key)); /* always present */
         }
     }
 }
@@ -177,7 +176,7 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
     int r = TT_EIO;
     if (ruleset->is_known) {
         write_changes(ruleset, &commands);
-        r = run(&commands, NULL); /* whatever it was: the whole may still fit */
+        r = run(&commands, NULL); /* on any error, try a full replacement */
         tt_buf_reset(&commands);
     }
     if (r != TT_OK) {
@@ -191,7 +190,7 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
     return r;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct ruleset *ruleset_new(const char *table, struct tt_str base)
 {

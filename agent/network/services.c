@@ -1,9 +1,9 @@
-/* Services and slices come in any order: an entry is made by whoever comes first, and says nothing
- * until there is a Service.
+/* Services and EndpointSlices arrive in any order. The first to arrive creates the entry, which has
+ * no effect until the Service exists. Watch events mark an entry as changed, and services_apply
+ * rewrites its ruleset section.
  *
- *   watch → entry changed → apply: section of the ruleset → unchanged
- * For each port of a service there is a chain that picks one of its endpoints, and an element that
- * leads there from the service's address, another one from the port of the node. */
+ * Each Service port gets a chain that picks an endpoint, and map elements that jump to that chain
+ * from the cluster IP and from the node port. */
 #include "agent/network/services.h"
 
 #include <stdio.h>
@@ -16,47 +16,47 @@
 enum {
     SERVICES_MAX = 1 << 16,
     SLICES_MAX = 1 << 17,
-    PORTS_MAX = 64, /* of a service that lead somewhere */
+    PORTS_MAX = 64, /* per Service */
     ADDRESSES_MAX = 1000,
     PORT_NAME_SIZE = 64,
     KEY_SIZE = 520,
-    VARIABLE_SIZE = 64, /* a part of a variable's name, which is a label */
+    VARIABLE_SIZE = 64, /* one DNS label in a variable name */
     TEXT_MAX = 16 << 20
 };
 #define API_KEY "default/kubernetes"
 
 struct port {
-    char name[PORT_NAME_SIZE]; /* what joins a service's ports and a slice's */
+    char name[PORT_NAME_SIZE]; /* matches Service ports to slice ports */
     char protocol[5];          /* "tcp", "udp", "sctp" */
-    uint16_t number;           /* of the service, or of its endpoints */
-    uint16_t node_port;        /* of a service; 0: none */
+    uint16_t number;           /* Service port or endpoint port */
+    uint16_t node_port;        /* Services only; 0 = none */
 };
 struct ports {
     struct port *all; /* owned */
-    size_t count;     /* of all; at most PORTS_MAX */
+    size_t count;     /* at most PORTS_MAX */
 };
 struct slice {
-    struct tt_list link;     /* of its service's slices */
+    struct tt_list link;     /* in the Service's slice list */
     struct service *service; /* borrowed; lives while it has slices */
-    struct ports ports;      /* of its endpoints */
-    uint32_t *addresses;     /* owned: of those that are ready */
-    char **hosts;            /* owned, each one, too: hostname of each address; NULL: none */
-    size_t address_count;    /* of addresses; at most ADDRESSES_MAX */
+    struct ports ports;
+    uint32_t *addresses;     /* owned; ready endpoints only */
+    char **hosts;            /* owned; each address's hostname or NULL */
+    size_t address_count;    /* at most ADDRESSES_MAX */
 };
 struct service {
-    char *key;             /* owned: namespace/name */
-    struct tt_list slices; /* slices by link */
-    struct ports ports;    /* of the Service */
-    uint32_t address;      /* 0: none */
-    char *other_name;      /* owned: of an ExternalName; NULL: none */
-    bool is_there;         /* the Service, not only slices that name it */
-    bool is_sticky;        /* a client stays with its endpoint */
-    bool is_changed;       /* the ruleset does not know yet */
+    char *key;             /* owned; namespace/name */
+    struct tt_list slices;
+    struct ports ports;
+    uint32_t address;      /* cluster IP; 0 = none */
+    char *other_name;      /* owned; NULL unless type is ExternalName */
+    bool is_there;         /* false if known only from its slices */
+    bool is_sticky;        /* sessionAffinity is ClientIP */
+    bool is_changed;       /* not yet applied to the ruleset */
 };
 struct services {
-    struct tt_map *all;    /* owned, with its values: struct service by key */
-    struct tt_map *slices; /* likewise: struct slice by namespace/name */
-    bool is_behind;        /* one of them is changed */
+    struct tt_map *all;    /* owned; key -> struct service */
+    struct tt_map *slices; /* owned; namespace/name -> struct slice */
+    bool is_behind;        /* at least one Service has changed */
 };
 
 static struct tt_str key_of(struct tt_str ns, struct tt_str name, char out[KEY_SIZE])
@@ -65,7 +65,7 @@ static struct tt_str key_of(struct tt_str ns, struct tt_str name, char out[KEY_S
     return tt_str(out, (size_t)size < KEY_SIZE ? (size_t)size : KEY_SIZE - 1);
 }
 
-/* ---- reading ---- */
+/* ---- parsing ---- */
 
 static bool read_protocol(struct tt_str text, char out[5])
 {
@@ -107,7 +107,8 @@ static void read_ports(yyjson_val *list, struct ports *ports)
     ports->all = tt_xrealloc(ports->all, (ports->count + 1) * sizeof *ports->all);
 }
 
-/* What nodes keep for themselves is no place to lead others to. */
+/* Reports whether `address` is a valid endpoint: not unspecified, loopback, link-local or
+ * multicast. */
 static bool may_lead_to(uint32_t address)
 {
     uint32_t first = address >> 24;
@@ -168,7 +169,7 @@ static struct service *entry(struct services *services, struct tt_str key)
         service->key = tt_str_xdup(key);
         tt_list_init(&service->slices);
         if (tt_map_set(services->all, key, service, NULL) != TT_OK) {
-            service_free(service); /* more than a cluster has addresses for */
+            service_free(service); /* more Services than cluster IPs */
             return NULL;
         }
     }
@@ -192,7 +193,7 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
     yyjson_val *spec = yyjson_obj_get(object, "spec");
     service->address = 0;
     TT_IGNORE(tt_ipv4_parse(tt_json_get_str(spec, "clusterIP"), &service->address)); /* "None" */
-    /* It may stay behind when the type changes. */
+    /* externalName can be left over after the type changes. */
     struct tt_str other = tt_str_eq_c(tt_json_get_str(spec, "type"), "ExternalName")
                               ? tt_json_get_str(spec, "externalName")
                               : TT_STR("");
@@ -212,7 +213,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
     struct slice *old = tt_map_get(services->slices, key);
     if (old != NULL) {
         note(services, old->service);
-        (void)tt_map_remove(services->slices, key); /* it is there */
+        (void)tt_map_remove(services->slices, key); /* always present */
     }
     yyjson_val *labels = tt_json_get(object, "metadata.labels");
     struct tt_str owner = tt_json_str_of(yyjson_obj_get(labels, "kubernetes.io/service-name"));
@@ -233,7 +234,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
     note(services, slice->service);
 }
 
-/* ---- names ---- */
+/* ---- DNS lookups ---- */
 
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
                    struct services_name *ret_name)
@@ -342,9 +343,9 @@ bool services_lead_to(const struct services *services, uint32_t address)
     return false;
 }
 
-/* ---- variables ---- */
+/* ---- environment variables ---- */
 
-/* As Kubernetes names them: "my-db" is MY_DB. */
+/* Converts a name to its variable form, as Kubernetes does: "my-db" becomes MY_DB. */
 static void write_name(struct tt_str name, char out[VARIABLE_SIZE])
 {
     size_t size = name.len < VARIABLE_SIZE ? name.len : VARIABLE_SIZE - 1;
@@ -432,7 +433,7 @@ size_t services_variables(const struct services *services, struct tt_str ns, str
 
 /* ---- rules ---- */
 
-/* "0 : 10.244.1.2 . 80, 1 : …"; returns how many. */
+/* Appends map elements ("0 : 10.244.1.2 . 80, 1 : ...") and returns their number. */
 static size_t write_endpoints(const struct service *service, const struct port *port,
                               struct tt_buf *out)
 {
@@ -458,9 +459,9 @@ static size_t write_endpoints(const struct service *service, const struct port *
 
 struct rules {
     const char *table;       /* borrowed */
-    struct tt_buf *add;      /* borrowed; what makes the section */
-    struct tt_buf *elements; /* borrowed; what takes its elements away, which goes first */
-    struct tt_buf *chains;   /* borrowed; what takes its chains away */
+    struct tt_buf *add;      /* borrowed; commands that add the section */
+    struct tt_buf *elements; /* borrowed; commands that delete elements; run first */
+    struct tt_buf *chains;   /* borrowed; commands that delete chains */
 };
 
 static void write_port(const struct service *service, const struct port *port, unsigned number,
@@ -472,7 +473,7 @@ static void write_port(const struct service *service, const struct port *port, u
     tt_buf_init(&endpoints, TEXT_MAX / 4);
     size_t count = write_endpoints(service, port, &endpoints);
     if (count == 0) {
-        return; /* refused: there is nobody */
+        return; /* no endpoints: the base rules reject the traffic */
     }
     (void)snprintf(chain, sizeof chain, "service-%016llx-%u",
                    (unsigned long long)tt_str_hash(tt_str_c(service->key)), number);
@@ -540,14 +541,14 @@ int services_apply(struct services *services, struct ruleset *rules, const char 
         r = put_rules(service, rules, table, err);
         service->is_changed = r != TT_OK;
         if (r == TT_OK && !service->is_there && tt_list_empty(&service->slices)) {
-            (void)tt_map_remove(services->all, key); /* the current one may go */
+            (void)tt_map_remove(services->all, key); /* safe during iteration */
         }
     }
     services->is_behind = r != TT_OK;
     return r;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct services *services_new(void)
 {
@@ -560,7 +561,7 @@ struct services *services_new(void)
 void services_free(struct services *services)
 {
     if (services != NULL) {
-        tt_map_free(services->slices); /* they stand in the lists of the others */
+        tt_map_free(services->slices); /* first: slices are linked into Services */
         tt_map_free(services->all);
         tt_free(services);
     }

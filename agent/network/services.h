@@ -1,9 +1,11 @@
-/* What the servers say of services and of where they lead, as the node's packet rules need it.
+/* The node's table of Services and their endpoints, from which its nftables rules are generated.
  *
- * Fed with the objects of two watches; apply turns what changed into sections of the ruleset. An
- * address that no packet from outside may reach (loopback, link-local, multicast) is left out,
- * whoever wrote it. Ownership: keeps what it was told in a short form. Thread: one. Errors: those
- * of ruleset.h. */
+ * The table is fed by the Service and EndpointSlice watches; services_apply turns changes into
+ * ruleset sections. Loopback, link-local and multicast endpoint addresses are always ignored.
+ *
+ * Ownership: keeps a compact copy of each object.
+ * Thread: a single thread.
+ * Errors: as in ruleset.h. */
 #ifndef AGENT_NETWORK_SERVICES_H
 #define AGENT_NETWORK_SERVICES_H
 
@@ -12,30 +14,32 @@
 
 struct services;
 struct services *services_new(void);
-void services_free(struct services *services); /* NULL is fine */
-/* object NULL: it is gone. */
+void services_free(struct services *services); /* accepts NULL */
+/* services_set updates a Service, services_set_slice an EndpointSlice. A NULL `object` deletes
+ * it. */
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object);
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
-/* What a service's name stands for. */
+/* The result of looking up a Service by name. */
 struct services_name {
-    uint32_t address;       /* 0: none, its endpoints count */
-    const char *other_name; /* of an ExternalName; NULL: none; borrowed until the next set */
+    uint32_t address;       /* cluster IP; 0 = headless */
+    const char *other_name; /* externalName or NULL; valid until the next update */
 };
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
-                   struct services_name *ret_name); /* false: there is none */
-/* Addresses of the ready endpoints: of all, or of those with this hostname. Returns how many. */
+                   struct services_name *ret_name); /* false if not found */
+/* Writes the ready endpoint addresses of a Service to `out` and returns their number. A non-empty
+ * `host` selects only the endpoints with that hostname. */
 size_t services_endpoints(const struct services *services, struct tt_str ns, struct tt_str name,
                           struct tt_str host, uint32_t *out, size_t count_max);
-/* Where a service's port leads, by the port's name: to its address, or, of one without, to each
- * ready endpoint. Returns how many. */
+/* A target of a named Service port: the cluster IP, or a ready endpoint of a headless Service.
+ * services_targets returns the number of targets that it wrote. */
 struct services_target {
-    uint32_t address; /* of the service, or of the endpoint */
-    uint16_t port;    /* where it listens there */
-    const char *host; /* hostname of the endpoint; NULL: none; borrowed until the next set */
+    uint32_t address; /* cluster IP or endpoint address */
+    uint16_t port;
+    const char *host; /* hostname or NULL; valid until the next update */
 };
-/* As a name asks for it. */
+/* A port as specified in an SRV query. */
 struct services_port {
     struct tt_str name, protocol; /* "http", "tcp" */
 };
@@ -43,17 +47,17 @@ size_t services_targets(const struct services *services, struct tt_str ns, struc
                         const struct services_port *port, struct services_target *out,
                         size_t count_max);
 enum { SERVICES_VARIABLES_MAX = 2048 };
-/* What containers are told of services in their environment, as lines "NAME=VALUE", at most so
- * many: of the API's and, unless it is "", of the namespace's with an address, by name. Returns how
- * many services had no room. */
+/* Appends the Service environment variables as "NAME=VALUE" lines, at most SERVICES_VARIABLES_MAX.
+ * Covers the API Service and, unless `ns` is "", the namespace's Services with a cluster IP, sorted
+ * by name. Returns the number of Services omitted because of the limit. */
 size_t services_variables(const struct services *services, struct tt_str ns, struct tt_buf *out);
-/* A service with an address leads to this endpoint. */
+/* Reports whether a Service with a cluster IP routes to the endpoint `address`. */
 bool services_lead_to(const struct services *services, uint32_t address);
-/* "namespace/name" of the Service with this address; NULL: nobody has it. Borrowed. */
+/* Returns the borrowed "namespace/name" of the Service with this cluster IP, or NULL. */
 const char *services_owner(const struct services *services, uint32_t address);
-/* There is something to apply. */
+/* Reports whether there are changes for services_apply to apply. */
 bool services_are_behind(const struct services *services);
-/* is_new: the ruleset knows nothing yet. The caller commits. */
+/* Writes changed Services to `rules`, or all of them if `is_new` is set. The caller commits. */
 int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
                    struct tt_err *err) TT_MUST_USE;
 

@@ -1,11 +1,11 @@
-/* Many names are usually looked for in one object after the other (a ConfigMap, say): from the
- * third one on it gets an index, so that what is honest does not run out of its budget. */
+/* Lookups usually come in runs on one object, such as a ConfigMap. From the third lookup on, the
+ * object is indexed so that legitimate pods stay within the budget. */
 #include "agent/pod/budget.h"
 
 enum {
-    SMALL_MAX = 64, /* members that are gone through each time */
+    SMALL_MAX = 64, /* objects up to this size are scanned */
     LOOKS_MIN = 3,
-    INDEX_WORK = 8, /* to take one member into the index */
+    INDEX_WORK = 8, /* cost of indexing one member */
 };
 
 void budget_init(struct budget *budget)
@@ -46,7 +46,7 @@ static int make_index(struct budget *budget, yyjson_val *object, struct tt_err *
     yyjson_obj_foreach(object, index, count, key, value)
     {
         r = tt_map_set(budget->keys, tt_json_str_of(key), value, err);
-        TT_ASSERT(r == TT_OK); /* there is room for all */
+        TT_ASSERT(r == TT_OK); /* the map is sized for all members */
     }
     return TT_OK;
 }

@@ -1,28 +1,31 @@
-/* What one pod may cost the agent's loop at a time: work is counted, not only size.
+/* Limits the work that one pod can cause on the agent's loop in a single operation.
  *
- * A pod's author says how long its lists are and how often they name each other, so a few hundred
- * kilobytes can ask for hours. Whatever looks things up by a name that a pod gives pays for what it
- * looks at; when the budget is spent the pod fails to start, with a message, and the agent goes on.
- * Ownership: owns an index of the object it looked into last; fini ends it. Objects are borrowed
- * until then. Thread: one. Errors: TT_ETOOLARGE when it is spent. */
+ * A pod's author controls the length of its lists and how often they reference each other, so a few
+ * hundred kilobytes can demand hours of work. Every lookup by a pod-supplied name is charged for
+ * the entries it visits. If the budget runs out, the pod fails to start with an error and the agent
+ * continues.
+ *
+ * Ownership: owns an index of the last object searched; objects are borrowed until budget_fini.
+ * Thread: a single thread.
+ * Errors: TT_ETOOLARGE when the budget is exhausted. */
 #ifndef AGENT_POD_BUDGET_H
 #define AGENT_POD_BUDGET_H
 
 #include "base/map.h"
 #include "lib/json/json.h"
 
-enum { BUDGET_WORK = 1 << 20 }; /* entries looked at, or 16 bytes copied: some milliseconds */
+enum { BUDGET_WORK = 1 << 20 }; /* a few ms; unit: one entry or 16 bytes */
 struct budget {
-    uint64_t left;       /* of BUDGET_WORK */
-    yyjson_val *object;  /* looked into last; NULL: none */
-    struct tt_map *keys; /* its members by name; NULL: not worth it yet */
-    size_t looks;        /* into that object, one after the other */
+    uint64_t left;       /* remaining work */
+    yyjson_val *object;  /* last object searched; NULL = none */
+    struct tt_map *keys; /* index of `object`; NULL until built */
+    size_t looks;        /* consecutive lookups in `object` */
 };
 
 void budget_init(struct budget *budget);
 void budget_fini(struct budget *budget);
 int budget_spend(struct budget *budget, uint64_t work, struct tt_err *err) TT_MUST_USE;
-/* The member of an object by name; ret_value NULL: it has none. */
+/* Looks up a member of `object` and charges the budget. Sets *ret_value to NULL if it is absent. */
 int budget_member(struct budget *budget, yyjson_val *object, struct tt_str name,
                   yyjson_val **ret_value, struct tt_err *err) TT_MUST_USE;
 

@@ -2,12 +2,12 @@
 
 #include "base/file.h"
 
-enum { FILE_SIZE_MAX = 16 << 10, WORDS_MAX = 64 /* of the node's file, per list */ };
+enum { FILE_SIZE_MAX = 16 << 10, WORDS_MAX = 64 /* per list, from the node's file */ };
 
 struct texts {
     char **items;  /* in the arena */
-    size_t *count; /* filled of items */
-    size_t max;    /* room in items */
+    size_t *count; /* items in use */
+    size_t max;    /* capacity of items */
 };
 
 static void add(struct tt_arena *arena, struct texts list, struct tt_str text)
@@ -27,7 +27,7 @@ static struct texts texts_new(struct tt_arena *arena, size_t more, char ***ret_i
     return (struct texts){*ret_items, ret_count, *ret_items != NULL ? max : 0};
 }
 
-/* "nameserver A", "search A B", "options A B". */
+/* Parses a resolv.conf line: "nameserver A", "search A B" or "options A B". */
 static void add_line(struct tt_arena *arena, struct tt_str line, struct texts servers,
                      struct texts searches, struct texts options)
 {
@@ -76,7 +76,7 @@ static void add_options(struct tt_arena *arena, yyjson_val *said, struct texts l
     }
 }
 
-/* Does this pod ask the cluster first? */
+/* Reports whether the pod's dnsPolicy selects the cluster's name server. */
 static bool is_cluster_first(const struct pod *pod)
 {
     struct tt_str policy = tt_json_get_str(pod->spec, "dnsPolicy");
@@ -120,7 +120,7 @@ Tutti__Cri__DNSConfig *dns_config(struct tt_arena *arena, const struct pod *pod,
         add_cluster(arena, pod, searches, options);
     }
     if (!is_alone && tt_file_read(node_file, FILE_SIZE_MAX, &text, NULL) == TT_OK) {
-        size_t ignored = 0; /* the cluster's server asks those of the node itself */
+        size_t ignored = 0; /* the cluster's server forwards to the node's */
         struct texts nowhere = {NULL, &ignored, 0};
         struct tt_str rest = tt_buf_view(&text);
         struct tt_str line;

@@ -1,20 +1,20 @@
-/* Order: services, envFrom sources, then env; each may refer to those before it, and later ones of
- * the same name win. */
+/* Variables are added in this order: Services, envFrom, env. Each may refer to earlier ones, and
+ * the last one with a given name wins. */
 #include "agent/pod/env.h"
 
 #include "agent/pod/expand.h"
 #include "agent/pod/resource_field.h"
 #include "model/kinds/core/service_range.h"
 
-enum { API_PORT = 443 /* of the service "kubernetes" */ };
+enum { API_PORT = 443 /* of the "kubernetes" Service */ };
 
 struct resolver {
-    const struct env_context *context;     /* borrowed; the pod and its sources */
-    const struct pod_container *container; /* borrowed; whose environment it is */
-    struct tt_arena *arena;                /* the caller's; of names and values */
-    struct expander expander;              /* owned; knows the variables so far */
-    struct rt_env *env;                    /* EXPAND_VARIABLES_MAX */
-    size_t count;                          /* filled of env */
+    const struct env_context *context;     /* borrowed */
+    const struct pod_container *container; /* borrowed */
+    struct tt_arena *arena;                /* the caller's; holds names and values */
+    struct expander expander;              /* owned; variables defined so far */
+    struct rt_env *env;                    /* capacity: EXPAND_VARIABLES_MAX */
+    size_t count;                          /* entries in env */
 };
 
 static int full(struct tt_err *err)
@@ -92,7 +92,7 @@ static int add(struct resolver *resolver, const char *name, const char *value, s
     return expander_add(&resolver->expander, variable, err);
 }
 
-/* TT_OK with NULL: absent but optional. */
+/* Fetches a referenced ConfigMap or Secret. *ret_object is NULL if it is optional and missing. */
 static int object_of(struct resolver *resolver, yyjson_val *reference, bool is_secret,
                      yyjson_val **ret_object, struct tt_err *err)
 {
@@ -102,7 +102,8 @@ static int object_of(struct resolver *resolver, yyjson_val *reference, bool is_s
     return ref_find(&resolver->context->refs, resolver->context->pod, &query, ret_object, err);
 }
 
-/* Secrets hold base64. NULL: no such text (binary zero, bad encoding) or no room. */
+/* Copies a value, decoding base64 for a Secret. Returns NULL if the encoding is invalid, the value
+ * contains a NUL or the arena is full. */
 static const char *decode(struct resolver *resolver, struct tt_str value, bool is_secret)
 {
     if (!is_secret) {
@@ -247,7 +248,7 @@ static int expand_words(struct resolver *resolver, yyjson_val *list, const char 
     return TT_OK;
 }
 
-/* Later ones of a name win: the earlier ones are dropped, so that the runtime sees each once. */
+/* Removes shadowed variables, so that the runtime sees each name once. Returns the new count. */
 static size_t drop_shadowed(struct resolver *resolver)
 {
     size_t kept = 0;
@@ -260,8 +261,8 @@ static size_t drop_shadowed(struct resolver *resolver)
     return kept;
 }
 
-/* Where clients inside of a pod look for the API: the server itself in the node's network, else its
- * service. Where that is not known to be reached nothing is said, as programs would wait for it. */
+/* Adds KUBERNETES_SERVICE_HOST and _PORT: the server itself for hostNetwork pods, otherwise its
+ * Service. Adds nothing if neither is known to be reachable, because clients would hang. */
 static int add_api(struct resolver *resolver, struct tt_err *err)
 {
     const struct env_context *context = resolver->context;
@@ -288,7 +289,7 @@ static int add_services(struct resolver *resolver, struct tt_err *err)
     int r = TT_OK;
     while (r == TT_OK && tt_str_cut(&lines, '\n', &line) && line.len > 0) {
         struct tt_str name;
-        (void)tt_str_cut(&line, '=', &name); /* there is something to cut */
+        (void)tt_str_cut(&line, '=', &name); /* the line is not empty */
         r = add(resolver, keep(resolver->arena, name), keep(resolver->arena, line), err);
     }
     return r;

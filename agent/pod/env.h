@@ -1,8 +1,10 @@
-/* A container's environment, command and arguments, resolved to the last value.
+/* Resolves a container's environment, command and arguments to their final values.
+ * Source: Kubernetes API, EnvVar and Container.
  *
- * Ownership: results live in the arena. Thread: any. Errors: TT_EBUSY an object is not known yet
- * (ask again later) · TT_ENOTFOUND an object or key is missing · TT_EBADREQUEST a source the agent
- * does not know. Source of the rules: Kubernetes API, EnvVar and Container. */
+ * Ownership: results are allocated in the arena.
+ * Thread: any.
+ * Errors: TT_EBUSY if an object is not fetched yet (retry later); TT_ENOTFOUND if an object or key
+ * is missing; TT_EBADREQUEST for an unsupported source. */
 #ifndef AGENT_POD_ENV_H
 #define AGENT_POD_ENV_H
 
@@ -13,26 +15,25 @@
 #include "agent/volumes/claims.h"
 
 struct env_context {
-    const struct pod *pod;  /* borrowed; its fields, and its namespace for refs */
-    struct ref_source refs; /* where ConfigMaps and Secrets are looked up */
+    const struct pod *pod;  /* borrowed */
+    struct ref_source refs; /* source of ConfigMaps and Secrets */
     const char *node_name;  /* spec.nodeName; borrowed */
-    const char *host_ip;    /* status.hostIP, podIP in the host's network; borrowed */
+    const char *host_ip;    /* borrowed; also the podIP with hostNetwork */
     const char *pod_ip;     /* "" while unknown */
-    /* What containers without a limit may use: all that pods may use of the node. */
-    struct pod_resources node_size; /* cpu and memory */
-    int64_t node_storage;           /* bytes of the file system with the pods' files */
-    struct token_source tokens;     /* of projected volumes; get NULL: there are none */
-    struct claim_source claims;     /* the volumes of claims; find NULL: none can be had */
-    const struct tt_endpoint *api;  /* where a container in the host's network finds the API;
-                                       NULL: not told */
-    bool has_services;              /* pods with a network of their own reach those of services */
-    struct tt_str services;         /* lines "NAME=VALUE" of services; borrowed; "": none */
-    struct budget *budget; /* what looking things up is paid from; NULL: one of each call's own */
+    /* The node's allocatable resources, which are the default for containers without a limit: */
+    struct pod_resources node_size;
+    int64_t node_storage;           /* size of the pods' file system, in bytes */
+    struct token_source tokens;     /* for projected volumes; get NULL = none */
+    struct claim_source claims;     /* volumes of claims; find NULL = none */
+    const struct tt_endpoint *api;  /* API server for hostNetwork pods; NULL = unknown */
+    bool has_services;              /* the pod network provides cluster IPs */
+    struct tt_str services;         /* borrowed; Service "NAME=VALUE" lines, or "" */
+    struct budget *budget; /* charged for lookups; NULL = one per call */
 };
-/* Fills env, command and args of config (config->index says which container). */
+/* Fills in config's env, command and args for the container config->index. */
 int env_resolve(const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct tt_err *err) TT_MUST_USE;
-/* A value of the pod that fieldRef can name; in the arena. */
+/* Resolves the fieldRef `path` against the pod. *ret_value is allocated in the arena. */
 int env_field(const struct env_context *context, struct tt_str path, struct tt_arena *arena,
               const char **ret_value, struct tt_err *err) TT_MUST_USE;
 

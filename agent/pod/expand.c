@@ -1,5 +1,6 @@
-/* "$$" is a dollar sign, "$(NAME)" of an unknown name stays as it is, and so does what is never
- * closed. A text is read once from left to right: that no ")" follows is found out once. */
+/* "$$" yields a dollar sign. A reference to an unknown name, or one that is never closed, is left
+ * unchanged. The text is scanned once from left to right; the absence of a closing ")" is
+ * remembered, which keeps the scan linear. */
 #include "agent/pod/expand.h"
 
 #include "base/buf.h"
@@ -50,7 +51,8 @@ bool expander_is_newest(const struct expander *expander, const struct rt_env *va
     return tt_map_get(expander->newest, tt_str_c(variable->name)) == variable;
 }
 
-/* What follows a '$'; returns how much of it was used. *is_open: a ")" may follow. */
+/* Expands the text after a '$' and returns the number of bytes consumed. *may_close is cleared once
+ * no ")" remains. */
 static size_t expand_one(const struct expander *expander, struct tt_str text, bool *is_open,
                          struct tt_buf *out)
 {

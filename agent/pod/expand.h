@@ -1,12 +1,13 @@
-/* $(NAME) in a container's values, command and arguments → the value of a variable.
+/* Expands $(NAME) references in a container's variables, command and arguments.
  *
- * A pod's author chooses both how often a name stands in a text and how long its value is: a few
- * hundred kilobytes would become terabytes. So each name is looked up once where it stands, and
- * what comes out is bounded for all texts of a container together, by what the kernel lets a
- * program start with.
- * Ownership: results live in the arena, names and values of variables are borrowed until fini.
- * Thread: one. Errors: TT_ETOOLARGE with what is too long. Source: Kubernetes API, Container;
- * execve(2), "Limits on size of arguments and environment". */
+ * A pod's author controls both the number of references and the length of each value, so a few
+ * hundred kilobytes could expand to terabytes. Expansion is therefore not recursive, and a
+ * container's total output is bounded by the kernel's limit for exec. Source: Kubernetes API,
+ * Container; execve(2), "Limits on size of arguments and environment".
+ *
+ * Ownership: results are allocated in the arena; variables are borrowed until expander_fini.
+ * Thread: a single thread.
+ * Errors: TT_ETOOLARGE, naming what is too long. */
 #ifndef AGENT_POD_EXPAND_H
 #define AGENT_POD_EXPAND_H
 
@@ -14,26 +15,26 @@
 #include "base/map.h"
 
 enum {
-    EXPAND_VARIABLES_MAX = 4096, /* of one container */
-    EXPAND_TEXT_MAX = 128 << 10, /* one argument, or NAME=VALUE, with its NUL */
-    EXPAND_TOTAL_MAX = 2 << 20,  /* all of them: a quarter of the usual stack */
+    EXPAND_VARIABLES_MAX = 4096, /* per container */
+    EXPAND_TEXT_MAX = 128 << 10, /* one argument or NAME=VALUE, with its NUL */
+    EXPAND_TOTAL_MAX = 2 << 20,  /* total; a quarter of the default stack */
 };
 struct expander {
-    struct tt_arena *arena; /* borrowed; of what comes out */
-    struct tt_map *newest;  /* owned; name → struct rt_env, the last one added */
-    size_t left;            /* bytes that variables and words may still have together */
+    struct tt_arena *arena; /* borrowed; holds the results */
+    struct tt_map *newest;  /* owned; name -> latest struct rt_env */
+    size_t left;            /* remaining bytes of EXPAND_TOTAL_MAX */
 };
 void expander_init(struct expander *expander, struct tt_arena *arena);
 void expander_fini(struct expander *expander);
-/* Makes a variable known to all that is expanded from now on; it hides an earlier one. */
+/* Defines `variable` for later expansions, shadowing any earlier one with the same name. */
 int expander_add(struct expander *expander, const struct rt_env *variable,
                  struct tt_err *err) TT_MUST_USE;
-/* No later variable hides it. */
+/* Reports whether `variable` is the latest definition of its name. */
 bool expander_is_newest(const struct expander *expander, const struct rt_env *variable);
-/* A value: counted when it is added. */
+/* Expands a variable's value. Its size is charged later, by expander_add. */
 int expander_value(const struct expander *expander, struct tt_str text, const char **ret_text,
                    struct tt_err *err) TT_MUST_USE;
-/* A word of the command or an argument. */
+/* Expands one element of the command or arguments and charges its size. */
 int expander_word(struct expander *expander, struct tt_str text, const char **ret_text,
                   struct tt_err *err) TT_MUST_USE;
 

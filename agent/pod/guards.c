@@ -1,6 +1,6 @@
-/* Kernel parameters are of three kinds: safe ones touch the pod alone; unsafe ones are the pod's
- * own, too, but may starve the node, so that its operator allows them by name; all others belong to
- * the node and are never set. */
+/* There are three classes of sysctls. Safe ones affect only the pod. Unsafe ones are namespaced but
+ * can starve the node, so the operator must allow them by name. All others are node-wide and are
+ * always rejected. */
 #include "agent/pod/guards.h"
 
 #include <stdio.h>
@@ -12,7 +12,7 @@ enum { PATH_SIZE = 1024 };
 #define APPARMOR_SWITCH "/sys/module/apparmor/parameters/enabled"
 #define SELINUX_SWITCH  "/sys/fs/selinux/enforce"
 
-/* ---- kernel parameters ---- */
+/* ---- sysctls ---- */
 
 static bool begins_with_any(struct tt_str name, const char *const *list, size_t count)
 {
@@ -23,7 +23,8 @@ static bool begins_with_any(struct tt_str name, const char *const *list, size_t 
     return any;
 }
 
-/* patterns: names, or beginnings of names with a "*" behind them. */
+/* Reports whether `name` matches `patterns`, a comma-separated list of names and "prefix*"
+ * entries. */
 static bool is_allowed(const char *patterns, struct tt_str name)
 {
     struct tt_str rest = tt_str_c(patterns);
@@ -120,7 +121,7 @@ static int check_user(const struct pod *pod, const struct pod_container *contain
 
 /* ---- profiles ---- */
 
-/* A path of several parts below a directory, never out of it. */
+/* Reports whether `path` is relative and has no empty, "." or ".." components. */
 static bool is_below(struct tt_str path)
 {
     struct tt_str rest = path;
@@ -159,7 +160,7 @@ static int find_seccomp(const struct guards *guards, const struct pod_container 
                                            : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large");
 }
 
-/* The kernel's switch of a module is there and on. */
+/* Reports whether the kernel module parameter at `path` exists and is enabled. */
 static bool is_on(const char *path)
 {
     struct tt_buf text;
@@ -171,25 +172,26 @@ static bool is_on(const char *path)
     return on;
 }
 
-/* Each says less than no profile at all: a node that cannot do it must not run the container. */
+/* Rejects a container that requests AppArmor or SELinux confinement if the node lacks the
+ * module. */
 static int check_modules(const struct pod *pod, const struct pod_container *container,
                          struct tt_err *err)
 {
     struct tt_str apparmor = pod_apparmor(pod, container).type;
     yyjson_val *label = pod_security(pod, container, "seLinuxOptions");
     struct tt_str type = tt_json_get_str(label, "type");
-    /* A level alone sets it apart from other containers, and only where SELinux holds them all: who
-     * wrote it was told. */
+    /* A level alone only separates containers on nodes that already enforce SELinux, so it is
+     * accepted everywhere; the author has received a warning. */
     bool is_level = yyjson_obj_size(label) == 1 && yyjson_obj_get(label, "level") != NULL;
     bool wants_selinux = yyjson_obj_size(label) > 0 && !is_level;
     if (yyjson_is_true(pod_security(pod, container, "privileged"))) {
-        return TT_OK; /* nothing holds it */
+        return TT_OK; /* privileged containers are unconfined */
     }
     if (apparmor.len > 0 && !tt_str_eq_c(apparmor, "Unconfined") && !is_on(APPARMOR_SWITCH)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "appArmorProfile: AppArmor is not enabled on this node");
     }
-    /* spc_t is the type of those that SELinux lets do everything. */
+    /* spc_t is SELinux's unconfined container type. */
     if (wants_selinux && !tt_str_eq_c(type, "spc_t") && !tt_path_exists(SELINUX_SWITCH)) {
         return TT_FAIL(err, TT_EBADREQUEST, "seLinuxOptions: SELinux is not enabled on this node");
     }

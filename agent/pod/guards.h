@@ -1,11 +1,13 @@
-/* What of a pod guards its node: held to, or the container does not start.
+/* Enforces a pod's security settings: a container starts only if the node can honour them.
  *
- * A field that promises less than a container could do otherwise (another user, a profile, fewer
- * system calls) is relied upon. So what the node or its runtime cannot keep is refused here, before
- * anything runs, with a reason that the pod's status and an Event show. What is checked is what the
- * runtime is told: the image by its id, a profile by its path.
- * Ownership: results live in the arena. Thread: that of the loop. Errors: TT_EBADREQUEST says what
- * is asked for, why it cannot be had and what to do. Source: Kubernetes API, SecurityContext. */
+ * Users rely on fields that restrict a container (a non-root user, a profile, fewer system calls).
+ * A restriction that the node or runtime cannot enforce is rejected before anything runs, with the
+ * reason in the pod's status and an Event. The checks use exactly what is passed to the runtime:
+ * the image by ID and profiles by path. Source: Kubernetes API, SecurityContext.
+ *
+ * Ownership: results are allocated in the arena.
+ * Thread: the loop thread.
+ * Errors: TT_EBADREQUEST, stating the setting, why it cannot be honoured and the remedy. */
 #ifndef AGENT_POD_GUARDS_H
 #define AGENT_POD_GUARDS_H
 
@@ -13,13 +15,13 @@
 #include "agent/runtime/runtime.h"
 
 struct guards {
-    const char *root;           /* the data directory: profiles lie in ROOT/seccomp */
-    const char *unsafe_sysctls; /* "kernel.msg*,net.core.somaxconn": allowed; "" or NULL: none */
+    const char *root;           /* data directory; profiles are in ROOT/seccomp */
+    const char *unsafe_sysctls; /* comma-separated allowlist; "" or NULL = none */
 };
 
-/* What concerns all containers of a pod: asked before its sandbox is made. */
+/* Checks the pod-level settings. Call before creating the sandbox. */
 int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err *err) TT_MUST_USE;
-/* Sets config->seccomp_profile. image: what the container's image is now. */
+/* Checks one container's settings against its resolved `image` and sets config->seccomp_profile. */
 int guards_container(const struct guards *guards, const struct rt_image *image,
                      struct rt_container_config *config, struct tt_arena *arena,
                      struct tt_err *err) TT_MUST_USE;

@@ -1,4 +1,4 @@
-/* "<bits> <id>" and blanks up to a fixed size: one write replaces what was there as a whole. */
+/* A record is "<bits> <id>", padded to a fixed size so that a single write replaces it entirely. */
 #include "agent/pod/milestones.h"
 
 #include <errno.h>
@@ -51,12 +51,12 @@ void milestones_write(const char *root, const struct pod *pod, size_t index, con
     if (path_of(root, pod, index, path) != TT_OK) {
         return;
     }
-    (void)snprintf(record, sizeof record, "%u %-*s", reached, RECORD_SIZE - 2, id); /* ids fit */
+    (void)snprintf(record, sizeof record, "%u %-*s", reached, RECORD_SIZE - 2, id); /* IDs always fit */
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     ssize_t size = fd >= 0 ? write(fd, record, RECORD_SIZE) : -1;
     int failed = size < 0 ? errno : 0;
     if (fd >= 0) {
-        (void)close(fd); /* what was written is checked when it is read */
+        (void)close(fd); /* the record is validated when read */
     }
     if (size != RECORD_SIZE) {
         TT_LOG(TT_LOG_WARN, "sync", "what a container has reached is not kept for a restart",

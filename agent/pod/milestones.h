@@ -1,21 +1,24 @@
-/* What an instance of a container has reached and the runtime does not know: its postStart hook
- * ran, it passed its start-up check, it is ready. An agent that was killed reads it again, so that
- * no hook is forgotten and nothing that runs well has to prove itself anew.
+/* Checkpoints the state of a container instance that the runtime does not track: whether its
+ * postStart hook has run, its startup probe has passed and it is ready. A restarted agent reads
+ * this state, so that no hook is skipped and healthy containers keep their probe results.
  *
- * One small file a container, in the pod's directory, which goes with the pod. It is not forced to
- * disk: a machine that restarts has no instances. Ownership: borrows. Thread: the agent's loop.
- * Errors: logged; what cannot be kept counts as not reached by the next agent. */
+ * Each container has one small file in the pod's directory, which is removed with the pod. The file
+ * is not synced, because no container survives a reboot.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: the agent's loop.
+ * Errors: logged; after an agent restart, an unsaved milestone counts as not reached. */
 #ifndef AGENT_POD_MILESTONES_H
 #define AGENT_POD_MILESTONES_H
 
 #include "agent/pod/pod.h"
 
 enum {
-    MILESTONE_HOOK = 1,    /* postStart is over */
-    MILESTONE_STARTED = 2, /* passed its start-up check */
-    MILESTONE_READY = 4,   /* passes its readiness check */
+    MILESTONE_HOOK = 1,    /* postStart has finished */
+    MILESTONE_STARTED = 2, /* the startup probe has passed */
+    MILESTONE_READY = 4,   /* the readiness probe is passing */
 };
-/* Of this instance; 0 when the file is about another one. */
+/* Returns the MILESTONE_* bits of the instance `id`, or 0 if none are recorded for it. */
 unsigned milestones_read(const char *root, const struct pod *pod, size_t index, const char *id);
 void milestones_write(const char *root, const struct pod *pod, size_t index, const char *id,
                       unsigned reached);

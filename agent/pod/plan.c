@@ -1,6 +1,6 @@
-/* Names of instances: sandbox and container attempts only grow; the next one is one above the
- * newest seen, so that a name is never used twice while the runtime remembers it. A container keeps
- * its newest ended instance and the one before it (state and lastState, logs --previous). */
+/* Sandbox and container attempt numbers only increase: the next is one above the newest observed,
+ * so a name is never reused while the runtime still knows it. The two newest instances of each
+ * container are kept, for state, lastState and `logs --previous`. */
 #include "agent/pod/plan.h"
 
 enum { KEEP_INSTANCES = 2, KEEP_SANDBOXES = 2 };
@@ -16,7 +16,7 @@ const char *plan_verb_name(enum plan_verb verb)
 static void add(struct plan *plan, struct plan_action action)
 {
     if (plan->count < PLAN_ACTIONS_MAX) {
-        plan->actions[plan->count++] = action; /* what does not fit is planned next time */
+        plan->actions[plan->count++] = action; /* overflow is deferred to the next plan */
     }
 }
 
@@ -43,7 +43,7 @@ static bool is_alive(const struct rt_container *container)
     return container->state == RT_RUNNING || container->state == RT_UNKNOWN;
 }
 
-/* ---- the end ---- */
+/* ---- termination ---- */
 
 static uint64_t grace_left_s(const struct plan_input *input)
 {
@@ -59,7 +59,8 @@ static uint64_t grace_left_s(const struct plan_input *input)
     return left_s < pod->deletion_grace_s ? left_s : pod->deletion_grace_s;
 }
 
-/* Sidecars serve the others until these have ended: the last one that started stops first. */
+/* Reports whether a sidecar must keep running. Sidecars stop after the other containers, in reverse
+ * start order. */
 static bool is_needed(const struct plan_input *input, size_t index)
 {
     if (index == SIZE_MAX || !input->pod->containers[index].is_sidecar) {
@@ -74,7 +75,7 @@ static bool is_needed(const struct plan_input *input, size_t index)
     return false;
 }
 
-/* True while a container runs. */
+/* Adds stop actions for running containers. Returns true while any container is still running. */
 static bool stop_all(const struct plan_input *input, struct plan *plan)
 {
     bool any = false;
@@ -108,7 +109,7 @@ static bool any_busy(const struct plan_input *input)
 static void plan_removal(const struct plan_input *input, struct plan *plan)
 {
     if (stop_all(input, plan) || any_busy(input)) {
-        return; /* a container that is just being started is stopped when it is visible */
+        return; /* a starting container is stopped once observed */
     }
     for (size_t i = 0; i < input->seen.sandbox_count; i++) {
         add(plan, (struct plan_action){.verb = PLAN_REMOVE_SANDBOX,
@@ -185,10 +186,10 @@ enum plan_end plan_end_of(const struct pod *pod, const struct rt_pod *seen)
 }
 
 struct step {
-    const struct plan_input *input;   /* borrowed; of this pod */
-    struct plan *plan;                /* where actions go */
-    const struct rt_sandbox *sandbox; /* the ready one */
-    size_t index;                     /* of the container that is planned */
+    const struct plan_input *input;   /* borrowed */
+    struct plan *plan;                /* receives the actions */
+    const struct rt_sandbox *sandbox; /* the ready sandbox */
+    size_t index;                     /* index of the current container */
 };
 
 static void start(const struct step *step, const struct rt_container *newest)
@@ -197,7 +198,7 @@ static void start(const struct step *step, const struct rt_container *newest)
     uint64_t now_ms = step->input->now_ms;
     uint64_t delay_ms = newest != NULL ? plan_restart_delay_ms(newest) : 0;
     uint64_t due_ms = newest != NULL ? (uint64_t)newest->finished_ms + delay_ms : 0;
-    /* A clock that was set back must not turn a delay into a longer one. */
+    /* Do not let a backwards clock step lengthen the delay. */
     due_ms = due_ms > now_ms + delay_ms ? now_ms + delay_ms : due_ms;
     due_ms = record->retry_ms > due_ms ? record->retry_ms : due_ms;
     if (due_ms > now_ms) {
@@ -223,7 +224,7 @@ static void plan_unhealthy(const struct step *step, const struct rt_container *c
     }
 }
 
-/* One container of a pod with a ready sandbox. */
+/* Computes the action for one container of a pod whose sandbox is ready. */
 static void plan_container(const struct step *step)
 {
     const struct plan_input *input = step->input;
@@ -246,12 +247,12 @@ static void plan_container(const struct step *step)
         }
         break;
     case RT_EXITED:
-        /* A new sandbox is initialised again. */
+        /* Init containers run again in a new sandbox. */
         if ((!current && container->is_init) || plan_restarts(input->pod, container, newest)) {
             start(step, newest);
         }
         return;
-    case RT_CREATED: /* whoever created it did not come to start it */
+    case RT_CREATED: /* created but never started */
         add(step->plan, (struct plan_action){.verb = PLAN_REMOVE_CONTAINER,
                                              .id = newest->id,
                                              .index = step->index,
@@ -265,7 +266,7 @@ static void plan_container(const struct step *step)
     return;
 }
 
-/* ---- the pod ---- */
+/* ---- pod ---- */
 
 static void drop_old(const struct plan_input *input, struct plan *plan)
 {
@@ -286,8 +287,8 @@ static void drop_old(const struct plan_input *input, struct plan *plan)
     }
 }
 
-/* Init containers are over when any other container was ever made in this sandbox: they may have
- * been removed since. */
+/* Reports whether initialization is complete, which is the case once any other container exists in
+ * this sandbox. The init containers themselves may have been removed since. */
 static bool is_initialised(const struct step *step)
 {
     const struct plan_input *input = step->input;
@@ -301,7 +302,7 @@ static bool is_initialised(const struct step *step)
     return false;
 }
 
-/* An init container did its work, or has begun to serve those behind it. */
+/* Reports whether the current init container has succeeded or, for a sidecar, has started. */
 static bool has_passed(const struct step *step)
 {
     const struct plan_input *input = step->input;
@@ -327,7 +328,7 @@ static void plan_running(struct step *step)
             plan_container(step);
         }
         if (!may_go_on) {
-            return; /* the next one only after this one */
+            return; /* later containers wait for this one */
         }
     }
 }
@@ -338,7 +339,7 @@ static void plan_sandbox(const struct plan_input *input, struct plan *plan)
     if (input->seen.sandbox_count > 0) {
         attempt = input->seen.sandboxes[0].attempt + 1;
         if (stop_all(input, plan)) {
-            return; /* they lost their sandbox */
+            return; /* their sandbox is no longer ready */
         }
     }
     if (input->sandbox_retry_ms > input->now_ms) {

@@ -1,5 +1,5 @@
-/* Parsing is lenient where the API has validated already; only what the agent cannot work without
- * is an error. */
+/* Parsing is lenient, because the API server has already validated the pod. Only the absence of
+ * something that the agent needs is an error. */
 #include "agent/pod/pod.h"
 
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "model/schema/quantity.h"
 
 enum {
-    ARENA_CHUNK = 2 << 10, /* what is larger has a chunk of its own */
+    ARENA_CHUNK = 2 << 10, /* larger allocations get their own chunk */
     ARENA_MAX = 32 << 20,
     PATH_SIZE = 96,
     APPARMOR_KEY_SIZE = 128,
@@ -60,7 +60,7 @@ static void read_containers(struct pod *pod, const char *list, const struct pod_
     yyjson_arr_foreach(yyjson_obj_get(pod->spec, list), index, count, spec)
     {
         if (pod->container_count == POD_CONTAINERS_MAX) {
-            return; /* ephemeral ones only: the pod must not end by them */
+            return; /* excess ephemeral containers must not fail the pod */
         }
         struct pod_container *container = &pod->containers[pod->container_count++];
         *container = *like;
@@ -163,12 +163,12 @@ bool pod_quantity(const struct pod_container *container, const char *kind, const
 
 struct pod_resources pod_requests(const struct pod *pod)
 {
-    struct pod_resources sum = {0}; /* of sidecars, then of all that go on */
+    struct pod_resources sum = {0}; /* sidecars so far, then regular containers */
     struct pod_resources peak = {0};
     for (size_t i = 0; i < pod->main_end; i++) {
         int64_t cpu = 0;
         int64_t memory = 0;
-        (void)pod_quantity(&pod->containers[i], "requests", "cpu", &cpu); /* absent: 0 */
+        (void)pod_quantity(&pod->containers[i], "requests", "cpu", &cpu); /* 0 if absent */
         (void)pod_quantity(&pod->containers[i], "requests", "memory", &memory);
         if (pod->containers[i].is_init && !pod->containers[i].is_sidecar) {
             cpu += sum.cpu_milli;
@@ -221,7 +221,7 @@ struct pod_apparmor pod_apparmor(const struct pod *pod, const struct pod_contain
                                                                            : note};
 }
 
-/* Without an address a port is taken on all of them. */
+/* Reports whether `address` is a wildcard hostIP. */
 static bool is_anywhere(struct tt_str address)
 {
     return address.len == 0 || tt_str_eq_c(address, "0.0.0.0");

@@ -1,4 +1,4 @@
-/* uid becomes a file name only when it looks like one. */
+/* A UID is validated before it is used as a file name. */
 #include "agent/pod/pod_cache.h"
 
 #include <dirent.h>
@@ -34,7 +34,7 @@ static int write_file(const char *path, struct tt_str bytes)
     }
     ssize_t size = write(fd, bytes.ptr, bytes.len);
     int failed = size == (ssize_t)bytes.len ? 0 : size < 0 ? errno : ENOSPC;
-    (void)close(fd); /* what was written is checked when it is read */
+    (void)close(fd); /* the content is validated when read */
     return failed;
 }
 
@@ -61,7 +61,7 @@ void pod_cache_drop(const char *root, struct tt_str uid)
 {
     char path[PATH_SIZE];
     if (path_of(root, uid, SUFFIX, path)) {
-        (void)unlink(path); /* absent is fine; a stale one is corrected by the first list */
+        (void)unlink(path); /* the first list corrects a stale file */
     }
 }
 

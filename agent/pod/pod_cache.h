@@ -1,9 +1,13 @@
-/* The pods of this node as they were last told, on disk: so that an agent that starts while the
- * servers are away goes on keeping them alive.
+/* An on-disk cache of this node's Pod objects, so that an agent that starts while the servers are
+ * unreachable keeps its pods running.
  *
- * One file per pod, ROOT/specs/UID.json, mode 0600. What is read is only a start: the first list of
- * the servers replaces it. Ownership: borrows. Thread: that of the loop (small files, renamed into
- * place without fsync: a lost one costs a wait for the servers). Errors: logged. */
+ * Each pod is stored in ROOT/specs/UID.json with mode 0600. The first list from the servers
+ * supersedes the cache. Files are renamed into place without fsync; losing one only means waiting
+ * for the servers.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: the loop thread (the files are small).
+ * Errors: logged. */
 #ifndef AGENT_POD_POD_CACHE_H
 #define AGENT_POD_POD_CACHE_H
 
@@ -11,7 +15,7 @@
 
 void pod_cache_put(const char *root, struct tt_str uid, struct tt_str json);
 void pod_cache_drop(const char *root, struct tt_str uid);
-/* Calls found for each; json and uid are borrowed. */
+/* Calls `found` for each cached pod. Its `uid` and `json` are valid only during the call. */
 void pod_cache_load(const char *root,
                     void (*found)(void *ctx, struct tt_str uid, struct tt_str json), void *ctx);
 

@@ -2,12 +2,12 @@
 
 #include "base/map.h"
 
-enum { KEY_SIZE = 256 }; /* of a kind and a name: longer ones exist nowhere */
+enum { KEY_SIZE = 256 }; /* kind and name; valid names always fit */
 
 struct finder {
-    struct pod *pod;                          /* whose list is filled */
-    struct tt_map *seen;                      /* owned; a byte for the kind, and the name */
-    struct pod_object found[POD_OBJECTS_MAX]; /* as many as the pod counts */
+    struct pod *pod;
+    struct tt_map *seen;                      /* owned; keyed by a kind byte and the name */
+    struct pod_object found[POD_OBJECTS_MAX]; /* pod->object_count are in use */
 };
 
 static void find(struct finder *finder, yyjson_val *object, const char *path,

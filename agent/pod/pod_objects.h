@@ -1,13 +1,14 @@
-/* Which other objects a pod names: read once, when the pod comes.
+/* Collects the objects that a pod references, once, when the pod is parsed.
  *
- * Ownership: the list lives in the pod's arena. Thread: that of the loop. Errors: none; what is
- * beyond POD_OBJECTS_MAX is marked in the pod. */
+ * Ownership: the list is allocated in the pod's arena.
+ * Thread: the loop thread.
+ * Errors: none; exceeding POD_OBJECTS_MAX sets pod->has_more_objects. */
 #ifndef AGENT_POD_POD_OBJECTS_H
 #define AGENT_POD_POD_OBJECTS_H
 
 #include "agent/pod/pod.h"
 
-/* Fills pod->objects; the containers must be there. */
+/* Fills in pod->objects. The pod's containers must already be parsed. */
 void pod_objects_read(struct pod *pod);
 
 #endif

@@ -1,5 +1,5 @@
-/* Entries are keyed "KIND/NAMESPACE/NAME". An entry that is swept closes its watch and frees itself
- * when that is closed; a new one of the same name may live beside it meanwhile. */
+/* Entries are keyed by "KIND/NAMESPACE/NAME". A swept entry closes its watch and then frees itself;
+ * a new entry with the same key may exist in the meantime. */
 #include "agent/pod/refs.h"
 
 #include "api/client/informer.h"
@@ -9,8 +9,8 @@
 enum { ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, KEY_MAX = 600 };
 
 static const struct {
-    struct tt_api_resource resource; /* where it is read */
-    const char *name;                /* in messages */
+    struct tt_api_resource resource;
+    const char *name;                /* for messages */
 } kinds[POD_OBJECT_KINDS] = {
     [POD_CONFIG_MAP] = {{"", "v1", "configmaps"}, "configmap"},
     [POD_SECRET] = {{"", "v1", "secrets"}, "secret"},
@@ -18,24 +18,24 @@ static const struct {
 };
 
 struct refs {
-    struct tt_loop *loop;         /* kept */
-    struct tt_api_client *client; /* kept; of the watches */
-    struct tt_map *entries;       /* struct entry, owned by itself */
-    void (*changed)(void *ctx);   /* tells: an object was heard of, changed or went */
-    void *ctx;                    /* of changed */
-    uint64_t round;               /* of the newest begin; an older entry is swept */
-    size_t open;                  /* entries that still live, also swept ones */
-    bool closing;                 /* frees itself when open is 0 */
-    void (*closed)(void *ctx);    /* of close; called after the last entry is gone */
-    void *closed_ctx;             /* passed to closed */
+    struct tt_loop *loop;         /* borrowed */
+    struct tt_api_client *client; /* borrowed */
+    struct tt_map *entries;       /* key -> struct entry; entries free themselves */
+    void (*changed)(void *ctx);   /* called when an object is fetched or changes */
+    void *ctx;
+    uint64_t round;               /* current mark; older entries are swept */
+    size_t open;                  /* live entries, including swept ones */
+    bool closing;                 /* freed when open reaches 0 */
+    void (*closed)(void *ctx);    /* called after the last entry is freed */
+    void *closed_ctx;
 };
 struct entry {
-    struct refs *refs;            /* kept: freed after its last entry */
+    struct refs *refs;            /* borrowed; outlives its entries */
     struct tt_informer *informer; /* owned; watches this one object */
-    struct tt_arena *arena;       /* of the object; NULL: absent */
-    yyjson_val *object;           /* root, in the arena; NULL: absent */
-    uint64_t round;               /* that wanted it last */
-    bool is_synced;               /* its first list came: before it, nothing is known */
+    struct tt_arena *arena;       /* holds the object; NULL if absent */
+    yyjson_val *object;           /* in the arena; NULL if absent */
+    uint64_t round;               /* last round that marked the entry */
+    bool is_synced;               /* the initial list has arrived */
 };
 
 struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
@@ -104,7 +104,7 @@ static void entry_closed(void *ctx)
     refs_free_when_done(refs);
 }
 
-/* Where an object that a pod of this namespace names lies: "" for the cluster's own. */
+/* Returns the namespace of a referenced object: `ns`, or "" for a cluster-scoped kind. */
 static struct tt_str place_of(enum pod_object_kind kind, struct tt_str ns)
 {
     return kind == POD_RUNTIME_CLASS ? TT_STR("") : ns;
@@ -207,7 +207,7 @@ void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx)
     refs->closed = closed;
     refs->closed_ctx = ctx;
     refs->round++;
-    refs->open++; /* until all sweeping began */
+    refs->open++; /* keeps refs alive during the sweep */
     sweep(refs);
     refs->closing = true;
     refs->open--;

@@ -1,9 +1,12 @@
-/* The objects that this node's pods name (enum pod_object_kind), each kept up to date by a watch.
+/* Caches the objects that this node's pods reference (enum pod_object_kind).
  *
- * A node may read exactly those objects, each by name; so each has its own small watch, started
- * when a pod names it and ended when none does. While the servers are away, what was known stays.
- * Ownership: owns the objects; what get returns is borrowed until the next turn of the loop.
- * Thread: that of the loop. Errors: none; beyond REFS_MAX objects the next is not watched. */
+ * A node may read only those objects, and only by name, so each has its own watch. The watch starts
+ * when a pod references the object and stops when none does. While the servers are unreachable, the
+ * cached state is retained.
+ *
+ * Ownership: owns the objects; a result of `get` is valid until the next loop iteration.
+ * Thread: the loop thread.
+ * Errors: none; objects beyond REFS_MAX are not watched. */
 #ifndef AGENT_POD_REFS_H
 #define AGENT_POD_REFS_H
 
@@ -12,41 +15,43 @@
 
 enum { REFS_MAX = 512 };
 enum ref_state {
-    REF_UNKNOWN, /* not heard yet */
-    REF_NO_ROOM, /* REFS_MAX others are watched: it is not */
+    REF_UNKNOWN, /* not fetched yet */
+    REF_NO_ROOM, /* not watched: REFS_MAX was reached */
     REF_ABSENT,
     REF_PRESENT
 };
-/* How others look objects up (tests have their own). */
+/* The interface for looking up referenced objects, which tests replace. */
 struct ref_source {
-    /* ret_object: set for REF_PRESENT only */
+    /* Looks up an object. Sets *ret_object only for REF_PRESENT. */
     enum ref_state (*get)(void *ctx, enum pod_object_kind kind, struct tt_str ns,
                           struct tt_str name, yyjson_val **ret_object);
-    void *ctx; /* of get */
+    void *ctx;
 };
 
 struct ref_query {
-    enum pod_object_kind kind; /* what is looked for */
-    bool is_optional;          /* that it is absent is fine */
-    struct tt_str name;        /* in the namespace of the pod that names it */
+    enum pod_object_kind kind;
+    bool is_optional;          /* a missing object is not an error */
+    struct tt_str name;        /* in the referencing pod's namespace */
 };
-/* ret_object: NULL with TT_OK: absent, but optional. TT_EBUSY: not known yet, ask again ·
- * TT_ENOTFOUND · TT_ETOOLARGE: the pod, or the node's pods together, name too many. */
+/* Looks up an object that `pod` references. Returns TT_OK with *ret_object NULL if it is optional
+ * and missing, TT_EBUSY if it is not fetched yet (retry later), TT_ENOTFOUND, or TT_ETOOLARGE if
+ * the pod or the node references too many objects. */
 int ref_find(const struct ref_source *source, const struct pod *pod, const struct ref_query *query,
              yyjson_val **ret_object, struct tt_err *err) TT_MUST_USE;
-/* How the runtime calls the class that the pod names: copied into the arena; "" when it names none.
- * Fails as ref_find. */
+/* Gets the runtime handler of the pod's RuntimeClass, copied into the arena, or "" if the pod has
+ * no runtimeClassName. Errors are those of ref_find. */
 int ref_handler(const struct ref_source *source, const struct pod *pod, struct tt_arena *arena,
                 const char **ret_handler, struct tt_err *err) TT_MUST_USE;
 
 struct refs;
 struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
                       void (*changed)(void *ctx), void *ctx);
-/* Mark and sweep: begin, one want for each pod, end. */
+/* Mark and sweep: call refs_begin, then refs_mark for each pod, then refs_end, which stops the
+ * watches of unmarked objects. */
 void refs_begin(struct refs *refs);
 void refs_want(struct refs *refs, const struct pod *pod);
 void refs_end(struct refs *refs);
 struct ref_source refs_source(struct refs *refs);
-void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx); /* frees itself */
+void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx); /* frees refs */
 
 #endif

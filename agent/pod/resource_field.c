@@ -1,4 +1,4 @@
-/* The value is divided exactly and rounded up: 500m of cpu are 1 by the divisor 1, 500 by 1m. */
+/* The value is divided exactly and rounded up: 500m of cpu is 1 with divisor 1, and 500 with 1m. */
 #include "agent/pod/resource_field.h"
 
 #include <inttypes.h>
@@ -25,7 +25,7 @@ static int container_of(const struct env_context *context, const struct pod_cont
     return TT_OK;
 }
 
-/* What a container without a limit may use. */
+/* Returns the node's allocatable amount of the resource `name`, in nano units. */
 static tt_i128 whole_node(const struct env_context *context, struct tt_str name)
 {
     return tt_str_eq_c(name, "cpu")                 ? context->node_size.cpu_milli * (NANO / 1000)
@@ -34,7 +34,8 @@ static tt_i128 whole_node(const struct env_context *context, struct tt_str name)
                                                     : 0;
 }
 
-/* "limits.memory" → nano units; nothing said: 0, or for a limit the whole node. */
+/* Reads a resource such as "limits.memory" in nano units. An unset request is 0; an unset limit is
+ * the node's allocatable amount. */
 static int amount_of(const struct env_context *context, const struct pod_container *container,
                      struct tt_str resource, tt_i128 *ret_nano, struct tt_err *err)
 {
@@ -79,7 +80,7 @@ int resource_field(const struct env_context *context, const struct pod_container
         return TT_FAIL(err, TT_EBADREQUEST, "resourceFieldRef: the divisor \"%.*s\" is no quantity",
                        TT_STR_ARG(given));
     }
-    tt_i128 by = divisor.nano > 0 ? divisor.nano : NANO; /* "0" is how Kubernetes writes none */
+    tt_i128 by = divisor.nano > 0 ? divisor.nano : NANO; /* Kubernetes writes "0" for unset */
     tt_i128 whole = (nano + by - 1) / by;
     *ret_value = whole <= INT64_MAX ? tt_arena_printf(arena, "%" PRId64, (int64_t)whole) : NULL;
     return *ret_value != NULL ? TT_OK

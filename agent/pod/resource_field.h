@@ -1,16 +1,18 @@
-/* What resourceFieldRef says: a request or limit of a container as a whole number.
+/* Resolves a resourceFieldRef: a container's request or limit as an integer.
  *
- * A container without a limit may use all that pods may use of the node, and that is what it is
- * told: programs size their heaps and threads by it.
- * Ownership: the text lives in the arena. Thread: any. Errors: TT_EBADREQUEST for a resource,
- * container or divisor that makes no sense · TT_ETOOLARGE. Source: Kubernetes API,
- * ResourceFieldSelector. */
+ * A missing limit resolves to the node's allocatable amount, since applications size their heaps
+ * and thread pools by it. Source: Kubernetes API, ResourceFieldSelector.
+ *
+ * Ownership: the result is allocated in the arena.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST for an invalid resource, container or divisor; TT_ETOOLARGE. */
 #ifndef AGENT_POD_RESOURCE_FIELD_H
 #define AGENT_POD_RESOURCE_FIELD_H
 
 #include "agent/pod/env.h"
 
-/* own: meant when the reference names no container; NULL (of a volume): it has to. */
+/* Resolves `reference` to a decimal string. `own` is the default container; it is NULL for volumes,
+ * where containerName is required. */
 int resource_field(const struct env_context *context, const struct pod_container *own,
                    yyjson_val *reference, struct tt_arena *arena, const char **ret_value,
                    struct tt_err *err) TT_MUST_USE;

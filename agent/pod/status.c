@@ -1,5 +1,5 @@
-/* What kubectl shows comes from here: phase, conditions, and a state for each container, where an
- * ended container that will run again is "waiting" with its end in lastState. */
+/* Writes the phase, the conditions and each container's state. A terminated container that is in
+ * restart backoff is "waiting", with its termination in lastState. */
 #include "agent/pod/status.h"
 
 #include <stdio.h>
@@ -9,8 +9,8 @@
 
 struct writer {
     const struct status_input *in; /* borrowed */
-    struct tt_json_writer json;    /* into the caller's buffer */
-    const char *phase;             /* "Pending", "Running", …; static */
+    struct tt_json_writer json;    /* writes to the caller's buffer */
+    const char *phase;             /* static string, e.g. "Running" */
 };
 
 static void write_time(struct tt_json_writer *json, const char *key, uint64_t wall_ms)
@@ -71,7 +71,8 @@ static bool is_ready(const struct writer *w, size_t index)
     return newest != NULL && newest->state == RT_RUNNING && known->ready && known->started;
 }
 
-/* text: which containers are still to end, or to begin to serve, when any are. */
+/* Reports whether initialization is complete. If not, lists the pending init containers in
+ * `text`. */
 static bool init_done(const struct writer *w, struct tt_buf *text)
 {
     const struct pod *pod = w->in->pod;
@@ -95,7 +96,7 @@ static bool init_done(const struct writer *w, struct tt_buf *text)
     return done;
 }
 
-/* An ended container that the plan will start again, but not yet. */
+/* Reports whether the terminated instance `ended` will be restarted after a backoff. */
 static bool backs_off(const struct writer *w, size_t index, const struct rt_container *ended)
 {
     const struct pod *pod = w->in->pod;
@@ -131,13 +132,14 @@ static void write_state(struct writer *w, size_t index, const struct rt_containe
             write_terminated(&w->json, newest);
         }
     } else {
-        bool has_init = w->in->pod->init_count > 0; /* then this is said of all, as in Kubernetes */
+        bool has_init = w->in->pod->init_count > 0; /* applies to all, as in Kubernetes */
         write_waiting(&w->json, has_init ? "PodInitializing" : "ContainerCreating", NULL);
     }
     tt_json_object_end(&w->json);
 }
 
-/* The end before the current state: of this instance while it waits, else of the one before. */
+/* Returns the instance for lastState: `newest` while it waits to restart, otherwise its
+ * predecessor. Returns NULL unless that instance has exited. */
 static const struct rt_container *last_end(const struct writer *w, size_t index,
                                            const struct rt_container *newest)
 {
@@ -177,7 +179,7 @@ static void write_container(struct writer *w, size_t index)
 static void write_containers(struct writer *w, const char *key, size_t first, size_t end)
 {
     if (first == end || (w->in->refused_reason != NULL && w->in->seen.container_count == 0)) {
-        return; /* what was refused at once never had containers */
+        return; /* rejected at admission, so it has no containers */
     }
     tt_json_array(&w->json, key);
     for (size_t i = first; i < end; i++) {
@@ -253,8 +255,7 @@ static void write_condition(struct writer *w, const char *type, bool is_true, co
     tt_json_object_end(&w->json);
 }
 
-/* Conditions that others set and that the pod makes part of being ready; false: one is missing, and
- * text says which. */
+/* Reports whether all readiness gates are True. If not, `text` names the first that is not. */
 static bool gates_pass(const struct writer *w, struct tt_buf *text)
 {
     size_t i;
@@ -280,7 +281,7 @@ static bool gates_pass(const struct writer *w, struct tt_buf *text)
     return true;
 }
 
-/* "containers with unready status: [a b]" into text; false: all that go on are ready. */
+/* Reports whether any long-running container is unready, and lists those containers in `text`. */
 static bool unready(const struct writer *w, struct tt_buf *text)
 {
     const struct pod *pod = w->in->pod;
@@ -299,7 +300,7 @@ static bool unready(const struct writer *w, struct tt_buf *text)
     return any;
 }
 
-/* Conditions of others (the scheduler's, readiness gates) stay as they are. */
+/* Copies the conditions that others own (the scheduler's, readiness gates) unchanged. */
 static void write_foreign(struct writer *w)
 {
     static const char *const own[] = {"PodReadyToStartContainers", "Initialized", "ContainersReady",
@@ -322,7 +323,7 @@ static void write_foreign(struct writer *w)
     }
 }
 
-/* As its containers, but for its gates and its end. */
+/* Writes Ready: the same as ContainersReady, unless a gate fails or the pod is being deleted. */
 static void write_ready(struct writer *w, bool ready, const char *reason, const char *message)
 {
     TT_AUTO_BUF struct tt_buf text;

@@ -1,28 +1,30 @@
-/* A pod's status from what is seen: pure.
+/* Generates a pod's status from its observed state, as a pure function.
+ * Source: Kubernetes API, PodStatus.
  *
- * Ownership: appends JSON text to the buffer. Thread: any. Errors: those of the buffer.
- * Source of the meaning of each field: Kubernetes API, PodStatus. */
+ * Ownership: appends JSON text to the caller's buffer.
+ * Thread: any.
+ * Errors: recorded in the buffer. */
 #ifndef AGENT_POD_STATUS_H
 #define AGENT_POD_STATUS_H
 
 #include "agent/pod/plan.h"
 
 struct status_container {
-    bool ready;          /* passes its readiness check (while it runs) */
-    bool started;        /* passes its start-up check */
-    const char *reason;  /* why it could not be started: "ErrImagePull", …; NULL */
-    const char *message; /* goes with reason; NULL or "": none */
+    bool ready;          /* the readiness probe is passing */
+    bool started;        /* the startup probe has passed */
+    const char *reason;  /* start failure, e.g. "ErrImagePull"; or NULL */
+    const char *message; /* detail for reason; NULL or "" = none */
 };
 struct status_input {
-    const struct pod *pod;                     /* borrowed; whose status this is */
-    struct rt_pod seen;                        /* what the runtime has of it */
+    const struct pod *pod;                     /* borrowed */
+    struct rt_pod seen;                        /* the runtime's state */
     const struct status_container *containers; /* one per container of the pod */
-    const char *host_ip;                       /* of this node; borrowed */
-    const char *refused_reason;  /* the node does not take it: "OutOfcpu", …; NULL */
-    const char *refused_message; /* goes with refused_reason; else no matter */
-    yyjson_val *previous; /* the status before: conditions that did not change keep their times */
-    uint64_t start_ms;    /* wall time the agent took it up, when previous does not say */
-    uint64_t now_ms;      /* wall time: of conditions that change now */
+    const char *host_ip;                       /* borrowed */
+    const char *refused_reason;  /* e.g. "OutOfcpu"; NULL if admitted */
+    const char *refused_message; /* used only with rejected_reason */
+    yyjson_val *previous; /* previous status; preserves transition times */
+    uint64_t start_ms;    /* wall time; startTime if there is none yet */
+    uint64_t now_ms;      /* wall time; for new transitions */
 };
 void status_write(const struct status_input *input, struct tt_buf *buf);
 

@@ -1,10 +1,10 @@
-/* Passes and pictures. A pass does no I/O but the steps it starts. It looks at the pods for which
- * something is due, and at all of them when the runtime's picture is new, which it is every few
- * seconds: whoever was forgotten waits no longer than that.
+/* Passes and snapshots. A pass does no I/O other than starting steps. It syncs the pods that are
+ * due, and all pods after each new snapshot. Snapshots arrive every few seconds, which bounds the
+ * delay caused by a missed requeue.
  *
- * A pod that is wanted no more keeps its entry until the runtime has nothing of it and its files
- * are gone; a sandbox or directory that nobody knows gets an entry without a pod, and goes the same
- * way, but only once the servers have told all wanted pods. */
+ * A deleted pod keeps its entry until the runtime has no trace of it and its files are removed. An
+ * orphaned sandbox or directory gets an entry without a pod and is removed the same way, but only
+ * after the servers have listed all desired pods. */
 #include "agent/pod/pod_cache.h"
 #include "agent/pod/sync_internal.h"
 
@@ -17,8 +17,8 @@ enum {
     PODS_MAX = 4096,
     RESYNC_MS = 5000,
     LIST_RETRY_MS = 1000,
-    LIST_RESTS = 4, /* times as long as the last one took: while much happens, each event asks */
-    LIST_REST_MS_MAX = 2000, /* and no longer: one slow answer is no reason to look away */
+    LIST_RESTS = 4, /* idle time between lists, as a multiple of the last one's duration */
+    LIST_REST_MS_MAX = 2000, /* cap, so that one slow list does not stall syncing */
 };
 
 uint64_t sync_wall_ms(const struct sync *sync)
@@ -120,7 +120,8 @@ static struct sync_pod *entry_of(struct sync *sync, struct tt_str uid)
     return sp;
 }
 
-/* In the same order, too: another one costs a look at the volumes and nothing else. */
+/* Reports whether two maps have the same entries in the same order. A mere reordering only causes a
+ * redundant volume refresh. */
 static bool is_same_map(yyjson_val *a, yyjson_val *b)
 {
     yyjson_obj_iter left = yyjson_obj_iter_with(a);
@@ -136,7 +137,7 @@ static bool is_same_map(yyjson_val *a, yyjson_val *b)
     return same;
 }
 
-/* What a running pod's volumes may show of it, and users may change. */
+/* Reports whether labels and annotations, the mutable inputs of downward API volumes, are equal. */
 static bool shows_the_same(const struct pod *a, const struct pod *b)
 {
     return is_same_map(tt_json_get(a->root, "metadata.labels"),
@@ -152,7 +153,7 @@ static void look_at_slot(struct sync_slot *slot, const char *reason)
     }
 }
 
-/* What was missing may be there; other failures keep their back-off. */
+/* Clears the backoff of failures caused by a missing object. Other failures keep their backoff. */
 static void look_again(struct sync_pod *sp)
 {
     sp->volumes_stale = sp->has_files;
@@ -226,7 +227,7 @@ void sync_pod_deleted(struct sync *sync, struct tt_str uid)
     }
 }
 
-/* Directories of pods that an earlier run of the agent left. */
+/* Creates entries for the pod directories that a previous run of the agent left behind. */
 static void adopt_files(struct sync *sync)
 {
     char path[VOLUMES_PATH_SIZE + 8];
@@ -246,7 +247,7 @@ static void adopt_files(struct sync *sync)
     (void)closedir(dir);
 }
 
-/* Pods that only the cache knew were deleted while the agent was away. */
+/* Drops pods that exist only in the cache; they were deleted while the agent was down. */
 static void drop_cached(struct sync *sync)
 {
     size_t cursor = 0;
@@ -262,8 +263,8 @@ static void drop_cached(struct sync *sync)
     }
 }
 
-/* Servers that begin a list anew may have been restored: what they were told since that backup is
- * news to them again. */
+/* Forces all statuses to be resent. A relist may mean that the servers were restored from a backup
+ * and have lost later updates. */
 static void tell_again(struct sync *sync)
 {
     size_t cursor = 0;
@@ -278,7 +279,7 @@ static void tell_again(struct sync *sync)
 void sync_pods_complete(struct sync *sync)
 {
     if (sync->is_blind) {
-        return; /* whoever is unknown may be the one that could not be read */
+        return; /* an apparent orphan may be the unparsable pod */
     }
     drop_cached(sync);
     if (sync->is_complete) {
@@ -310,7 +311,7 @@ void sync_token_changed(struct sync *sync, struct tt_str pod_uid)
     }
 }
 
-/* ---- pictures ---- */
+/* ---- snapshots ---- */
 
 static void adopt_unknown(struct sync *sync)
 {
@@ -322,7 +323,7 @@ static void adopt_unknown(struct sync *sync)
 static uint64_t list_rest_ms(uint64_t took_ms, bool has_failed)
 {
     uint64_t rest_ms = LIST_RESTS * took_ms;
-    if (has_failed) { /* how long it took says nothing: most often that is a timeout */
+    if (has_failed) { /* usually a timeout, so the duration is meaningless */
         return LIST_RETRY_MS;
     }
     return rest_ms < LIST_REST_MS_MAX ? rest_ms : LIST_REST_MS_MAX;
@@ -367,7 +368,7 @@ void sync_want_list(struct sync *sync)
         return;
     }
     if (now_ms < sync->list_due_ms) {
-        pass_in(sync, sync->list_due_ms - now_ms); /* it asks again */
+        pass_in(sync, sync->list_due_ms - now_ms); /* the pass retries the list */
         return;
     }
     sync->list = (struct rt_call){.verb = RT_RECOVER, .done = listed, .ctx = sync};
@@ -379,8 +380,9 @@ void sync_want_list(struct sync *sync)
     }
 }
 
-/* A runtime tells that something happened before its own lists show it: containerd's CRI learns of
- * an ended task by the same event. So the picture is taken at once and a few times after. */
+/* Relist delays after a runtime event. A runtime emits an event before its lists reflect it
+ * (containerd's CRI plugin learns of an exit from the same event), so the snapshot is taken
+ * immediately and several times afterwards. */
 static const uint64_t settle_ms[] = {50, 100, 250, 600, 1500};
 
 void sync_runtime_changed(struct sync *sync)
@@ -429,7 +431,7 @@ static void want_refs(struct sync *sync)
     refs_end(sync->config.refs);
 }
 
-/* refused_message is there. The pod has failed, for good. */
+/* Marks the pod as permanently failed. sp->rejected_message must already be set. */
 static void refuse(struct sync_pod *sp, const char *reason)
 {
     (void)snprintf(sp->refused_reason, sizeof sp->refused_reason, "%s", reason);
@@ -448,7 +450,7 @@ static void refuse_room(struct sync_pod *sp, const char *reason, const char *wha
     refuse(sp, reason);
 }
 
-/* activeDeadlineSeconds counts from the time that the status says, whoever wrote it. */
+/* Enforces activeDeadlineSeconds, measured from status.startTime regardless of who set it. */
 static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
 {
     const struct pod *pod = sp->pod;
@@ -473,7 +475,8 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
     refuse(sp, "DeadlineExceeded");
 }
 
-/* Does it fit beside those that were taken before it? Asked once; what runs already stays. */
+/* Rejects the pod if it does not fit alongside those already admitted. Runs once per pod; a pod
+ * that already has a sandbox is always admitted. */
 static void admit(struct sync_pod *sp)
 {
     struct sync *sync = sp->sync;
@@ -535,7 +538,7 @@ static void fill_records(const struct sync_pod *sp, struct plan_record *records)
     }
 }
 
-/* Once for each ended instance whose restart waits. */
+/* Records a BackOff Event, once for each terminated instance whose restart is delayed. */
 static void tell_backoff(struct sync_pod *sp, uint64_t now_ms)
 {
     const struct pod *pod = sp->pod;
@@ -598,7 +601,7 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
     }
 }
 
-/* Its time has come; of one that is later, *next_ms becomes the earliest. */
+/* Reports whether the pod is due. If it is due later, lowers *next_ms to that time. */
 static bool is_due(struct sync_pod *sp, uint64_t now_ms, uint64_t *next_ms)
 {
     if (sp->look_ms != 0 && sp->look_ms <= now_ms) {
@@ -645,12 +648,12 @@ static void pass_fired(struct tt_timer *timer)
     }
     want_refs(sync);
     if (sync->snapshot == NULL) {
-        return; /* nothing is done blind */
+        return; /* never act without a snapshot */
     }
     sync->looks_at_all = false;
     look_at(sync, all);
     if (sync_is_tired(sync)) {
-        sync->looks_at_all = true; /* for what was left out */
+        sync->looks_at_all = true; /* for the deferred work */
         pass_in(sync, 1);
     }
 }
@@ -660,7 +663,7 @@ size_t sync_pod_count(const struct sync *sync)
     return tt_map_count(sync->pods);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct sync *sync_new(const struct sync_config *config)
 {

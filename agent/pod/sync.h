@@ -1,11 +1,15 @@
-/* The heart of the agent: pods that are wanted × what the runtime has → plans → steps, for ever.
+/* The agent's sync loop, which reconciles the container runtime with the desired pods.
  *
- *   pod changed, snapshot arrived, step ended, object changed, timer → one pass over all pods:
- *   plan_pod for each → start the steps whose slot is free → write the status that changed
- * A slot (the sandbox, one container) has at most one step at a time and is free again only when a
- * snapshot that was begun after the step has come: plans never see the world before their own work.
- * Ownership: owns its pods; keeps driver, client and refs. Thread: that of the loop.
- * Errors: a failed step is remembered on its slot (status, back-off) and tried again. */
+ * A pod change, snapshot, finished step, object change or timer triggers a pass. For each pod, the
+ * pass calls plan_pod, starts the steps whose slot is free and writes the status if it changed.
+ *
+ * A slot (the sandbox, or one container) runs at most one step at a time. It becomes free only when
+ * a snapshot that was requested after the step has arrived, so a plan never uses state that
+ * predates its own work.
+ *
+ * Ownership: owns its pods; borrows the driver, client and refs.
+ * Thread: the loop thread.
+ * Errors: a failed step is recorded in its slot (status, backoff) and retried. */
 #ifndef AGENT_POD_SYNC_H
 #define AGENT_POD_SYNC_H
 
@@ -17,75 +21,77 @@
 
 struct sync;
 struct network;
-struct sync_limits {   /* what pods may use of this node */
-    int64_t cpu_milli; /* thousandths of a core */
+struct sync_limits {   /* the node's allocatable resources */
+    int64_t cpu_milli; /* millicores */
     int64_t memory;    /* bytes */
-    int64_t pods;      /* how many at a time */
-    int64_t storage;   /* bytes of the file system that their files lie in */
+    int64_t pods;      /* maximum number of pods */
+    int64_t storage;   /* size of the pods' file system, in bytes */
 };
 struct sync_config {
-    struct tt_loop *loop;          /* keeps */
-    struct rt_driver *driver;      /* keeps */
-    struct tt_api_client *client;  /* keeps; NULL: nothing is reported (tests) */
-    struct events *events;         /* keeps; NULL: nobody is told (tests) */
-    struct refs *refs;             /* keeps; NULL: source is used (tests) */
-    struct ref_source source;      /* used when refs is NULL */
-    struct tokens *tokens;         /* keeps; NULL: volumes get none (tests) */
-    struct claims *claims;         /* keeps; NULL: there are none (tests) */
-    struct network *network;       /* keeps; NULL: containers are told of no services */
-    const struct tt_endpoint *api; /* keeps; the client's endpoints; NULL: none is told to pods */
-    const struct tt_clock *clock;  /* keeps */
-    const char *root;              /* the data directory; copied, as the others */
-    const char *node_name;         /* spec.nodeName of its pods */
-    const char *host_ip;           /* address of this node, as others reach it */
-    struct sync_limits limits;     /* beyond them a new pod is refused */
-    const char *unsafe_sysctls;    /* that pods may set; keeps; NULL: none (guards.h) */
+    struct tt_loop *loop;          /* borrowed */
+    struct rt_driver *driver;      /* borrowed */
+    struct tt_api_client *client;  /* borrowed; NULL = no status updates (tests) */
+    struct events *events;         /* borrowed; NULL = no Events (tests) */
+    struct refs *refs;             /* borrowed; NULL = use source (tests) */
+    struct ref_source source;
+    struct tokens *tokens;         /* borrowed; NULL = no tokens (tests) */
+    struct claims *claims;         /* borrowed; NULL = no claims (tests) */
+    struct network *network;       /* borrowed; NULL = no Service variables */
+    const struct tt_endpoint *api; /* borrowed; the client's endpoints, or NULL */
+    const struct tt_clock *clock;  /* borrowed */
+    const char *root;              /* data directory; copied, as are the next two */
+    const char *node_name;
+    const char *host_ip;           /* this node's advertised address */
+    struct sync_limits limits;     /* new pods beyond these are rejected */
+    const char *unsafe_sysctls;    /* borrowed allowlist (guards.h); NULL = none */
 };
 struct sync *sync_new(const struct sync_config *config);
-/* No step is begun any more; frees itself when the running ones have ended (the driver's close ends
- * them). */
+/* Stops starting steps. The sync frees itself and calls `closed` once the running steps have
+ * finished; closing the driver cancels them. */
 void sync_close(struct sync *sync, void (*closed)(void *ctx), void *ctx);
 
-/* What the servers want. json is borrowed. */
+/* Sets a pod's desired state, as received from the servers. `json` is borrowed. */
 void sync_pod_changed(struct sync *sync, struct tt_str json);
-/* What they wanted before the agent was restarted: counts until the list is complete. */
+/* Sets a pod's desired state from the on-disk cache. It applies until sync_pods_complete. */
 void sync_pod_cached(struct sync *sync, struct tt_str json);
 void sync_pod_deleted(struct sync *sync, struct tt_str uid);
-/* The list of wanted pods is complete: what else runs is nobody's. */
+/* Signals that the list of desired pods is complete, so any other pod in the runtime is an
+ * orphan. */
 void sync_pods_complete(struct sync *sync);
-/* The runtime changed: take a new picture. */
+/* Requests a new snapshot because the runtime reported a change. */
 void sync_runtime_changed(struct sync *sync);
-/* An object that pods refer to changed. */
+/* Requeues all pods because a referenced object changed. */
 void sync_refs_changed(struct sync *sync);
-/* A token of this pod did. */
+/* Requeues a pod because one of its service account tokens changed. */
 void sync_token_changed(struct sync *sync, struct tt_str pod_uid);
 
-/* Where a container's log lies: "ROOT/logs/NS_POD_UID" and the newest attempt (or the one before
- * it). TT_ENOTFOUND, TT_EBADREQUEST (not started yet). */
+/* The location of a container instance's log, as returned by sync_find_log. That function fails
+ * with TT_ENOTFOUND, or with TT_EBADREQUEST if the instance has not started. */
 struct sync_log {
     char directory[512]; /* ROOT/logs/NS_POD_UID, absolute */
-    uint32_t attempt;    /* names the file: CONTAINER/ATTEMPT.log */
-    bool is_running;     /* more may come */
+    uint32_t attempt;    /* the file is CONTAINER/ATTEMPT.log */
+    bool is_running;     /* the log may still grow */
 };
 struct sync_log_query {
-    struct tt_str namespace; /* of the pod; borrowed, as the next two */
-    struct tt_str pod;       /* its name, not its uid */
-    struct tt_str container; /* its name; init containers too */
-    bool previous;           /* the instance before the newest */
+    struct tt_str namespace; /* borrowed, as are the next two */
+    struct tt_str pod;       /* name, not UID */
+    struct tt_str container; /* name; may be an init container */
+    bool previous;           /* select the instance before the newest */
 };
 int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
                   struct sync_log *ret_log, struct tt_err *err) TT_MUST_USE;
 
-/* What the runtime calls something that runs. TT_ENOTFOUND, TT_EBADREQUEST (it does not run). */
+/* A container or sandbox to look up with sync_find_running, which fails with TT_ENOTFOUND, or with
+ * TT_EBADREQUEST if it is not running. */
 struct sync_target {
-    struct tt_str namespace; /* of the pod; borrowed, as the others */
-    struct tt_str pod;       /* its name */
-    struct tt_str container; /* its name; "": the pod's sandbox */
+    struct tt_str namespace; /* borrowed, as are the next two */
+    struct tt_str pod;       /* name */
+    struct tt_str container; /* name; "" = the pod's sandbox */
 };
 struct sync_running {
-    char id[RT_ID_SIZE]; /* of the newest instance */
-    bool has_tty;        /* the container's own process has a terminal */
-    char address[64];    /* of the pod: its own, or the node's; "": none yet */
+    char id[RT_ID_SIZE]; /* runtime ID of the newest instance */
+    bool has_tty;        /* the container's main process has a TTY */
+    char address[64];    /* pod IP, or the node's; "" = none yet */
 };
 int sync_find_running(const struct sync *sync, const struct sync_target *target,
                       struct sync_running *ret_running, struct tt_err *err) TT_MUST_USE;

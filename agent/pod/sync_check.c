@@ -1,10 +1,10 @@
-/* Liveness, readiness and start-up checks of running containers.
- *
- * Each container has three counters, which belong to one instance: another instance starts anew.
- *   start-up  while it has not succeeded the others wait; too many failures: restart
- *   liveness  too many failures in a row: restart (the slot says which instance is unhealthy)
- *   readiness successes and failures in a row move the container in and out of ready
- * A check that is running when its instance ended is ignored. Every pass asks what is due. */
+/* Runs the startup, liveness and readiness probes of running containers. The counters belong to one
+ * instance and are reset for the next.
+ *   startup    the other probes wait until it succeeds; too many failures cause a restart
+ *   liveness   too many consecutive failures cause a restart of the recorded instance
+ *   readiness  consecutive successes or failures make the container ready or unready
+ * The result for an instance that has been replaced is ignored. Each pass starts the probes that
+ * are due. */
 #include <stdio.h>
 
 #include "agent/pod/milestones.h"
@@ -13,21 +13,21 @@
 #include "agent/probes/hook.h"
 #include "base/log.h"
 
-enum { RUNNING_MAX = 8 }; /* of one pod: all pods of a node together must not fill the loop */
+enum { RUNNING_MAX = 8 }; /* concurrent probes per pod, to protect the loop */
 
 struct check_run {
     struct tt_list link;       /* in sync->checks */
-    struct sync_pod *sp;       /* pinned: sp->steps counts this run */
-    struct pod *pod;           /* a reference: as it was when the check began */
-    size_t index;              /* of the container, in pod and in sp */
-    enum sync_check_kind kind; /* whose counters the result goes to */
-    char id[RT_ID_SIZE];       /* instance that is checked: a result for another is dropped */
-    enum { BY_NETWORK, BY_GRPC, BY_EXEC } way; /* which of the next three is used */
-    struct probe probe;                        /* of httpGet and tcpSocket */
-    struct grpc_check grpc;                    /* of grpc */
-    struct rt_call call;                       /* of exec */
-    struct tt_buf request;                     /* owned; HTTP text that probe borrows */
-    const char **command;                      /* owned; words of exec, borrowed from pod */
+    struct sync_pod *sp;       /* pinned: counted in sp->steps */
+    struct pod *pod;           /* reference to the pod as of the probe's start */
+    size_t index;              /* container index */
+    enum sync_check_kind kind;
+    char id[RT_ID_SIZE];       /* the probed instance */
+    enum { BY_NETWORK, BY_GRPC, BY_EXEC } way; /* selects one of the next three */
+    struct probe probe;                        /* for httpGet and tcpSocket */
+    struct grpc_check grpc;                    /* for grpc */
+    struct rt_call call;                       /* for exec */
+    struct tt_buf request;                     /* owned; HTTP request, borrowed by probe */
+    const char **command;                      /* owned array; strings borrowed from pod */
 };
 
 static const char *const names[SYNC_CHECKS] = {"startupProbe", "livenessProbe", "readinessProbe"};
@@ -53,7 +53,7 @@ static void tell_failure(const struct sync_pod *sp, const struct check_run *run,
                "Unhealthy", "%s probe failed: %s", titles[run->kind], message);
 }
 
-/* The failed check's own grace, else the pod's. */
+/* Marks the instance for restart, with the probe's grace period or else the pod's. */
 static void unhealthy(struct sync_pod *sp, const struct check_run *run, const char *message)
 {
     struct sync_slot *slot = &sp->containers[run->index];
@@ -66,7 +66,7 @@ static void unhealthy(struct sync_pod *sp, const struct check_run *run, const ch
            TT_F_C("verb", names[run->kind]), TT_F_C("err", message));
 }
 
-/* Keeps what the instance has reached, when that changed. */
+/* Checkpoints the instance's milestones if they changed. */
 static void keep_reached(struct sync_pod *sp, size_t index, unsigned reached)
 {
     struct sync_slot *slot = &sp->containers[index];
@@ -163,14 +163,14 @@ static void exec_done(struct rt_call *call, const struct tt_err *err)
 {
     char text[256] = "";
     if (err != NULL) {
-        (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+        (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
     } else {
         (void)snprintf(text, sizeof text, "%.200s", call->output);
     }
     finish(call->ctx, err == NULL && call->exit_code == 0, text);
 }
 
-/* ---- starts ---- */
+/* ---- starting probes ---- */
 
 static struct probe_about about(const struct check_run *run)
 {
@@ -225,7 +225,7 @@ static int start_exec(struct check_run *run, yyjson_val *spec, yyjson_val *comma
     run->command = tt_xcalloc(yyjson_arr_size(command) + 1, sizeof *run->command);
     yyjson_arr_foreach(command, i, n, word)
     {
-        run->command[i] = yyjson_get_str(word); /* the pod lives as long as the run */
+        run->command[i] = yyjson_get_str(word); /* run holds a reference to the pod */
     }
     run->way = BY_EXEC;
     run->call = (struct rt_call){.verb = RT_EXEC,
@@ -272,9 +272,10 @@ static void start(struct sync_pod *sp, size_t index, enum sync_check_kind kind)
     }
 }
 
-/* ---- what is due ---- */
+/* ---- scheduling ---- */
 
-/* A new instance: everything begins anew, but for what an earlier agent saw it reach. */
+/* Resets the probe state for a new instance, restoring any milestones that a previous agent
+ * saved. */
 static void begin_instance(struct sync_pod *sp, size_t index, const struct rt_container *container)
 {
     struct sync_slot *slot = &sp->containers[index];
@@ -306,7 +307,7 @@ static void check_container(struct sync_pod *sp, size_t index)
             continue;
         }
         if (check->due_ms <= now_ms) {
-            if (sp->check_count < RUNNING_MAX) { /* one that ends lets the next one begin */
+            if (sp->check_count < RUNNING_MAX) { /* a finishing probe requeues the pod */
                 start(sp, index, kind);
             }
         } else {
@@ -315,7 +316,8 @@ static void check_container(struct sync_pod *sp, size_t index)
     }
 }
 
-/* Nobody runs its hook, and nobody knows that it ended: the agent that started it was killed. */
+/* Reports whether the postStart hook is neither running nor recorded as finished, which means that
+ * the agent that started the container was killed. */
 static bool lacks_hook(const struct sync_pod *sp, size_t index)
 {
     const struct sync_slot *slot = &sp->containers[index];
@@ -349,7 +351,7 @@ void sync_checks_cancel(struct sync *sync)
     for (struct tt_list *node = sync->checks.next; node != &sync->checks; node = node->next) {
         struct check_run *run = TT_CONTAINER_OF(node, struct check_run, link);
         if (run->way == BY_NETWORK) {
-            probe_cancel(&run->probe); /* done comes later: the list stays as it is */
+            probe_cancel(&run->probe); /* done is asynchronous, so the list is stable */
         } else if (run->way == BY_GRPC) {
             grpc_check_cancel(&run->grpc);
         }

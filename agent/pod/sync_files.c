@@ -1,4 +1,4 @@
-/* Work on files that belongs to no step: content that changed, the end of a pod. */
+/* File operations outside of steps: refreshing volume contents and cleaning up after a pod. */
 #include "agent/pod/sync_internal.h"
 
 #include <stdio.h>
@@ -9,7 +9,7 @@ enum { CLEAN_RETRY_MS = 10000, PROJECT_RETRY_MS = 10000, PASS_WORK_MAX = BUDGET_
 
 struct work {
     struct files_job job;    /* applies the volumes, or removes all files */
-    struct sync_pod *sp;     /* pinned: sp->steps counts this work */
+    struct sync_pod *sp;     /* pinned: counted in sp->steps */
     struct volumes *volumes; /* owned; NULL for removal */
 };
 
@@ -39,7 +39,7 @@ static void work_free(struct work *work)
     }
 }
 
-/* ---- ConfigMaps and Secrets that changed reach the containers that run ---- */
+/* ---- propagating ConfigMap and Secret changes to running containers ---- */
 
 static int apply(struct files_job *job, struct tt_err *err)
 {
@@ -60,7 +60,7 @@ static void applied(struct files_job *job, const struct tt_err *err)
 {
     struct work *work = job->ctx;
     struct sync_pod *sp = work->sp;
-    if (err != NULL) { /* a full disk, say: no object need change for it to work later */
+    if (err != NULL) { /* e.g. a full disk: retry even if no object changes */
         say_stale(sp, err);
         sp->volumes_stale = true;
         sp->volumes_retry_ms = sync_mono_ms(sp->sync) + PROJECT_RETRY_MS;
@@ -97,11 +97,11 @@ void sync_project_again(struct sync_pod *sp)
         sync_look_in(sp, sp->volumes_retry_ms - now_ms);
         return;
     }
-    /* One object may be in the volumes of all pods: the loop has other work in between. */
+    /* One object may be mounted by every pod, so yield to the loop when over budget. */
     if (sync_is_tired(sp->sync)) {
         return;
     }
-    /* A plan that fails is no reason to try again: it depends on the pod and its objects alone. */
+    /* A failed plan is not retried, since it depends only on the pod and its objects. */
     sp->volumes_stale = false;
     if (sync_plan_volumes(sp, &context, &volumes, &err) != TT_OK) {
         say_stale(sp, &err);
@@ -114,12 +114,12 @@ void sync_project_again(struct sync_pod *sp)
     files_run(&sp->sync->files, &work->job);
 }
 
-/* ---- the end ---- */
+/* ---- cleanup ---- */
 
 static int remove_files(struct files_job *job, struct tt_err *err)
 {
     struct work *work = job->ctx;
-    return volumes_remove(work->sp->sync->root, job->pod, err); /* a text that never changes */
+    return volumes_remove(work->sp->sync->root, job->pod, err); /* root is immutable */
 }
 
 static void removed(struct files_job *job, const struct tt_err *err)

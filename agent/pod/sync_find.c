@@ -1,6 +1,5 @@
-/* What others ask of running pods: where a log lies, what the runtime calls a container.
- *
- * Names come from requests; they are only ever compared with those of pods that are here. */
+/* Looks up log locations and runtime IDs of this node's pods. The names come from requests and are
+ * only compared with those of known pods. */
 #include <stdio.h>
 
 #include "agent/pod/sync_internal.h"
@@ -48,7 +47,7 @@ int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
                             ret_log->directory, err);
 }
 
-/* The newest instance, while it runs. */
+/* Gets the ID of the container's newest instance, which must be running. */
 static int find_container(const struct rt_pod *seen, const struct sync_target *target,
                           const char **ret_id, struct tt_err *err)
 {

@@ -1,5 +1,6 @@
-/* What the servers are told: a pod's status when it differs from what was told last, and that a pod
- * is gone. One request per pod at a time; a failed one is repeated later with what is true then. */
+/* Writes a pod's status when it differs from the last one sent, and deletes the Pod object once the
+ * pod has stopped. Each pod has one request at a time; a failed request is retried with the then
+ * current state. */
 #include <stdio.h>
 
 #include "agent/pod/sync_internal.h"
@@ -13,7 +14,7 @@ static void report_done(void *ctx, int status, struct tt_str answer, const struc
 {
     struct sync_pod *sp = ctx;
     struct sync *sync = sp->sync;
-    (void)answer; /* the watch tells */
+    (void)answer; /* the watch delivers the object */
     sp->sending = false;
     sync->requests--;
     if (sync->closing) {
@@ -24,7 +25,7 @@ static void report_done(void *ctx, int status, struct tt_str answer, const struc
         TT_LOG(TT_LOG_WARN, "sync", "a pod's status cannot be written yet",
                TT_F_C("namespace", sp->pod ? sp->pod->namespace : ""),
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
-        tt_buf_reset(&sp->sent); /* so that it counts as unsaid */
+        tt_buf_reset(&sp->sent); /* forces a resend */
         sp->status_retry_ms = sync_mono_ms(sync) + RETRY_MS;
         sync_look_in(sp, RETRY_MS);
         return;
@@ -43,14 +44,14 @@ static void remember(struct sync_pod *sp, struct tt_str status)
         tt_json_read(sp->arena, status, &doc, NULL) == TT_OK ? yyjson_doc_get_root(doc) : NULL;
 }
 
-/* False: it cannot be sent now. */
+/* Sends the status. Returns false if the request could not be started. */
 static bool send_status(struct sync_pod *sp, struct tt_str status)
 {
     TT_AUTO_BUF struct tt_buf body;
     struct tt_err err;
     tt_err_init(&err);
     tt_buf_init(&body, STATUS_MAX + 1024);
-    /* The uid makes the patch fail for a namesake. */
+    /* The UID makes the patch fail on a different pod with the same name. */
     tt_buf_printf(&body, "{\"metadata\":{\"uid\":\"%s\"},\"status\":%.*s}", sp->uid,
                   TT_STR_ARG(status));
     const struct request request = {.method = "PATCH",
@@ -101,8 +102,8 @@ static uint64_t mix_slot(uint64_t sum, const struct sync_slot *slot)
     return slot->reason[0] != '\0' ? mix_text(mix_text(sum, slot->reason), slot->message) : sum;
 }
 
-/* Of all that a status is written from: to write one takes thirty times as long, and most passes
- * find nothing new. */
+/* Hashes all inputs of the status. Generating a status takes thirty times as long, and most passes
+ * find no change. */
 static uint64_t sum_of(const struct sync_pod *sp, const struct rt_pod *seen)
 {
     uint64_t sum = mix_slot(mix(1, sp->pod_changes), &sp->sandbox);
@@ -124,7 +125,7 @@ static uint64_t sum_of(const struct sync_pod *sp, const struct rt_pod *seen)
     return sum != 0 ? sum : 1;
 }
 
-/* There is something to say, and it may be said now. */
+/* Reports whether the pod has a status to report and may send it now. */
 static bool may_report(const struct sync_pod *sp, const struct rt_pod *seen)
 {
     const struct sync *sync = sp->sync;
@@ -171,7 +172,7 @@ static void delete_done(void *ctx, int status, struct tt_str answer, const struc
 {
     struct sync_pod *sp = ctx;
     struct sync *sync = sp->sync;
-    (void)answer; /* the watch tells that it is gone */
+    (void)answer; /* the watch reports the deletion */
     sp->deleting = false;
     sync->requests--;
     if (sync->closing) {

@@ -1,5 +1,5 @@
-/* Container logs are rotated by size: the file gets the name ATTEMPT.log.1 (the one that had it
- * goes), then the runtime opens a new one. Followers find that out by themselves. */
+/* Rotates container logs by size. The file is renamed to ATTEMPT.log.1, replacing the previous one,
+ * and the runtime then opens a new file. Log followers detect the rotation themselves. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -13,10 +13,10 @@ enum { LOG_SIZE_MAX = 10 << 20, PATH_SIZE = VOLUMES_PATH_SIZE + CRI_LOG_PATH_SIZ
 struct rotation {
     struct files_job job; /* renames the file */
     struct rt_call call;  /* then RT_REOPEN_LOG */
-    struct sync *sync;    /* kept: its requests count this */
-    char id[RT_ID_SIZE];  /* of the container; copied */
-    char path[PATH_SIZE]; /* of the log the runtime writes; absolute */
-    bool is_renamed;      /* set by the job: path was moved, a reopen is due */
+    struct sync *sync;    /* borrowed; counted in sync->requests */
+    char id[RT_ID_SIZE];  /* container ID */
+    char path[PATH_SIZE]; /* absolute path of the active log */
+    bool is_renamed;      /* set by the job; the log must be reopened */
 };
 
 static void rotation_free(struct rotation *rotation)
@@ -35,14 +35,14 @@ static bool is_large(const char *path)
     return lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size >= LOG_SIZE_MAX;
 }
 
-/* Off the loop: taking the place of an old file frees all its blocks. */
+/* Renames the log. Runs off the loop, because replacing the old file frees all of its blocks. */
 static int rename_log(struct files_job *job, struct tt_err *err)
 {
     struct rotation *rotation = job->ctx;
     char old[PATH_SIZE + 2];
     (void)snprintf(old, sizeof old, "%s.1", rotation->path);
     if (!is_large(rotation->path)) {
-        return TT_OK; /* an earlier rotation has just done it */
+        return TT_OK; /* already rotated by an earlier job */
     }
     rotation->is_renamed = rename(rotation->path, old) == 0;
     return rotation->is_renamed ? TT_OK : TT_FAIL_ERRNO(err, errno, "%s", rotation->path);

@@ -1,5 +1,5 @@
-/* What steps of pods ask the node's network, which has a thread of its own: what a container is
- * told of services, just before it starts, and whether a pod that ends is still led to. */
+/* Requests from pod steps to the network thread: a container's Service variables just before it
+ * starts, and waiting for Services to stop routing to a terminating pod. */
 #include "agent/pod/sync_internal.h"
 #include "base/cidr.h"
 
@@ -27,7 +27,7 @@ int sync_services_told(const struct sync_pod *sp, const struct network_question 
     if (!question->is_complete && !sp->is_cached) {
         return TT_FAIL(err, TT_EBUSY, "the services are not known yet");
     }
-    return TT_OK; /* while the servers are away, what was known before does */
+    return TT_OK; /* cached pods start with the last known state */
 }
 
 bool sync_ask_left(const struct sync_pod *sp, const struct pod *pod,

@@ -1,8 +1,8 @@
-/* What a slot remembers of starts that failed: when the next one is due, and what is told of it.
+/* Records failed starts in a slot and decides when to retry and report them.
  *
- *   what it needs is not known yet → again in a second; told once that has lasted a while, because
- *                                    most things are known in a moment and some will never be
- *   anything else                  → told at once, again after a time that doubles */
+ * If a dependency has not been fetched yet, the start is retried every second and reported only
+ * after 5 s, because most such waits are brief. Any other failure is reported immediately and
+ * retried with exponential backoff. */
 #include <stdio.h>
 
 #include "agent/pod/sync_internal.h"
@@ -32,7 +32,7 @@ bool sync_slot_is_news(const struct sync_slot *slot, const struct tt_err *err, u
 static void keep_reason(struct sync_slot *slot, const char *reason, const struct tt_err *err)
 {
     (void)snprintf(slot->reason, sizeof slot->reason, "%s", reason);
-    (void)tt_err_format(err, slot->message, sizeof slot->message); /* cut is fine */
+    (void)tt_err_format(err, slot->message, sizeof slot->message); /* truncation is acceptable */
 }
 
 uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct tt_err *err,

@@ -1,17 +1,16 @@
-/* Steps: what an action becomes. A step pins its pod's entry and the pod as it was planned; what it
- * needs lives in its own arena.
+/* A step executes one planned action. It pins the pod's entry and the pod as it was planned, and
+ * allocates from its own arena.
+ *   prepare  volumes -> sandbox
+ *   start    image -> environment, volumes -> container -> postStart hook
+ *   stop     preStop hook within the grace period -> stop with the remaining time
  *
- *   prepare: volumes → sandbox
- *   start: image → environment, volumes → container → its postStart hook
- *   stop: its preStop hook within the grace period → stop with what is left of it
- * Heavy steps (prepare, the start proper, the removal of a sandbox) are counted and limited. Hooks
- * and stops are not: they mostly wait, as long as the pod's author likes, and must not keep other
- * pods from starting. A pod that is deleted does not wait for a postStart hook either: the step
- * gives its slot back, so that the stop is planned, and ends when its hook does.
+ * Heavy steps (prepare, start until its hook, sandbox removal) are limited in number. Hooks and
+ * stops are not: they mostly wait, for as long as the pod's author chooses, and must not block
+ * other pods. Deletion does not wait for a postStart hook either: the step releases its slot so
+ * that the stop can be planned, and finishes when its hook does.
  *
- * A failed start leaves reason and message on the slot and a time before which it is not tried
- * again: 10 s doubling to 5 min; objects that are not known yet are waited for without a penalty.
- */
+ * A failed start records a reason and message in the slot and backs off from 10 s, doubling up to 5
+ * min. Waiting for an object that has not been fetched yet does not increase the backoff. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -32,26 +31,25 @@ enum {
 };
 
 struct step {
-    struct sync_pod *sp;       /* pinned: sp->steps counts this one */
-    struct pod *pod;           /* as planned; NULL for one that nobody wants */
-    struct plan_action action; /* copied; its id is NULL */
-    char id[RT_ID_SIZE];       /* acted on; PLAN_START: the sandbox, then the container */
-    char log_directory[VOLUMES_PATH_SIZE]; /* of the pod; "" until it is used */
-    struct rt_call call;                   /* the one that runs now, of a chain */
-    struct rt_container_config container;  /* PLAN_START: call points to it */
-    struct rt_image image;                 /* PLAN_START: what is started */
-    struct files_job job;                  /* work on files between calls */
-    struct volumes *volumes;               /* owned; of the job */
-    struct mount_parts parts;              /* PLAN_START: made by the job, too */
-    struct network_question services;      /* PLAN_START: what the container is told of them;
-                                              PLAN_STOP: whether they lead to the pod */
+    struct sync_pod *sp;       /* pinned: counted in sp->steps */
+    struct pod *pod;           /* as planned; NULL for an orphan */
+    struct plan_action action; /* copy; its id is NULL */
+    char id[RT_ID_SIZE];       /* target; PLAN_START: sandbox, then container */
+    char log_directory[VOLUMES_PATH_SIZE]; /* the pod's; "" until needed */
+    struct rt_call call;                   /* the current runtime call */
+    struct rt_container_config container;  /* PLAN_START: referenced by call */
+    struct rt_image image;                 /* PLAN_START: the resolved image */
+    struct files_job job;                  /* file work between calls */
+    struct volumes *volumes;               /* owned; input of the job */
+    struct mount_parts parts;              /* PLAN_START: also created by the job */
+    struct network_question services;      /* PLAN_START: the Service variables; PLAN_STOP: the wait for draining */
     struct hook hook;                      /* PLAN_START, PLAN_STOP */
     struct tt_list hook_link;              /* in sync->hooks while it runs */
-    uint64_t began_ms;                     /* monotonic, of a hook or of waiting for services */
-    uint64_t object_changes;               /* of sp, when it began */
-    bool is_heavy;                         /* counts in sync->heavy_steps */
-    bool is_let_go;         /* its slot is no longer its own: nothing is said of its hook */
-    struct tt_arena *arena; /* owned; environment, mounts, words of hooks */
+    uint64_t began_ms;                     /* monotonic start of preStop or draining */
+    uint64_t object_changes;               /* sp->object_changes at the start */
+    bool is_heavy;                         /* counted in sync->heavy_steps */
+    bool is_let_go;         /* slot released; the hook's result is ignored */
+    struct tt_arena *arena; /* owned; holds the environment and mounts */
 };
 
 static struct sync_slot *slot_of(const struct step *step)
@@ -86,11 +84,11 @@ static void leave_heavy(struct step *step)
         TT_ASSERT(sync->heavy_steps > 0);
         step->is_heavy = false;
         sync->heavy_steps--;
-        sync_look_at_all(sync); /* another one may begin */
+        sync_look_at_all(sync); /* another heavy step may start */
     }
 }
 
-/* Free for the next step once a snapshot has shown what this one did. */
+/* Releases the slot, which becomes free once a snapshot reflects this step's work. */
 static void leave_slot(struct step *step)
 {
     struct sync_slot *slot = slot_of(step);
@@ -128,7 +126,7 @@ static void step_failed(struct step *step, const char *reason, const struct tt_e
     struct sync_slot *slot = slot_of(step);
     uint64_t delay_ms = sync_slot_fail(slot, reason, err, sync_mono_ms(sync));
     if (slot->is_early && step->object_changes != step->sp->object_changes) {
-        delay_ms = 0; /* what it missed may have come meanwhile */
+        delay_ms = 0; /* the dependency may have arrived meanwhile */
     }
     if (err->code != TT_ECANCELED) {
         log_step(step, slot->is_early ? TT_LOG_DEBUG : TT_LOG_WARN, "a step failed", err);
@@ -151,7 +149,7 @@ static void start_call(struct step *step, const char *reason)
     const struct sync *sync = step->sp->sync;
     struct tt_err err;
     tt_err_init(&err);
-    int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent stops") /* so may the driver */
+    int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent stops") /* the driver may be closing too */
                           : rt_start(sync->config.driver, &step->call, &err);
     if (r != TT_OK) {
         step_failed(step, reason, &err);
@@ -165,13 +163,13 @@ static struct events_about about(const struct step *step)
     return (struct events_about){step->pod, step->action.index};
 }
 
-/* What failed for good (not what comes in a moment, nor what the end of the agent interrupts). */
+/* Records a Warning Event, unless the failure is a brief wait or caused by shutdown. */
 static void tell_failure(const struct step *step, const char *reason, const char *what,
                          const struct tt_err *err)
 {
     char text[512];
     if (sync_slot_is_news(slot_of(step), err, sync_mono_ms(step->sp->sync))) {
-        (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+        (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
         events_pod(step->sp->sync->config.events, about(step), EVENTS_WARNING, reason, "%s%s", what,
                    text);
     }
@@ -205,7 +203,7 @@ static void tell_stop(const struct step *step)
     struct events *events = step->sp->sync->config.events;
     size_t index = step->action.index;
     if (step->pod == NULL || index >= step->pod->container_count) {
-        return; /* nobody's container */
+        return; /* orphaned container */
     }
     const struct sync_slot *slot = &step->sp->containers[index];
     bool is_unhealthy = !step->pod->is_deleting && strcmp(slot->unhealthy_id, step->id) == 0;
@@ -224,7 +222,7 @@ static int apply_volumes(struct files_job *job, struct tt_err *err)
     return r == TT_OK ? mounts_apply(&step->parts, err) : r;
 }
 
-/* Goes on with the runtime call that was filled in, unless the agent stops meanwhile. */
+/* Runs `work` on the file queue. `done` continues the step. */
 static void run_job(struct step *step, int (*work)(struct files_job *job, struct tt_err *err),
                     void (*done)(struct files_job *job, const struct tt_err *err))
 {
@@ -235,7 +233,7 @@ static void run_job(struct step *step, int (*work)(struct files_job *job, struct
 
 /* ---- hooks ---- */
 
-/* False: the container has none. */
+/* Prepares step->hook. Returns false if the container has no such hook. */
 static bool fill_hook(struct step *step, const char *moment,
                       void (*done)(struct hook *hook, const struct tt_err *err))
 {
@@ -266,18 +264,18 @@ static void start_hook(struct step *step, const char *reason)
         tt_list_remove(&step->hook_link);
         step_failed(step, reason, &err);
     } else if (sp->sync->closing) {
-        hook_cancel(&step->hook); /* its container started after all others were canceled */
+        hook_cancel(&step->hook); /* started after sync_hooks_cancel */
     }
 }
 
 void sync_hooks_cancel(struct sync *sync)
 {
     for (struct tt_list *node = sync->hooks.next; node != &sync->hooks; node = node->next) {
-        hook_cancel(&TT_CONTAINER_OF(node, struct step, hook_link)->hook); /* done comes later */
+        hook_cancel(&TT_CONTAINER_OF(node, struct step, hook_link)->hook); /* done is asynchronous */
     }
 }
 
-/* The next agent runs it again: the container stays as it is. */
+/* Reports whether shutdown interrupted the hook. The next agent runs it again. */
 static bool is_cut_short(const struct step *step, const struct tt_err *err)
 {
     return step->sp->sync->closing && err != NULL && err->code == TT_ECANCELED;
@@ -288,18 +286,19 @@ static void hook_less_stopped(struct rt_call *call, const struct tt_err *err)
     struct step *step = call->ctx;
     struct tt_err own;
     tt_err_init(&own);
-    (void)err; /* it ended by itself, or the plan stops it */
+    (void)err; /* it has exited, or the next plan stops it */
     (void)TT_FAIL(&own, TT_EBADREQUEST, "the hook postStart failed");
     step_failed(step, "PostStartHookError", &own);
 }
 
-/* As Kubernetes: a container whose postStart failed is stopped; it is restarted like any other. */
+/* Finishes the start. As in Kubernetes, a container whose postStart hook failed is stopped and then
+ * restarted by the usual rules. */
 static void post_start_done(struct hook *hook, const struct tt_err *err)
 {
     struct step *step = hook->ctx;
     tt_list_remove(&step->hook_link);
     if (step->is_let_go || is_cut_short(step, err)) {
-        step_free(step); /* the container is stopped, or is being stopped, or stays, as it is */
+        step_free(step); /* leave the container as it is */
         return;
     }
     slot_of(step)->hook = NULL;
@@ -320,7 +319,7 @@ static void post_start_done(struct hook *hook, const struct tt_err *err)
 static void simple_done(struct rt_call *call, const struct tt_err *err);
 static void end_failed(struct step *step, const struct tt_err *err);
 
-/* What is left of the grace period, but never less than a moment, is the container's own. */
+/* Returns the remaining grace period, but at least HOOK_GRACE_S_MIN. */
 static uint64_t grace_left_s(const struct step *step)
 {
     uint64_t took_s = (sync_mono_ms(step->sp->sync) - step->began_ms) / 1000;
@@ -337,7 +336,7 @@ static void pre_stop_done(struct hook *hook, const struct tt_err *err)
         return;
     }
     if (err != NULL) {
-        tell_failure(step, "FailedPreStopHook", "", err); /* it is stopped anyway */
+        tell_failure(step, "FailedPreStopHook", "", err); /* the stop proceeds anyway */
     }
     step->call = (struct rt_call){.verb = RT_STOP,
                                   .id = step->id,
@@ -347,7 +346,7 @@ static void pre_stop_done(struct hook *hook, const struct tt_err *err)
     start_call(step, "RuntimeError");
 }
 
-/* False: there is nothing to run before the stop, or no time for it. */
+/* Starts the preStop hook. Returns false if there is none or the grace period is 0. */
 static bool run_pre_stop(struct step *step)
 {
     if (step->action.grace_s == 0 || !fill_hook(step, "preStop", pre_stop_done)) {
@@ -361,7 +360,7 @@ static bool run_pre_stop(struct step *step)
 
 /* ---- start ---- */
 
-/* The step ends with the hook, if the container has one. */
+/* Runs the postStart hook, if any, and then finishes the step. */
 static void run_post_start(struct step *step)
 {
     if (!fill_hook(step, "postStart", post_start_done)) {
@@ -401,7 +400,7 @@ void sync_let_hooks_go(struct sync_pod *sp)
         if (step != NULL) {
             leave_slot(step);
             step->is_let_go = true;
-            hook_cancel(&step->hook); /* a pause would keep the pod's entry here as long */
+            hook_cancel(&step->hook); /* a sleep hook would pin the entry */
             sync_want_list(sp->sync);
         }
     }
@@ -430,7 +429,7 @@ static struct guards guards_of(const struct sync *sync)
     return (struct guards){.root = sync->root, .unsafe_sysctls = sync->config.unsafe_sysctls};
 }
 
-/* An ephemeral container may ask to see the processes of another one. */
+/* Resolves the targetContainerName whose process namespace an ephemeral container shares. */
 static int find_target(struct step *step, struct tt_err *err)
 {
     const struct pod_container *container = &step->pod->containers[step->action.index];
@@ -614,10 +613,10 @@ static void begin_prepare(struct step *step)
     run_job(step, apply_volumes, volumes_there);
 }
 
-/* ---- the others ---- */
+/* ---- stop and remove ---- */
 
-/* A stop or removal that the runtime refuses (a container that it is just starting, say) is tried
- * again soon, whatever the starts of that container wait for. */
+/* Finishes a stop or removal that the runtime rejected, e.g. because the container is still
+ * starting. The retry delay is short and independent of the start backoff. */
 static void end_failed(struct step *step, const struct tt_err *err)
 {
     struct sync *sync = step->sp->sync;
@@ -638,16 +637,16 @@ static void simple_done(struct rt_call *call, const struct tt_err *err)
     }
 }
 
-/* The log of an instance that goes for good: absent is fine, what stays goes with the pod. */
+/* Deletes an instance's log and termination message. Leftovers are removed with the pod. */
 static int remove_log(struct files_job *job, struct tt_err *err)
 {
     const struct step *step = job->ctx;
     char path[VOLUMES_PATH_SIZE + CRI_LOG_PATH_SIZE + 4];
     char log[CRI_LOG_PATH_SIZE];
-    (void)err; /* nothing depends on it */
+    (void)err; /* best effort */
     cri_log_path(container_name(step), step->action.attempt, log);
     (void)snprintf(path, sizeof path, "%s/%s.1", step->log_directory, log);
-    (void)unlink(path); /* the rotated part */
+    (void)unlink(path); /* the rotated log */
     (void)snprintf(path, sizeof path, "%s/%s", step->log_directory, log);
     (void)unlink(path);
     if (mounts_message_path(step->sp->sync->root, job->pod, container_name(step),
@@ -671,7 +670,8 @@ static void left_alone(struct network_question *question)
     start_call(step, "RuntimeError");
 }
 
-/* Most programs refuse connections once they are told to end: services lead elsewhere before. */
+/* Delays the stop until Services no longer route to the pod, since most applications refuse
+ * connections after SIGTERM. Returns false if it does not wait. */
 static bool wait_to_be_left(struct step *step)
 {
     const struct pod *pod = step->pod;
@@ -691,7 +691,7 @@ static void begin_simple(struct step *step, enum rt_verb verb)
     if (verb == RT_STOP) {
         tell_stop(step);
         if (run_pre_stop(step) || wait_to_be_left(step)) {
-            return; /* the step goes on when they are done */
+            return; /* the step continues in their callbacks */
         }
     }
     if (verb == RT_REMOVE_CONTAINER && pod != NULL && step->action.index < pod->container_count &&
@@ -714,7 +714,7 @@ static struct step *step_new(struct sync_pod *sp, const struct plan_action *acti
     step->sp = sp;
     step->pod = sp->pod != NULL ? pod_ref(sp->pod) : NULL;
     step->action = *action;
-    step->action.id = NULL; /* it borrowed from a snapshot */
+    step->action.id = NULL; /* it pointed into a snapshot */
     (void)snprintf(step->id, sizeof step->id, "%s", action->id != NULL ? action->id : "");
     step->object_changes = sp->object_changes;
     step->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -757,7 +757,7 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action)
         return;
     }
     if (full || sp->sync->closing || slot->running) {
-        return; /* the step that ends plans again, or the next pass */
+        return; /* replanned when a step ends or in the next pass */
     }
     struct step *step = step_new(sp, action);
     if (action->verb == PLAN_PREPARE) {
@@ -773,6 +773,6 @@ void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id)
 {
     const struct plan_action action = {.verb = PLAN_START, .id = id, .index = index};
     if (!sp->sync->closing && sp->sync->heavy_steps < SYNC_HEAVY_MAX) {
-        run_post_start(step_new(sp, &action)); /* else the step that ends looks again */
+        run_post_start(step_new(sp, &action)); /* otherwise retried when a step ends */
     }
 }

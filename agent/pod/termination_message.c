@@ -1,5 +1,5 @@
-/* The container wrote both and may have written anything: only the ends are read, and what is no
- * text is replaced. */
+/* The container controls both files, so only their tails are read and invalid bytes are
+ * replaced. */
 #include "agent/pod/termination_message.h"
 
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 
 enum { FILE_SIZE_MAX = 4096, LOG_TEXT_MAX = 2048, LOG_LINES_MAX = 80, LOG_READ_MAX = 32 << 10 };
 
-/* The last bytes of a file from an offset on; -1: it cannot be read. */
+/* Reads the tail of a regular file, starting no earlier than `from`. Returns -1 on error. */
 static ssize_t read_end(int fd, char *out, size_t out_size, int64_t from)
 {
     struct stat st;
@@ -46,7 +46,7 @@ static char *of_file(const char *path)
     int fd = open_file(path);
     ssize_t size = fd >= 0 ? read_end(fd, text, sizeof text, 0) : -1;
     if (fd >= 0) {
-        (void)close(fd); /* only read */
+        (void)close(fd); /* read-only */
     }
     return size > 0 ? valid(tt_str(text, (size_t)size)) : NULL;
 }
@@ -59,13 +59,13 @@ static char *of_log(const char *path)
     ssize_t size =
         fd >= 0 ? read_end(fd, records, LOG_READ_MAX, log_tail_offset(fd, LOG_LINES_MAX)) : -1;
     if (fd >= 0) {
-        (void)close(fd); /* only read */
+        (void)close(fd); /* read-only */
     }
     if (size <= 0) {
         return NULL;
     }
     struct tt_str input = tt_str(records, (size_t)size);
-    ptrdiff_t cut = size == LOG_READ_MAX ? tt_str_find(input, '\n') : -1; /* half a record */
+    ptrdiff_t cut = size == LOG_READ_MAX ? tt_str_find(input, '\n') : -1; /* skip a partial record */
     input = tt_str_skip(input, (size_t)(cut + 1));
     struct log_filter filter = {.bytes_max = UINT64_MAX};
     tt_buf_init(&out, LOG_READ_MAX);

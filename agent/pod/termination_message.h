@@ -1,13 +1,16 @@
-/* What a container left to say why it ended: its message file, or the end of its log.
+/* Reads a container's termination message from its message file or the end of its log.
+ * Source: Kubernetes API, terminationMessagePath.
  *
- * Ownership: the text is the caller's (tt_free). Thread: any; it reads a few kilobytes. Errors:
- * none: what cannot be read says nothing. Source: Kubernetes API, terminationMessagePath. */
+ * Ownership: the caller frees the result with tt_free.
+ * Thread: any; reads only a few kilobytes.
+ * Errors: none; an unreadable file yields no message. */
 #ifndef AGENT_POD_TERMINATION_MESSAGE_H
 #define AGENT_POD_TERMINATION_MESSAGE_H
 
 #include "base/str.h"
 
-/* Valid UTF-8 of at most 4 KiB; NULL: nothing. log: read when the file is empty; NULL: not. */
+/* Returns the message in `file` as valid UTF-8 of at most 4 KiB, or NULL if there is none. Falls
+ * back to the end of `log` if the file is empty and `log` is not NULL. */
 char *last_words(const char *file, const char *log);
 
 #endif

@@ -1,6 +1,6 @@
-/* Entries are keyed POD-UID/LIFE/AUDIENCE. One that is dropped while its request is out lives until
- * the answer, which is thrown away. Times are monotonic: how long a token lives is the servers'
- * word, when it was made is our own. */
+/* Entries are keyed by POD-UID/LIFETIME/AUDIENCE. An entry that is dropped with a request in flight
+ * lives until the response, which is discarded. Renewal times combine the lifetime that the server
+ * granted with the local monotonic clock. */
 #include "agent/pod/tokens.h"
 
 #include "base/json.h"
@@ -21,23 +21,23 @@ enum {
 static const struct tt_api_resource accounts = {"", "v1", "serviceaccounts"};
 
 struct tokens {
-    struct tokens_config config; /* a copy */
-    struct tt_map *entries;      /* struct entry, owned */
+    struct tokens_config config;
+    struct tt_map *entries;      /* owned; key -> struct entry */
 };
 struct entry {
-    struct tokens *tokens; /* kept */
-    char *namespace;       /* owned, as the next four; of the pod, whose newest form is not kept */
-    char *name;            /* likewise */
-    char *uid;             /* likewise */
-    char *account;         /* name of its ServiceAccount */
-    char *audience;        /* "": the API */
-    int64_t life_s;        /* asked for */
-    struct tt_secret *token; /* owned; NULL: none yet */
-    struct tt_err failure;   /* why there is none; code 0: it is on its way */
-    bool is_refused;         /* the servers will not give it; else they could not be asked */
-    uint64_t due_ms;         /* monotonic: when to ask for the next */
-    bool is_asking;          /* a request is out */
-    bool is_dropped;         /* no longer in entries; freed by the answer */
+    struct tokens *tokens; /* borrowed */
+    char *namespace;       /* owned, as are the next four */
+    char *name;
+    char *uid;
+    char *account;         /* ServiceAccount name */
+    char *audience;        /* "" = the API server */
+    int64_t life_s;        /* requested lifetime */
+    struct tt_secret *token; /* owned; NULL = none yet */
+    struct tt_err failure;   /* last error; code 0 if there is none */
+    bool is_refused;         /* rejected by the server, not a transient error */
+    uint64_t due_ms;         /* monotonic time of the next request */
+    bool is_asking;          /* a request is in flight */
+    bool is_dropped;         /* removed from the map; freed by the response */
 };
 
 struct tokens *tokens_new(const struct tokens_config *config)
@@ -59,7 +59,7 @@ static void entry_free(struct entry *entry)
     tt_free(entry);
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static void take_answer(struct entry *entry, struct tt_str answer, struct tt_err *err)
 {
@@ -76,7 +76,7 @@ static void take_answer(struct entry *entry, struct tt_str answer, struct tt_err
         (void)TT_FAIL(err, TT_ECORRUPT, "the servers answered without a token");
         return;
     }
-    uint64_t keep_ms = (uint64_t)life_s * 800; /* four fifths, in ms */
+    uint64_t keep_ms = (uint64_t)life_s * 800; /* 80%, in ms */
     tt_secret_free(entry->token);
     entry->token = tt_secret_new(token);
     entry->due_ms =
@@ -100,7 +100,7 @@ static void answered(void *ctx, int status, struct tt_str answer, const struct t
         failure = *err;
     }
     if (failure.code == TT_ECANCELED) {
-        return; /* the agent stops */
+        return; /* the agent is stopping */
     }
     if (failure.code != TT_OK) {
         entry->due_ms = tt_clock_ms(tokens->config.clock) + RETRY_MS;
@@ -163,7 +163,7 @@ static void ask(struct entry *entry)
     entry->due_ms = tt_clock_ms(entry->tokens->config.clock) + RETRY_MS;
 }
 
-/* ---- giving ---- */
+/* ---- lookups ---- */
 
 static int add(struct tokens *tokens, struct tt_str key, const struct token_wish *wish,
                struct entry **ret_entry, struct tt_err *err)
@@ -252,7 +252,7 @@ void tokens_drop(struct tokens *tokens, struct tt_str pod_uid)
     void *value;
     while (tt_map_next(tokens->entries, &cursor, &key, &value)) {
         if (tt_str_starts(key, pod_uid) && key.ptr[pod_uid.len] == '/') {
-            (void)tt_map_remove(tokens->entries, key); /* it is there */
+            (void)tt_map_remove(tokens->entries, key); /* always present */
             drop(value);
         }
     }

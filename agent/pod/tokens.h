@@ -1,10 +1,13 @@
-/* The ServiceAccount tokens that this node's pods mount: asked of the servers, bound to the pod,
- * kept in memory only, renewed when four fifths of their life are over.
+/* Manages the ServiceAccount tokens that this node's pods mount. Tokens are requested from the
+ * servers, bound to the pod, kept only in memory and renewed after 80% of their lifetime.
  *
- * A token begins to exist when a volume asks for it, and ends with its pod. While the servers are
- * away the one at hand serves on. Ownership: owns tokens; what get returns is borrowed until the
- * next turn of the loop. Thread: that of the loop. Errors: TT_EBUSY not there yet, ask again when
- * `changed` was called; others: what the servers say against it, asked again every few seconds. */
+ * A token is requested when a volume first needs it and dropped with its pod. While the servers are
+ * unreachable, the current token stays in use.
+ *
+ * Ownership: owns the tokens; a result of `get` is valid until the next loop iteration.
+ * Thread: the loop thread.
+ * Errors: TT_EBUSY if the token is pending (retry after `changed`); otherwise the servers' error,
+ * while the request is retried every few seconds. */
 #ifndef AGENT_POD_TOKENS_H
 #define AGENT_POD_TOKENS_H
 
@@ -13,35 +16,35 @@
 #include "api/client/api_client.h"
 #include "base/clock.h"
 
-/* One of a pod's projected volumes' sources. */
+/* A serviceAccountToken source of a projected volume. */
 struct token_wish {
-    const struct pod *pod;  /* whose ServiceAccount it is of, and that it is bound to */
-    struct tt_str audience; /* "": the API */
+    const struct pod *pod;  /* the pod that the token is bound to */
+    struct tt_str audience; /* "" = the API server */
     int64_t life_s;         /* expirationSeconds */
 };
-/* How others get them (tests have their own). */
+/* The interface for obtaining tokens, which tests replace. */
 struct token_source {
-    /* ret_token: borrowed until the next turn of the loop */
+    /* Gets a token. *ret_token is valid until the next loop iteration. */
     int (*get)(void *ctx, const struct token_wish *wish, struct tt_str *ret_token,
                struct tt_err *err);
-    void *ctx; /* of get */
+    void *ctx;
 };
 
 struct tokens;
 struct tokens_config {
-    /* request_send (tests have their own) */
+    /* request_send, or a test double. */
     int (*send)(struct tt_api_client *client, const struct request *request, struct tt_err *err);
-    struct tt_api_client *client; /* keeps; for send */
-    const struct tt_clock *clock; /* keeps */
-    /* A pod has a new token, or a reason why not. */
+    struct tt_api_client *client; /* borrowed; passed to send */
+    const struct tt_clock *clock; /* borrowed */
+    /* Called when a token request for the pod has succeeded or failed. */
     void (*changed)(void *ctx, struct tt_str pod_uid);
-    void *ctx; /* of changed */
+    void *ctx;
 };
 struct tokens *tokens_new(const struct tokens_config *config);
 struct token_source tokens_source(struct tokens *tokens);
-/* Every second or so: renews what is due. */
+/* Renews the tokens that are due. Call about once a second. */
 void tokens_tick(struct tokens *tokens);
-void tokens_drop(struct tokens *tokens, struct tt_str pod_uid); /* the pod is gone */
-void tokens_free(struct tokens *tokens); /* after its client was closed; NULL is fine */
+void tokens_drop(struct tokens *tokens, struct tt_str pod_uid); /* after the pod is deleted */
+void tokens_free(struct tokens *tokens); /* close the client first; accepts NULL */
 
 #endif

@@ -1,4 +1,4 @@
-/* A connection of its own for each check: what is asked for is whether the server takes one. */
+/* Each check opens a new connection, because accepting one is part of being healthy. */
 #include "agent/probes/grpc_check.h"
 
 #include <stdio.h>
@@ -18,7 +18,7 @@ static void answered(struct tt_unary *call, const struct tt_err *err)
     struct grpc_check *check = call->ctx;
     char text[sizeof check->message] = "";
     if (err != NULL) {
-        (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+        (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
     } else {
         const Tutti__Health__CheckResponse *answer = (const void *)call->reply;
         check->ok = answer->status == SERVING;
@@ -46,7 +46,7 @@ int grpc_check_start(struct grpc_check *check, struct tt_loop *loop, struct tt_e
         return r;
     }
     tutti__health__check_request__init(&request);
-    request.service = (char *)(uintptr_t)check->service; /* only read */
+    request.service = (char *)(uintptr_t)check->service; /* not modified */
     check->call = (struct tt_unary){.reply_type = &tutti__health__check_response__descriptor,
                                     .reply_size_max = ANSWER_MAX,
                                     .memory_size_max = MEMORY_MAX,

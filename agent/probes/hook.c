@@ -24,7 +24,7 @@ static void finish(struct hook *hook, const struct tt_err *err)
     hook->done(hook, err);
 }
 
-/* ---- a command ---- */
+/* ---- exec ---- */
 
 static void command_done(struct rt_call *call, const struct tt_err *err)
 {
@@ -59,7 +59,7 @@ static int run_command(struct hook *hook, yyjson_val *list, struct tt_err *err)
     return rt_start(hook->driver, &hook->call, err);
 }
 
-/* ---- a request ---- */
+/* ---- httpGet ---- */
 
 static void answered(struct probe *probe, bool ok, const char *message)
 {
@@ -85,7 +85,7 @@ static int ask(struct hook *hook, yyjson_val *get, struct tt_err *err)
     return r;
 }
 
-/* ---- a pause ---- */
+/* ---- sleep ---- */
 
 static void pause_closed(struct tt_timer *timer)
 {
@@ -112,7 +112,7 @@ static void sleep_a_while(struct hook *hook)
     tt_timer_start(&hook->pause, wanted_ms < hook->timeout_ms ? wanted_ms : hook->timeout_ms, 0);
 }
 
-/* ---- all of them ---- */
+/* ---- start and cancel ---- */
 
 int hook_start(struct hook *hook, struct tt_err *err)
 {

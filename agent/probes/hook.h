@@ -1,10 +1,10 @@
-/* What a container asks for right after its start or before its stop: a command in it, a GET
- * request, a pause.
+/* Runs a container's postStart or preStop hook: exec, httpGet or sleep. As in Kubernetes, any HTTP
+ * response counts as success. Source: Kubernetes API, LifecycleHandler.
  *
- * Ownership: a hook is the caller's until done, with all it points to. Thread: that of the loop.
- * Errors: a start that fails calls no done; every other one ends with exactly one done, never
- * inside start or cancel: TT_ECANCELED after cancel. Any answer to a request will do, whatever its
- * status: as Kubernetes. Source: Kubernetes API, LifecycleHandler. */
+ * Ownership: the caller owns the struct; it and what it points to must stay valid until `done`.
+ * Thread: the loop thread. `done` is never called from within start or cancel.
+ * Errors: if start fails, `done` is not called. Otherwise it is called exactly once, with
+ * TT_ECANCELED after a cancel. */
 #ifndef AGENT_PROBES_HOOK_H
 #define AGENT_PROBES_HOOK_H
 
@@ -12,31 +12,32 @@
 #include "agent/runtime/runtime.h"
 
 struct hook {
-    /* Set before start. */
-    struct rt_driver *driver; /* runs commands */
-    struct tt_loop *loop;     /* of requests and pauses */
-    struct probe_about about; /* the container; own_ip is read by start only */
-    const char *id;           /* the running instance of it */
-    yyjson_val *action;       /* of hook_find */
-    uint64_t timeout_ms;      /* a pause ends then, too: well */
-    /* Once, as the last thing: it may free the hook. err NULL: it went well. */
+    /* Set before start: */
+    struct rt_driver *driver; /* for exec */
+    struct tt_loop *loop;     /* for httpGet and sleep */
+    struct probe_about about; /* the container; pod_ip is read only by start */
+    const char *id;           /* the running instance */
+    yyjson_val *action;       /* result of hook_find */
+    uint64_t timeout_ms;      /* a sleep is cut off here and still succeeds */
+    /* Called exactly once, last; may free the hook. `err` is NULL on success. */
     void (*done)(struct hook *hook, const struct tt_err *err);
-    void *ctx; /* the caller's, for done */
-    /* The hook's. */
-    struct rt_call call;   /* of exec */
-    const char **words;    /* owned; of the command, borrowed from the pod */
-    struct probe probe;    /* of httpGet */
-    struct tt_buf request; /* owned; HTTP text that probe borrows */
-    struct tt_timer pause; /* of sleep */
-    bool is_canceled;      /* of a request or a pause */
-    enum { HOOK_IDLE, HOOK_RUNS_COMMAND, HOOK_ASKS, HOOK_SLEEPS } state; /* says what runs */
+    void *ctx;
+    /* Internal state: */
+    struct rt_call call;   /* for exec */
+    const char **words;    /* owned array; strings borrowed from the pod */
+    struct probe probe;    /* for httpGet */
+    struct tt_buf request; /* owned; HTTP request, borrowed by probe */
+    struct tt_timer pause; /* for sleep */
+    bool is_canceled;      /* httpGet and sleep only */
+    enum { HOOK_IDLE, HOOK_RUNS_COMMAND, HOOK_ASKS, HOOK_SLEEPS } state;
 };
-/* moment: "postStart" or "preStop". NULL: the container has none, or none that is done here. */
+/* Returns the container's handler for `hook_name` ("postStart" or "preStop"), or NULL if it has
+ * none of a supported type. */
 yyjson_val *hook_find(const struct pod *pod, size_t index, const char *moment);
-/* How long it sleeps; 0: it does something else. */
+/* Returns the duration of a sleep handler, or 0 for other handlers. */
 uint64_t hook_sleep_ms(yyjson_val *action);
 int hook_start(struct hook *hook, struct tt_err *err) TT_MUST_USE;
-/* Ends a request or a pause. A command is ended by the driver's close. */
+/* Cancels an httpGet or sleep hook. An exec hook is canceled only by closing the driver. */
 void hook_cancel(struct hook *hook);
 
 #endif

@@ -1,5 +1,5 @@
-/* connect → (write → read until the status line) → close. Whatever comes first decides; the rest is
- * closing. A redirect counts as success and is not followed. */
+/* A probe connects and, for HTTP, writes the request and reads the status line. The first result
+ * (success, error or timeout) is final. A redirect counts as success and is not followed. */
 #include "agent/probes/probe.h"
 
 #include <stdio.h>
@@ -67,7 +67,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
                        (unsigned)(sizeof probe->answer - probe->answer_size));
 }
 
-/* The status line is there, or no more will come. */
+/* Evaluates the response once the status line is complete or no more data will arrive. */
 static void look(struct probe *probe, bool is_over)
 {
     if (is_over || probe->answer_size == sizeof probe->answer ||
@@ -89,13 +89,13 @@ static void on_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
 /* ---- TLS ---- */
 
 struct sending {
-    uv_write_t write;  /* request on tcp */
-    struct tt_buf buf; /* owned; what is sent */
+    uv_write_t write;
+    struct tt_buf buf; /* owned */
 };
 
 static void on_sent(uv_write_t *write, int status)
 {
-    (void)status; /* a connection that broke is heard of by reading */
+    (void)status; /* the read side reports a broken connection */
     struct sending *sending = write->data;
     tt_buf_fini(&sending->buf);
     tt_free(sending);
@@ -108,7 +108,7 @@ static void send_buf(struct probe *probe, struct tt_buf *buf)
     sending->write.data = sending;
     uv_buf_t bytes = uv_buf_init(sending->buf.ptr, (unsigned)sending->buf.len);
     if (uv_write(&sending->write, (uv_stream_t *)&probe->tcp, &bytes, 1, on_sent) < 0) {
-        on_sent(&sending->write, 0); /* libuv does not call it then */
+        on_sent(&sending->write, 0); /* libuv skips the callback on error */
     }
 }
 
@@ -157,7 +157,7 @@ static void on_raw_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
     }
 }
 
-/* A certificate is not checked: the question is whether the container answers, not who it is. */
+/* Starts TLS. The certificate is not verified, since a probe tests health and not identity. */
 static void begin_tls(struct probe *probe)
 {
     const struct tt_tls_pipe_config config = {.request =
@@ -174,7 +174,7 @@ static void begin_tls(struct probe *probe)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_written(uv_write_t *write, int status)
 {

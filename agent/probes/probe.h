@@ -1,9 +1,9 @@
-/* One look at a container over the network: does the port answer, does the path say 200-399, over
- * TLS if it has to be?
+/* Runs one TCP, HTTP or HTTPS probe against a container. A TCP probe succeeds if it connects, an
+ * HTTP probe if the status is 200-399. Source: Kubernetes API, Probe.
  *
- * Ownership: a probe is the caller's until done; strings are borrowed until then. Thread: that of
- * the loop. Errors: none: every failure is "not ok" with a message. done is never called inside
- * start; cancel makes it come soon. Source: Kubernetes API, Probe. */
+ * Ownership: the caller owns the struct; it and its strings must stay valid until `done`.
+ * Thread: the loop thread. `done` is never called from within start; cancel makes it run soon.
+ * Errors: none; every failure reaches `done` with a message. */
 #ifndef AGENT_PROBES_PROBE_H
 #define AGENT_PROBES_PROBE_H
 
@@ -12,33 +12,33 @@
 #include "base/mem.h"
 
 struct probe {
-    /* Set before start. */
-    char host[128];      /* numeric */
-    uint16_t port;       /* TCP */
-    const char *request; /* whole HTTP/1.1 request; NULL: connecting is enough */
-    size_t request_size; /* bytes of request */
-    bool is_tls;         /* https: the request goes through TLS */
-    uint64_t timeout_ms; /* from connecting to the end of the status line */
-    /* Once, as the last thing: it may free the probe. */
+    /* Set before start: */
+    char host[128];      /* IP address */
+    uint16_t port;
+    const char *request; /* full HTTP/1.1 request; NULL = TCP probe */
+    size_t request_size;
+    bool is_tls;         /* use HTTPS */
+    uint64_t timeout_ms; /* from connect to the end of the status line */
+    /* Called exactly once, last; may free the probe. */
     void (*done)(struct probe *probe, bool ok, const char *message);
-    void *ctx; /* the caller's, for done */
-    /* The probe's. */
+    void *ctx;
+    /* Internal state: */
     uv_tcp_t tcp;
-    uv_connect_t connect;    /* request on tcp */
-    uv_write_t write;        /* request on tcp; of the HTTP request */
+    uv_connect_t connect;
+    uv_write_t write;
     struct tt_timer timer;   /* fires after timeout_ms */
-    struct tt_tls_pipe *tls; /* owned; NULL: in the clear, or not connected yet */
-    char raw[4096];          /* of TLS: what came last */
-    char answer[512];        /* the beginning of it: the status line is enough */
-    size_t answer_size;      /* bytes in answer */
-    char message[128];       /* why it failed; no matter when ok */
-    bool ok;                 /* the result; set with is_ending */
-    bool is_ending;          /* decided: the handles are being closed */
-    int open;                /* handles */
+    struct tt_tls_pipe *tls; /* owned; NULL if plaintext or not connected */
+    char raw[4096];          /* TLS receive buffer */
+    char answer[512];        /* start of the response, for the status line */
+    size_t answer_size;
+    char message[128];       /* failure reason; unused if ok */
+    bool ok;                 /* result; valid once is_ending */
+    bool is_ending;          /* finished; the handles are closing */
+    int open;                /* handles not yet closed */
 };
 void probe_start(struct probe *probe, struct tt_loop *loop);
 void probe_cancel(struct probe *probe);
-/* "HTTP/1.1 204 …" → 204; 0: no status line. */
+/* Returns the status code in an HTTP response, or 0 if it has no valid status line. */
 unsigned probe_http_status(struct tt_str answer);
 
 #endif

@@ -22,7 +22,7 @@ uint16_t probe_port(const struct probe_about *about, yyjson_val *port)
     return number > 0 && number <= UINT16_MAX ? (uint16_t)number : 0;
 }
 
-/* Header texts come from the API: a line break would be another header. */
+/* Reports whether `text` is free of line breaks, which would allow header injection. */
 static bool is_clean(struct tt_str text)
 {
     return tt_str_find(text, '\r') < 0 && tt_str_find(text, '\n') < 0;

@@ -1,8 +1,9 @@
-/* Whom a check or a hook of a container asks, and with which words.
+/* Builds the target address and HTTP request of a probe or hook.
+ * Source: Kubernetes API, HTTPGetAction and TCPSocketAction.
  *
- * Ownership: the pod is borrowed for the call; `request` is the caller's and must outlive the
- * probe, which borrows its text. Thread: any. Errors: TT_ETOOLARGE. Source: Kubernetes API,
- * HTTPGetAction and TCPSocketAction. */
+ * Ownership: the pod is borrowed for the call; the caller's `request` must outlive the probe.
+ * Thread: any.
+ * Errors: TT_ETOOLARGE. */
 #ifndef AGENT_PROBES_PROBE_TARGET_H
 #define AGENT_PROBES_PROBE_TARGET_H
 
@@ -10,13 +11,14 @@
 #include "agent/probes/probe.h"
 
 struct probe_about {
-    const struct pod *pod; /* whose container asks */
-    size_t index;          /* of the container */
-    const char *own_ip;    /* of the pod: asked unless the action names a host */
+    const struct pod *pod;
+    size_t index;          /* container index */
+    const char *own_ip;    /* default host, unless the action names one */
 };
-/* A number, or the name of one of the container's ports; 0: it has none such. */
+/* Resolves a port number or a named container port. Returns 0 if there is no such port. */
 uint16_t probe_port(const struct probe_about *about, yyjson_val *port);
-/* Sets host, port, is_tls and, for httpGet, the request of `probe`. */
+/* probe_init_http sets the probe's host, port, is_tls and request from an httpGet action;
+ * probe_init_tcp sets only the host and port. */
 int probe_aim_http(struct probe *probe, const struct probe_about *about, yyjson_val *get,
                    struct tt_buf *request, struct tt_err *err) TT_MUST_USE;
 void probe_aim_tcp(struct probe *probe, const struct probe_about *about, yyjson_val *target);

@@ -1,7 +1,9 @@
-/* Where the calls of the Container Runtime Interface go; how they are made: lib/http/unary.h.
+/* gRPC method prefixes of the Container Runtime Interface. Calls use lib/http/unary.h.
+ * Source: CRI API runtime.v1 (field numbers in proto/cri.proto).
  *
- * Ownership, thread, errors: see there. Source: CRI API runtime.v1 (field numbers in
- * proto/cri.proto). */
+ * Ownership: as in lib/http/unary.h.
+ * Thread: as in lib/http/unary.h.
+ * Errors: as in lib/http/unary.h. */
 #ifndef AGENT_RUNTIME_CRI_H
 #define AGENT_RUNTIME_CRI_H
 

@@ -1,6 +1,6 @@
-/* The mapping follows what Kubernetes' node agent asks of a runtime, so that a manifest means the
- * same: shares and quotas from requests and limits, masked paths unless privileged, namespaces of
- * the host only where the pod says so. */
+/* The mapping follows the kubelet's, so that a manifest behaves the same: CPU shares and quotas
+ * come from requests and limits, paths are masked unless the container is privileged, and host
+ * namespaces are used only if the pod specifies them. */
 #include "agent/runtime/cri_config.h"
 
 #include <stdio.h>
@@ -67,7 +67,7 @@ static Tutti__Cri__StringPair *number_pair(struct tt_arena *arena, const char *k
     return pair(arena, key, own(arena, tt_str(text, (size_t)size)));
 }
 
-/* uid, namespace, name, owner; a container adds its own. Room for one more. */
+/* Returns the four pod labels, with space for a fifth that containers add. */
 static Tutti__Cri__StringPair **labels(struct tt_arena *arena, const struct pod *pod)
 {
     Tutti__Cri__StringPair **list = take(arena, 5 * sizeof(Tutti__Cri__StringPair *));
@@ -107,7 +107,7 @@ static Tutti__Cri__SecurityProfile *profile_new(struct tt_arena *arena, int32_t 
     return profile;
 }
 
-/* The container's profile, else the pod's, else none. path: of the type Localhost. */
+/* Converts a seccompProfile; NULL means unconfined. `path` is the file of a Localhost profile. */
 static Tutti__Cri__SecurityProfile *seccomp(struct tt_arena *arena, yyjson_val *profile,
                                             const char *path)
 {
@@ -115,12 +115,13 @@ static Tutti__Cri__SecurityProfile *seccomp(struct tt_arena *arena, yyjson_val *
     if (tt_str_eq_c(type, "Localhost") && path != NULL) {
         return profile_new(arena, PROFILE_LOCALHOST, path);
     }
-    /* Of the sandbox alone: its one program needs no profile of anybody's own. */
+    /* Localhost without a path occurs only for the sandbox, which needs no custom profile. */
     bool is_default = tt_str_eq_c(type, "RuntimeDefault") || tt_str_eq_c(type, "Localhost");
     return profile_new(arena, is_default ? PROFILE_DEFAULT : PROFILE_UNCONFINED, NULL);
 }
 
-/* NULL: nothing is said, and the runtime takes its own. */
+/* Converts the AppArmor profile. Returns NULL if it is unset, which selects the runtime's
+ * default. */
 static Tutti__Cri__SecurityProfile *apparmor(struct tt_arena *arena, const struct pod *pod,
                                              const struct pod_container *container)
 {
@@ -136,7 +137,7 @@ static Tutti__Cri__SecurityProfile *apparmor(struct tt_arena *arena, const struc
                : profile_new(arena, PROFILE_LOCALHOST, own(arena, profile.profile));
 }
 
-/* NULL: the runtime chooses. */
+/* Converts seLinuxOptions. Returns NULL if they are unset, which lets the runtime choose. */
 static Tutti__Cri__SELinuxOption *selinux(struct tt_arena *arena, yyjson_val *label)
 {
     if (yyjson_obj_size(label) == 0) {
@@ -278,7 +279,7 @@ Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const s
     return config;
 }
 
-/* How soon the kernel should end it when memory runs out: as Kubernetes' classes of service. */
+/* Returns the container's oom_score_adj, based on the pod's QoS class as in Kubernetes. */
 static int64_t oom_score(const struct pod *pod, const struct pod_container *container)
 {
     const char *qos = pod_qos(pod);
@@ -289,7 +290,7 @@ static int64_t oom_score(const struct pod *pod, const struct pod_container *cont
     if (strcmp(qos, "BestEffort") == 0 || !pod_quantity(container, "requests", "memory", &memory)) {
         return strcmp(qos, "BestEffort") == 0 ? 1000 : 999;
     }
-    const int64_t large = INT64_C(8) << 30; /* a request this large is protected most */
+    const int64_t large = INT64_C(8) << 30; /* requests this large get the lowest score */
     int64_t score = 1000 - (memory > large ? large : memory) * 1000 / large;
     return score < 3 ? 3 : score > 999 ? 999 : score;
 }
@@ -331,7 +332,7 @@ static char **texts(struct tt_arena *arena, yyjson_val *list, size_t *ret_count)
     return items;
 }
 
-/* A number or nothing. */
+/* Wraps a user or group ID. Returns NULL if it is unset. */
 static Tutti__Cri__Int64Value *identity(struct tt_arena *arena, yyjson_val *said)
 {
     int64_t value;
@@ -444,7 +445,7 @@ static char **words(struct tt_arena *arena, const char *const *list, size_t coun
     return out;
 }
 
-/* What is remembered with a container, for whoever finds it. */
+/* Sets the annotations that store the agent's state with the container. */
 static void notes(struct tt_arena *arena, const struct rt_container_config *config,
                   Tutti__Cri__ContainerConfig *out)
 {

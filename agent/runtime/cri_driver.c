@@ -1,27 +1,27 @@
-/* Each step of the driver interface is a short chain of CRI calls:
- *
- *   prepare: Status → RunPodSandbox  start: CreateContainer → StartContainer
- *   stop: StopContainer             remove: RemoveContainer | StopPodSandbox → RemovePodSandbox
- *   image: ImageStatus → PullImage  exec: ExecSync          recover: cri_recover.c
- *   session: cri_session.c
- *
- * What is not there any more is what stop and remove want: NOT_FOUND is success for them. A name
- * that is still taken ("reserved") becomes TT_EEXISTS: the next attempt has another name. */
+/* Each operation of the driver interface is a short chain of CRI calls:
+ *   prepare  Status -> RunPodSandbox
+ *   start    CreateContainer -> StartContainer
+ *   stop     StopContainer
+ *   remove   RemoveContainer, or StopPodSandbox -> RemovePodSandbox
+ *   image    ImageStatus -> PullImage
+ *   exec     ExecSync
+ * Recover is in cri_recover.c and sessions are in cri_session.c. Stop and remove treat NOT_FOUND as
+ * success. A name that is still reserved yields TT_EEXISTS; the next attempt uses another name. */
 #include "agent/runtime/cri_driver_internal.h"
 
 #include <stdio.h>
 
 enum {
-    STEP_MS = 120000,      /* of a call that makes or removes something */
-    QUICK_MS = 20000,      /* of one that only looks */
-    PULL_MS = 900000,      /* of a pull */
-    STOP_SLACK_MS = 60000, /* beyond the grace */
+    STEP_MS = 120000,      /* timeout of create and remove calls */
+    QUICK_MS = 20000,      /* timeout of status calls */
+    PULL_MS = 900000,      /* timeout of an image pull */
+    STOP_SLACK_MS = 60000, /* added to the grace period */
     EXEC_SLACK_MS = 5000,
     EXEC_OUTPUT_MAX = 256 << 10,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 256 << 20,
     CONNECTIONS = 2,
-    KEEPALIVE_MS = 600000, /* a gRPC server cuts clients that ping more often */
+    KEEPALIVE_MS = 600000, /* gRPC servers drop clients that ping more often */
 };
 
 void cri_op_end(struct cri_op *op, const struct tt_err *err)
@@ -137,8 +137,8 @@ static void status_seen(struct cri_op *op, const struct tt_err *err)
     }
 }
 
-/* What is begun without a network leaves a sandbox that cannot be removed until there is one, and
- * with it the pod: containerd must be able to take down what it could not put up. */
+/* Creates a sandbox, after checking NetworkReady. containerd needs a working network even to tear
+ * down a failed sandbox, so starting without one would block the removal of the pod. */
 static int start_prepare(struct cri_op *op, struct tt_err *err)
 {
     if (op->call->pod->host_network) {
@@ -241,7 +241,8 @@ static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
 
 /* ---- exec ---- */
 
-/* Of checks and hooks: what they print is for people, and thousands may run at a time. */
+/* Completes an exec probe or hook. Only the tail of the output is kept, since it is just for
+ * diagnostics and thousands may run at once. */
 static void executed(struct cri_op *op, const struct tt_err *err)
 {
     struct tt_err own;
@@ -291,7 +292,7 @@ static int start_exec(struct cri_op *op, struct tt_err *err)
 static int send_pull(struct cri_op *op, struct tt_err *err);
 static int send_image_status(struct cri_op *op, struct tt_err *err);
 
-/* Whom a program of the image runs as: a number, a name, or root when it does not say. */
+/* Records the image's ID and user: a UID, a name, or root if the image specifies neither. */
 static void take_image(struct rt_image *found, const Tutti__Cri__Image *image)
 {
     copy_id(found->id, image->id);
@@ -374,7 +375,7 @@ static int start_image(struct cri_op *op, struct tt_err *err)
     return op->call->policy == RT_IMAGE_ALWAYS ? send_pull(op, err) : send_image_status(op, err);
 }
 
-/* ---- the driver ---- */
+/* ---- driver ---- */
 
 static int start_op(struct cri_op *op, struct tt_err *err)
 {

@@ -1,6 +1,8 @@
-/* What the files of the CRI driver share.
+/* State and functions shared by the files of the CRI driver.
  *
- * Ownership, thread, errors: as in cri_driver.h. */
+ * Ownership: as in runtime.h.
+ * Thread: the loop thread.
+ * Errors: as in runtime.h. */
 #ifndef AGENT_RUNTIME_CRI_DRIVER_INTERNAL_H
 #define AGENT_RUNTIME_CRI_DRIVER_INTERNAL_H
 
@@ -10,47 +12,47 @@
 #include "base/map.h"
 
 struct cri_driver {
-    struct rt_driver base;               /* what is handed out; this struct is reached from it */
-    struct tt_loop *loop;                /* kept; of the poll timer */
+    struct rt_driver base;               /* the public handle */
+    struct tt_loop *loop;                /* borrowed */
     struct tt_http_client *client;       /* owned; for all calls but the event stream */
-    struct tt_http_client *event_client; /* its stream never ends: a connection of its own */
-    struct tt_map *details;              /* of containers and sandboxes, by id; cri_recover.c */
-    uint64_t round;                      /* of recover: what it did not see is forgotten */
-    struct rt_events events;             /* all NULL until watch */
-    struct tt_unary version_call;        /* of the poll; one at a time */
-    struct tt_unary event_call;          /* the stream; only its grpc part is used */
-    struct tt_timer poll;                /* looks whether the runtime answers */
-    char version[96];                    /* "NAME://VERSION"; "" until the runtime answered once */
-    struct rt_network_dirs network_dirs; /* as the runtime told them last */
-    bool version_running;                /* version_call is under way */
+    struct tt_http_client *event_client; /* separate connection for the event stream */
+    struct tt_map *details;              /* cached statuses by ID (cri_recover.c) */
+    uint64_t round;                      /* recover counter, for evicting details */
+    struct rt_events events;             /* all NULL until watch is called */
+    struct tt_unary version_call;        /* health poll; one at a time */
+    struct tt_unary event_call;          /* event stream; only its grpc field is used */
+    struct tt_timer poll;                /* health poll timer */
+    char version[96];                    /* "NAME://VERSION"; "" until the first response */
+    struct rt_network_dirs network_dirs; /* as last reported by the runtime */
+    bool version_running;                /* version_call is in flight */
     bool events_running;                 /* the event stream is open */
-    bool events_native;        /* GetContainerEvents is not there: containerd's own stream */
-    bool ready;                /* as told last; see said_condition */
-    bool said_condition;       /* the first word about it was given */
-    bool closing;              /* close was called: no call begins any more */
-    bool poll_open;            /* the timer lives: watch was called, close was not */
-    int parts_open;            /* clients and timer that are still closing */
-    void (*closed)(void *ctx); /* of close; called once all parts are closed */
-    void *closed_ctx;          /* passed to closed */
+    bool events_native;        /* no GetContainerEvents; use containerd's stream */
+    bool ready;                /* last reported; valid if has_reported */
+    bool said_condition;       /* the condition callback has been called */
+    bool closing;              /* no new calls are started */
+    bool poll_open;            /* the poll timer is open */
+    int parts_open;            /* clients and timer still closing */
+    void (*closed)(void *ctx); /* called once closing is complete */
+    void *closed_ctx;
 };
 
-/* One running rt_call: a chain of CRI calls. */
+/* A running rt_call, executed as a chain of CRI calls. */
 struct cri_op {
-    struct tt_unary cri;       /* the call of the chain that runs now */
-    struct cri_driver *driver; /* borrowed: its close ends the op */
-    struct rt_call *call;      /* the caller's; cri_op_end answers it */
-    void (*next)(struct cri_op *op, const struct tt_err *err); /* what the running call leads to */
-    char id[RT_ID_SIZE]; /* copy of call->id; "" for a verb without one */
+    struct tt_unary cri;       /* the current CRI call */
+    struct cri_driver *driver; /* borrowed; closing it ends the op */
+    struct rt_call *call;      /* the caller's; completed by cri_op_end */
+    void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
+    char id[RT_ID_SIZE]; /* copy of call->id, or "" */
 };
 
-/* Sends the first call of the chain. Failure: the op stays the caller's. */
+/* Sends the first call of the chain. On failure, the caller still owns `op`. */
 int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms,
                  struct tt_err *err) TT_MUST_USE;
-/* Sends the next call of the chain. On failure to send the op ends. */
+/* Sends the next call of the chain, or ends `op` if it cannot be sent. */
 void cri_op_send(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms);
-/* Ends the op: done, freed. */
+/* Frees `op` and calls the `done` callback of its rt_call. */
 void cri_op_end(struct cri_op *op, const struct tt_err *err);
 
 /* cri_recover.c */
@@ -62,7 +64,7 @@ int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* cri_watch.c */
 void cri_watch(struct rt_driver *base, const struct rt_events *events);
 void cri_watch_close(struct cri_driver *driver);
-/* One of what keeps the driver alive is closed; the last one frees it. */
+/* Records that a client or timer has closed, and frees the driver after the last one. */
 void cri_driver_part_closed(struct cri_driver *driver);
 
 #endif

@@ -1,11 +1,10 @@
-/* The whole picture of a CRI runtime: lists first, then what lists do not tell.
+/* Builds a snapshot of a CRI runtime. A round calls ListPodSandbox and ListContainers. For each
+ * item whose state changed, it then calls ContainerStatus (exit code, times, reason) or
+ * PodSandboxStatus (address), a few at a time.
  *
- *   ListPodSandbox → ListContainers → for each whose state is new: ContainerStatus (exit code,
- *   times, reason) or PodSandboxStatus (address), a few at a time → snapshot
- *
- * What an id's status said is kept as long as its state does not change, so that a usual round is
- * two calls. Failure: any call that fails ends the round with its error, but a thing that vanished
- * between list and status is left out. Sandboxes without the owner's label are somebody else's. */
+ * Statuses are cached until the state changes, so a typical round makes two calls. Any failed call
+ * fails the round, except for an item that disappeared between the list and its status call.
+ * Sandboxes without the owner label are ignored. */
 #include <stdio.h>
 
 #include "agent/pod/termination_message.h"
@@ -16,41 +15,41 @@ enum {
     CALL_MS = 10000,
     PARALLEL_MAX = 8,
     NS_PER_MS = 1000000,
-    TEXT_MAX = 1024, /* of a reason or message that is kept */
+    TEXT_MAX = 1024, /* limit for a stored reason or message */
     LOG_SETTLES_MS = 1000,
     STATE_READY = 0, /* PodSandboxState */
     STATE_ASK_AGAIN = -1,
 };
 
 struct detail {
-    int32_t state;       /* the status was asked in */
-    uint64_t round;      /* of the recover that saw it last */
-    bool valid;          /* the fields below were told */
-    int64_t started_ms;  /* Unix time; 0: not started, or a sandbox */
-    int64_t finished_ms; /* Unix time; 0: not ended, or a sandbox */
-    int32_t exit_code;   /* of an ended container */
-    char *reason;        /* owned, at most TEXT_MAX; NULL of a sandbox */
-    char *message;       /* owned, of its last words or the runtime; NULL of a sandbox */
-    char *ip;            /* owned; NULL of a container or without a network */
+    int32_t state;       /* state when the status was fetched */
+    uint64_t round;      /* last round that listed the item */
+    bool valid;          /* the fields below are set */
+    int64_t started_ms;  /* Unix time; 0 if not started or a sandbox */
+    int64_t finished_ms; /* Unix time; 0 if not exited or a sandbox */
+    int32_t exit_code;
+    char *reason;        /* owned; at most TEXT_MAX; NULL for a sandbox */
+    char *message;       /* owned; termination or runtime message, or NULL */
+    char *ip;            /* owned; NULL unless a sandbox with a network */
 };
 struct recover;
 struct status_call {
     struct tt_unary cri;     /* ContainerStatus or PodSandboxStatus */
-    struct recover *recover; /* whose slot this is */
-    const char *id;          /* borrowed from the lists' replies */
-    struct detail *detail;   /* where the answer goes; of driver->details */
+    struct recover *recover;
+    const char *id;          /* borrowed from a list response */
+    struct detail *detail;   /* result; owned by driver->details */
 };
 struct recover {
-    struct cri_driver *driver;               /* borrowed; keeps the details between rounds */
-    struct rt_call *call;                    /* the caller's; RT_RECOVER */
-    struct tt_unary sandboxes;               /* ListPodSandbox; its reply lives until the end */
-    struct tt_unary containers;              /* ListContainers; likewise */
-    struct status_call status[PARALLEL_MAX]; /* slots: the calls for details */
-    bool busy[PARALLEL_MAX];                 /* whether the call in that slot runs */
-    size_t next_sandbox;                     /* not yet looked at */
-    size_t next_container;                   /* likewise; after all sandboxes */
-    uint64_t round;                          /* number of this run: marks the details it saw */
-    struct tt_err err;                       /* the first failure */
+    struct cri_driver *driver;               /* borrowed; caches details between rounds */
+    struct rt_call *call;                    /* the caller's RT_RECOVER call */
+    struct tt_unary sandboxes;               /* ListPodSandbox; reply kept for the round */
+    struct tt_unary containers;              /* ListContainers; reply kept for the round */
+    struct status_call status[PARALLEL_MAX];
+    bool busy[PARALLEL_MAX];                 /* the status slot is in use */
+    size_t next_sandbox;                     /* index of the next sandbox to check */
+    size_t next_container;                   /* index of the next container to check */
+    uint64_t round;                          /* marks the details listed in this round */
+    struct tt_err err;                       /* the first error */
 };
 
 static void fill(struct recover *recover);
@@ -103,7 +102,7 @@ static const Tutti__Cri__ListContainersResponse *container_list(const struct rec
     return (const void *)recover->containers.reply;
 }
 
-/* ---- the end of a round ---- */
+/* ---- finishing a round ---- */
 
 static void forget_old(struct recover *recover)
 {
@@ -237,7 +236,7 @@ static void take_container(struct detail *detail, const Tutti__Cri__ContainerSta
         bool log = status->exit_code != 0 &&
                    lookup(status->annotations, status->n_annotations, CRI_NOTE_MESSAGE_LOG) != NULL;
         detail->message = last_words(file, log ? status->log_path : NULL);
-        /* The runtime may still be writing the log of what just ended: looked at again. */
+        /* The runtime may still be writing the log of a container that just exited: refetch. */
         bool is_fresh =
             tt_clock_wall_ms(tt_clock_real()) < (uint64_t)detail->finished_ms + LOG_SETTLES_MS;
         detail->state = log && is_fresh ? STATE_ASK_AGAIN : state;
@@ -280,7 +279,7 @@ static void status_done(struct tt_unary *cri, const struct tt_err *err)
 static void ask_status(struct recover *recover, size_t slot, const char *id, bool sandbox)
 {
     struct status_call *status = &recover->status[slot];
-    Tutti__Cri__SandboxId request; /* both requests have this shape */
+    Tutti__Cri__SandboxId request; /* both requests have the same layout */
     tutti__cri__sandbox_id__init(&request);
     request.id = cri_text(id);
     *status = (struct status_call){
@@ -300,18 +299,18 @@ static void ask_status(struct recover *recover, size_t slot, const char *id, boo
     }
 }
 
-/* Marks the id as seen; true when its status has to be asked. */
+/* Marks `id` as listed in this round. Returns true if its status must be fetched. */
 static bool is_new(struct recover *recover, const char *id, int32_t state)
 {
     struct detail *detail = detail_of(recover->driver, id);
     if (detail == NULL) {
-        return false; /* more than fit: they go without details */
+        return false; /* cache full: the item gets no details */
     }
     detail->round = recover->round;
     return !detail->valid || detail->state != state;
 }
 
-/* The next id to ask about; NULL: all is known. */
+/* Returns the next ID whose status must be fetched, or NULL if there is none. */
 static const char *next_unknown(struct recover *recover, bool *ret_sandbox)
 {
     const Tutti__Cri__ListPodSandboxResponse *sandboxes = sandbox_list(recover);

@@ -1,5 +1,4 @@
-/* Exec, Attach and PortForward answer alike: with an address at which the runtime awaits the client
- * once, and soon. */
+/* Exec, Attach and PortForward all return a short-lived, single-use streaming URL. */
 #include <stdio.h>
 
 #include "agent/runtime/cri_driver_internal.h"
@@ -59,7 +58,7 @@ static int start_attach(struct cri_op *op, struct tt_err *err)
 static int start_ports(struct cri_op *op, struct tt_err *err)
 {
     Tutti__Cri__PortForwardRequest
-        request; /* without ports: the client names one for each stream */
+        request; /* the client specifies a port per stream */
     tutti__cri__port_forward_request__init(&request);
     request.pod_sandbox_id = op->id;
     return ask(op, CRI_RUNTIME "PortForward", &request.base, err);

@@ -1,10 +1,11 @@
-/* Hearing from the runtime: whether it answers, and that something happened.
+/* Monitors the runtime's health and events.
  *
- * Version is asked every few seconds; each answer or silence that differs from the last is told,
- * an answer after the runtime has said, too, where it looks for network plugins.
- * While it answers, an event stream runs: GetContainerEvents where there is one (containerd 1.7,
- * CRI-O), else containerd's own stream on the same socket. Events are only a reason to look again:
- * the stream may lose some and may be absent. */
+ * Version is polled every few seconds, and each change in health is reported. Before reporting the
+ * runtime as ready, the driver also fetches its CNI directories.
+ *
+ * While the runtime is ready, an event stream runs: GetContainerEvents if available (containerd
+ * 1.7, CRI-O), otherwise containerd's own stream on the same socket. Events only trigger a relist,
+ * because the stream may drop events or be unavailable. */
 #include <stdio.h>
 
 #include "agent/runtime/cri_driver_internal.h"
@@ -26,7 +27,7 @@ static void tell(struct cri_driver *driver, bool ready, const char *reason)
 static void event_message(struct tt_grpc_call *grpc, struct tt_str bytes)
 {
     struct cri_driver *driver = grpc->ctx;
-    (void)bytes; /* what happened is read from the lists */
+    (void)bytes; /* the relist finds out what changed */
     if (!driver->closing) {
         driver->events.changed(driver->events.ctx);
     }
@@ -35,13 +36,13 @@ static void event_message(struct tt_grpc_call *grpc, struct tt_str bytes)
 static void events_ended(struct tt_grpc_call *grpc, const struct tt_err *err)
 {
     struct cri_driver *driver = grpc->ctx;
-    (void)err; /* the poll starts it again, and tells when the runtime is gone */
+    (void)err; /* the poll restarts the stream and reports outages */
     driver->events_running = false;
     if (grpc->status == TT_GRPC_UNIMPLEMENTED || grpc->status == TT_GRPC_UNKNOWN) {
         driver->events_native = true;
     }
     if (!driver->closing) {
-        driver->events.changed(driver->events.ctx); /* what was missed */
+        driver->events.changed(driver->events.ctx); /* events may have been missed */
     }
 }
 
@@ -73,12 +74,12 @@ static void start_events(struct cri_driver *driver)
                                            tt_buf_view(&bytes), &err) == TT_OK;
 }
 
-/* ---- is it there? ---- */
+/* ---- health ---- */
 
 static void tell_trouble(struct cri_driver *driver, const struct tt_err *err)
 {
     char text[256];
-    (void)tt_err_format(err, text, sizeof text); /* cut is fine */
+    (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
     tell(driver, false, text);
 }
 
@@ -90,7 +91,7 @@ static void tell_answer(struct cri_driver *driver)
     }
 }
 
-/* info["config"] is the runtime's configuration as JSON; others than containerd may have none. */
+/* Reads the CNI directories from info["config"], which runtimes other than containerd may omit. */
 static void read_dirs(struct cri_driver *driver, const Tutti__Cri__StatusResponse *reply)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);

@@ -1,16 +1,16 @@
-/* A Secret holds registries ("registry.example:5000", with or without a path or "https://") and for
- * each a name and password, or both as base64 of "NAME:PASSWORD". The longest one that an image's
- * name begins with counts. */
+/* A Secret maps registries ("registry.example:5000", optionally with a path or "https://") to a
+ * user name and password, or to base64 of "NAME:PASSWORD". The longest registry that is a prefix of
+ * the image name wins. */
 #include "agent/runtime/pull_secrets.h"
 
 struct search {
-    struct tt_arena *arena; /* the caller's; of all texts */
-    struct tt_str image;    /* "docker.io/library/busybox": with its registry */
-    size_t best;            /* length of the registry found so far */
-    struct rt_auth *auth;   /* the caller's; of that registry */
+    struct tt_arena *arena; /* the caller's; holds all strings */
+    struct tt_str image;    /* image name, including the registry */
+    size_t best;            /* length of the best match so far */
+    struct rt_auth *auth;   /* the caller's; credentials of the best match */
 };
 
-/* Names without a registry belong to Docker's, which has three names itself. */
+/* Returns the image name with its registry, which defaults to docker.io. */
 static struct tt_str full_name(struct tt_arena *arena, const char *image)
 {
     struct tt_str name = tt_str_c(image);
@@ -43,7 +43,7 @@ static const char *copy(const struct search *search, struct tt_str text)
     return tt_arena_strndup(search->arena, text.ptr != NULL ? text.ptr : "", text.len);
 }
 
-/* NULL: no base64, or no room. */
+/* Decodes base64. Returns TT_STR_NONE if it is invalid or the arena is full. */
 static struct tt_str decode(const struct search *search, struct tt_str text)
 {
     char *out = tt_arena_alloc(search->arena, text.len + 1);

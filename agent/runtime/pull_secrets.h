@@ -1,19 +1,21 @@
-/* How a pod's image is fetched: when, and who the runtime says it is, from the pod's
- * imagePullSecrets.
+/* Determines a container's image pull policy and its registry credentials from imagePullSecrets.
+ * Source: Kubernetes API, Secret; Docker's config.json.
  *
- * Ownership: name and password live in the arena, which is marked to be overwritten. Thread: that
- * of the loop. Errors: TT_EBUSY a Secret is not known yet; one that is missing or malformed is
- * passed over, as the image may be public. Source: Kubernetes API, Secret; the config.json of
- * Docker. */
+ * Ownership: credentials are allocated in the arena, which is marked to be wiped.
+ * Thread: the loop thread.
+ * Errors: TT_EBUSY if a Secret is not fetched yet. A missing or malformed Secret is skipped, since
+ * the image may be public. */
 #ifndef AGENT_RUNTIME_PULL_SECRETS_H
 #define AGENT_RUNTIME_PULL_SECRETS_H
 
 #include "agent/pod/env.h"
 
-/* ret_auth->user NULL: the pod has nothing for this image's registry. */
+/* Finds the credentials for `image`. ret_auth->user is NULL if the pod has none for its
+ * registry. */
 int pull_secrets_find(const struct env_context *context, const char *image, struct tt_arena *arena,
                       struct rt_auth *ret_auth, struct tt_err *err) TT_MUST_USE;
-/* As Kubernetes: without a policy, an image named :latest or without a tag is always pulled. */
+/* Returns the pull policy. As in Kubernetes, the default is Always for :latest or untagged
+ * images. */
 enum rt_image_policy pull_policy(const struct pod_container *container);
 
 #endif

@@ -1,14 +1,14 @@
-/* What runs pods on this node: the driver interface, and the picture a driver gives of what runs.
+/* The container runtime driver interface.
  *
- * A driver is asked for whole steps (prepare a sandbox, start a container, stop one, …), not for
- * single messages of a protocol. Everything it creates carries the pod's uid, so that after a
- * restart of the agent or of the runtime the picture alone says whose it is.
- *   recover → snapshot of all;  prepare → sandbox;  start → container (its image must be there);
- *   stop → ended, with grace;  remove → gone, of one container or of a whole sandbox
- * Ownership: a call is the caller's until done, with all it points to; the snapshot of a recover
- * call is taken by the caller. Thread: that of the loop. Errors: each call ends with exactly one
- * done, never inside start or close; TT_ENOTFOUND: the thing is not there (which is what remove
- * wants, so there it is success); TT_EUNAVAILABLE/TT_ECLOSED: the runtime is not there. */
+ * A driver executes whole operations (prepare a sandbox, start or stop a container) instead of
+ * single protocol messages; see enum rt_verb. Everything that it creates is labelled with the pod's
+ * UID, so that a snapshot alone identifies the owner after the agent or the runtime restarts.
+ *
+ * Ownership: the caller owns a call; it and what it points to must stay valid until `done`. The
+ * caller takes ownership of the snapshot from RT_RECOVER.
+ * Thread: the loop thread. `done` is called exactly once, never from within start or close.
+ * Errors: TT_ENOTFOUND if the object does not exist (removal treats this as success);
+ * TT_EUNAVAILABLE or TT_ECLOSED if the runtime is unreachable. */
 #ifndef AGENT_RUNTIME_RUNTIME_H
 #define AGENT_RUNTIME_RUNTIME_H
 
@@ -17,132 +17,132 @@
 
 struct pod;
 
-/* One container to create, resolved to the last value. All borrowed until done. */
+/* The next types describe a fully resolved container. All pointers are borrowed until `done`. */
 struct rt_mount {
-    const char *host_path;      /* absolute; a directory or file of the node */
-    const char *container_path; /* absolute; where the container sees it */
-    bool read_only;             /* the container cannot write there */
-    int propagation;            /* of mounts made later; as CRI's MountPropagation */
+    const char *host_path;      /* absolute; a directory or file on the node */
+    const char *container_path; /* absolute */
+    bool read_only;
+    int propagation;            /* CRI's MountPropagation */
 };
 struct rt_env {
-    const char *name;  /* unique in its list */
+    const char *name;  /* unique within its list */
     const char *value; /* expanded; may be "" */
 };
-/* What the name of an image means at one moment. */
+/* The image that a name resolved to. */
 struct rt_image {
-    char id[RT_ID_SIZE]; /* always this content; "" while unknown */
-    int64_t uid;         /* whom it runs as; 0 too when it says nothing */
-    char user[64];       /* a name in place of uid; "" */
+    char id[RT_ID_SIZE]; /* content-addressed ID; "" while unknown */
+    int64_t uid;         /* user to run as; 0 if unspecified */
+    char user[64];       /* user name instead of uid, or "" */
 };
 struct rt_container_config {
-    const struct pod *pod;         /* names, labels, host namespaces, security of the whole pod */
-    size_t index;                  /* of the container in pod->containers */
+    const struct pod *pod;         /* supplies the pod-level settings */
+    size_t index;                  /* index into pod->containers */
     uint32_t attempt;              /* unique per pod uid and container name */
-    uint64_t backoff_ms;           /* what its next restart waits: kept with the container */
-    const char *sandbox_id;        /* of a ready sandbox of this pod */
-    const char *target_id;         /* container whose processes it sees; NULL: as the pod says */
+    uint64_t backoff_ms;           /* next restart delay; stored with the container */
+    const char *sandbox_id;        /* a ready sandbox of this pod */
+    const char *target_id;         /* container whose PID namespace it joins, or NULL */
     const char *log_directory;     /* the pod's; absolute */
-    const char *image_id;          /* what was looked at; NULL or "": go by the name */
-    const char *seccomp_profile;   /* of type Localhost: absolute path; NULL: another type */
-    const char *message_path;      /* file of its last words; NULL: none */
-    const struct rt_mount *mounts; /* array, in the spec's order */
-    size_t mount_count;            /* of mounts */
-    const struct rt_env *env;      /* array, in the order of the spec */
-    size_t env_count;              /* of env */
-    const char *const *command;    /* with $(VAR) expanded; NULL: the image's */
-    size_t command_count;          /* words; 0: the image's */
-    const char *const *args;       /* with $(VAR) expanded */
-    size_t arg_count;              /* words; 0: the image's */
+    const char *image_id;          /* the checked image; NULL or "" = use the name */
+    const char *seccomp_profile;   /* absolute path for Localhost; otherwise NULL */
+    const char *message_path;      /* termination message file; NULL = none */
+    const struct rt_mount *mounts; /* in spec order */
+    size_t mount_count;
+    const struct rt_env *env;      /* in spec order */
+    size_t env_count;
+    const char *const *command;    /* expanded; NULL = the image's entrypoint */
+    size_t command_count;          /* 0 = use the image's */
+    const char *const *args;       /* expanded */
+    size_t arg_count;              /* 0 = use the image's */
 };
 
-/* Who asks a registry for an image. */
+/* Registry credentials for an image pull. */
 struct rt_auth {
-    const char *user;     /* NULL: nobody in particular */
-    const char *password; /* a secret */
+    const char *user;     /* NULL = anonymous */
+    const char *password; /* secret */
 };
 
 enum rt_verb {
-    RT_RECOVER,          /* → snapshot */
-    RT_PREPARE,          /* pod, attempt, log_directory, handler → id of a ready sandbox */
-    RT_START,            /* container → id of a started container */
+    RT_RECOVER,          /* -> snapshot */
+    RT_PREPARE,          /* pod, attempt, log_directory, handler -> new_id */
+    RT_START,            /* container -> new_id; the image must be present */
     RT_STOP,             /* id, grace_s: SIGTERM, then SIGKILL */
-    RT_REMOVE_CONTAINER, /* id: stopped by force when it still runs */
-    RT_STOP_SANDBOX,     /* id: with all containers in it; what ended stays to be looked at */
-    RT_REMOVE_SANDBOX,   /* id: with all containers in it */
-    RT_EXEC,             /* id, command, timeout_ms → exit_code, output */
-    RT_IMAGE,            /* image, policy: is there when done succeeds */
+    RT_REMOVE_CONTAINER, /* id: kills the container if it is running */
+    RT_STOP_SANDBOX,     /* id: with its containers; keeps their status */
+    RT_REMOVE_SANDBOX,   /* id: with its containers */
+    RT_EXEC,             /* id, command, timeout_ms -> exit_code, output */
+    RT_IMAGE,            /* image, policy: ensures that the image is present */
     RT_REOPEN_LOG,       /* id: after its log file was renamed */
-    RT_SESSION,          /* id, session, command → url: where the runtime awaits a client, once */
+    RT_SESSION,          /* id, session, command -> single-use url */
 };
-/* What somebody wants of a running pod. Of streams that are not wanted the runtime opens none. */
+/* The kind of a streaming session. The runtime opens only the requested streams. */
 enum rt_session_kind {
-    RT_SESSION_EXEC,   /* a new process in a container */
-    RT_SESSION_ATTACH, /* a container's own process */
-    RT_SESSION_PORTS,  /* connections to the ports of a sandbox */
+    RT_SESSION_EXEC,   /* run a new process in a container */
+    RT_SESSION_ATTACH, /* attach to a container's main process */
+    RT_SESSION_PORTS,  /* forward ports of a sandbox */
 };
 struct rt_session {
-    enum rt_session_kind kind;         /* says which of the others count */
+    enum rt_session_kind kind;
     bool wants_in, wants_out, has_tty; /* EXEC, ATTACH */
-    bool wants_errors;                 /* likewise; never with a terminal, which has one output */
+    bool wants_errors;                 /* EXEC, ATTACH; never with a TTY */
 };
 enum rt_image_policy { RT_IMAGE_NEVER, RT_IMAGE_IF_NOT_PRESENT, RT_IMAGE_ALWAYS };
 
 struct rt_call {
-    enum rt_verb verb;                           /* what is asked: says which of the others count */
-    const char *id;                              /* of a sandbox or container */
+    enum rt_verb verb;
+    const char *id;                              /* sandbox or container ID */
     const struct pod *pod;                       /* RT_PREPARE */
     uint32_t attempt;                            /* RT_PREPARE */
     const char *log_directory;                   /* RT_PREPARE */
-    const char *handler;                         /* RT_PREPARE: how it is run; "": as usual */
+    const char *handler;                         /* RT_PREPARE: runtime handler; "" = default */
     const struct rt_container_config *container; /* RT_START */
     uint64_t grace_s;                            /* RT_STOP */
     const char *const *command;                  /* RT_EXEC, RT_SESSION */
-    size_t command_count;                        /* of command: words */
+    size_t command_count;
     struct rt_session session;                   /* RT_SESSION */
-    uint64_t timeout_ms;                         /* RT_EXEC; the others have their own */
+    uint64_t timeout_ms;                         /* RT_EXEC; other verbs have fixed timeouts */
     const char *image;                           /* RT_IMAGE */
-    enum rt_image_policy policy;                 /* RT_IMAGE: when it is pulled */
-    struct rt_auth auth;                         /* RT_IMAGE: to pull with */
-    /* Once, as the driver's last touch: it may free the call. err NULL: the answer is there. */
+    enum rt_image_policy policy;                 /* RT_IMAGE */
+    struct rt_auth auth;                         /* RT_IMAGE */
+    /* Called exactly once, last; may free the call. `err` is NULL if the results are valid. */
     void (*done)(struct rt_call *call, const struct tt_err *err);
-    void *ctx; /* the caller's, for done */
-    /* Answer. */
+    void *ctx;
+    /* Results: */
     char new_id[RT_ID_SIZE];      /* RT_PREPARE, RT_START */
-    struct rt_snapshot *snapshot; /* RT_RECOVER: taken by the caller */
-    bool pulled;                  /* RT_IMAGE: it was fetched for this call */
+    struct rt_snapshot *snapshot; /* RT_RECOVER: owned by the caller */
+    bool pulled;                  /* RT_IMAGE: this call pulled the image */
     struct rt_image found;        /* RT_IMAGE */
     int exit_code;                /* RT_EXEC */
-    char url[512];                /* RT_SESSION: "http://ADDRESS:PORT/…" on this node */
-    char output[512];             /* RT_EXEC: the end of what it printed, NUL-terminated */
+    char url[512];                /* RT_SESSION: node-local HTTP URL */
+    char output[512];             /* RT_EXEC: NUL-terminated tail of the output */
 };
 
 struct rt_events {
-    void (*changed)(void *ctx); /* something happened: look again */
-    /* The runtime answers (reason "") or does not (why). Called on each change. */
+    void (*changed)(void *ctx); /* the runtime's state changed; relist */
+    /* Called whenever the runtime's health changes. `reason` is "" if it is ready. */
     void (*condition)(void *ctx, bool ready, const char *reason);
-    void *ctx; /* of both */
+    void *ctx;
 };
-/* Where the runtime looks for CNI's plugins and for their configuration. */
+/* The runtime's CNI plugin and configuration directories. */
 struct rt_network_dirs {
     char plugins[512];       /* absolute */
     char configuration[512]; /* absolute */
 };
 struct rt_driver;
 struct rt_driver_ops {
-    /* Failure: done is not called. */
+    /* Starts a call. If this function fails, `done` is not called. */
     int (*start)(struct rt_driver *driver, struct rt_call *call, struct tt_err *err) TT_MUST_USE;
-    /* Begins to report; at most once. */
+    /* Starts reporting events. Call at most once. */
     void (*watch)(struct rt_driver *driver, const struct rt_events *events);
-    /* "containerd://1.6.20": for the Node; "" while unknown. Borrowed. */
+    /* Returns the borrowed version, e.g. "containerd://1.6.20", or "" while it is unknown. */
     const char *(*version)(const struct rt_driver *driver);
-    /* Known as soon as the runtime answers; "" where it does not tell. Borrowed. */
+    /* Returns the borrowed CNI directories, valid once the runtime is ready; "" if not reported. */
     const struct rt_network_dirs *(*network_dirs)(const struct rt_driver *driver);
-    /* Ends running calls with TT_ECANCELED, then frees itself after `closed`. */
+    /* Fails running calls with TT_ECANCELED, frees the driver and calls `closed`. */
     void (*close)(struct rt_driver *driver, void (*closed)(void *ctx), void *ctx);
 };
 struct rt_driver {
-    const struct rt_driver_ops *ops; /* static; a driver embeds this struct */
-    const char *name_server;         /* of the cluster's names, for pods; static; NULL: none */
+    const struct rt_driver_ops *ops; /* static; drivers embed this struct */
+    const char *name_server;         /* static; cluster DNS address; NULL = none */
 };
 static inline int rt_start(struct rt_driver *driver, struct rt_call *call, struct tt_err *err)
 {

@@ -1,4 +1,4 @@
-/* Sorted arrays: a pod's part is found by binary search, its newest instances come first. */
+/* The arrays are sorted, so a pod's entries are found by binary search, newest instances first. */
 #include "agent/runtime/snapshot.h"
 
 #include <stdlib.h>
@@ -63,7 +63,7 @@ void rt_snapshot_seal(struct rt_snapshot *snapshot)
           compare_containers);
 }
 
-/* Index of the first element whose uid is not below `uid`. */
+/* Returns the index of the first element whose UID is not less than `uid`. */
 static size_t lower_bound(const char *base, size_t count, size_t size, size_t uid_offset,
                           struct tt_str uid)
 {

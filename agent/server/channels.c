@@ -1,6 +1,6 @@
 #include "agent/server/channels.h"
 
-/* Numbers of the client's channels; the streams of SPDY are odd, in the same order. */
+/* Client channel numbers. SPDY stream IDs are the odd numbers in the same order. */
 enum {
     CHANNEL_IN = 0,
     CHANNEL_OUT = 1,
@@ -8,7 +8,7 @@ enum {
     CHANNEL_STATUS = 3,
     CHANNEL_SIZE = 4,
     CHANNEL_COUNT = 5,
-    CHANNEL_CLOSE = 255, /* v5: the next byte names the channel that ends */
+    CHANNEL_CLOSE = 255, /* v5: the next byte is the channel to close */
 };
 #define PORTS_PROTOCOL "SPDY/3.1+portforward.k8s.io"
 
@@ -22,7 +22,7 @@ static bool is_ports(const struct channels *channels)
     return channels->session.kind == RT_SESSION_PORTS;
 }
 
-/* ---- the handshake ---- */
+/* ---- handshake ---- */
 
 static const char *choose(struct tt_str offered, bool is_ports)
 {
@@ -87,7 +87,7 @@ static size_t begin(void *filter, struct tt_buf *to_tunnel, struct tt_http_heade
 
 /* ---- from the client ---- */
 
-/* The first byte of a message says what it is for. */
+/* Selects the stream for the current message from `channel`, its first byte. */
 static int take_channel(struct channels *channels, unsigned channel)
 {
     const struct rt_session *session = &channels->session;
@@ -109,7 +109,7 @@ static int take_message(struct channels *channels, const struct tt_websocket_pie
         return TT_OK;
     }
     if (piece->is_first && bytes.len == 0) {
-        return TT_OK; /* kubectl's way to see that somebody is there */
+        return TT_OK; /* kubectl's keepalive */
     }
     if (piece->is_first) {
         int r = take_channel(channels, (uint8_t)bytes.ptr[0]);
@@ -120,7 +120,7 @@ static int take_message(struct channels *channels, const struct tt_websocket_pie
     }
     if (channels->is_end && bytes.len > 0) {
         channels->is_end = false;
-        channels->stream = 0; /* what follows means nothing */
+        channels->stream = 0; /* ignore the rest of the message */
         if (bytes.ptr[0] == CHANNEL_IN && channels->session.wants_in) {
             tt_spdy_data(stream_of(CHANNEL_IN), TT_STR(""), true, to_tunnel);
         }
@@ -175,7 +175,7 @@ static int from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *to_tunn
 static void end(void *filter, struct tt_buf *to_client)
 {
     (void)filter;
-    tt_websocket_put(to_client, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* 1000 */
+    tt_websocket_put(to_client, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* status 1000 */
 }
 
 const struct tt_http_filter channels_filter = {begin, from_client, from_tunnel, end};

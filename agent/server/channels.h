@@ -1,10 +1,13 @@
-/* Clients that speak WebSocket, before a runtime that speaks SPDY.
+/* Translates between WebSocket clients and the runtime's SPDY streaming server.
  *
- * v5.channel.k8s.io and v4: each message begins with a byte that says which stream it belongs to;
- * in v5 a client can end its input. SPDY/3.1+portforward.k8s.io: messages are SPDY as it is. Older
- * protocols the runtime speaks itself.
- * Ownership: a value; fini. Thread: that of the loop. Errors: TT_EPROTO ends the session.
- * Source: Kubernetes' remotecommand and port forwarding, as measured with kubectl. */
+ * In v4.channel.k8s.io and v5.channel.k8s.io, the first byte of each message selects the stream; v5
+ * also lets the client close stdin. In SPDY/3.1+portforward.k8s.io, messages carry raw SPDY. The
+ * runtime handles older protocols itself. Source: Kubernetes' remotecommand and port forwarding, as
+ * observed with kubectl.
+ *
+ * Ownership: a value; release it with channels_fini.
+ * Thread: the loop thread.
+ * Errors: TT_EPROTO ends the session. */
 #ifndef AGENT_SERVER_CHANNELS_H
 #define AGENT_SERVER_CHANNELS_H
 
@@ -14,18 +17,18 @@
 #include "lib/http/websocket.h"
 
 struct channels {
-    struct rt_session session;             /* which streams there are */
-    const char *protocol;                  /* agreed with the client; static */
-    char accept[TT_WEBSOCKET_ACCEPT_SIZE]; /* the answer to its key */
-    struct tt_websocket socket;            /* what comes from the client */
-    struct tt_spdy spdy;                   /* what comes from the runtime */
-    uint32_t stream;                       /* the SPDY stream that the client's message is for */
-    bool is_end;                           /* that message ends a stream: its byte says which */
+    struct rt_session session;             /* the requested streams */
+    const char *protocol;                  /* negotiated subprotocol; static */
+    char accept[TT_WEBSOCKET_ACCEPT_SIZE]; /* Sec-WebSocket-Accept value */
+    struct tt_websocket socket;            /* parser of client data */
+    struct tt_spdy spdy;                   /* parser of runtime data */
+    uint32_t stream;                       /* SPDY stream of the current client message */
+    bool is_end;                           /* the current message closes a stream */
 };
 extern const struct tt_http_filter channels_filter; /* its context is a struct channels */
-/* False: this request is the runtime's to understand. */
+/* Negotiates a subprotocol. Returns false if the request must go to the runtime untranslated. */
 bool channels_init(struct channels *channels, const struct tt_http_request *request,
                    const struct rt_session *session);
-void channels_fini(struct channels *channels); /* zeroed is fine */
+void channels_fini(struct channels *channels); /* accepts a zeroed struct */
 
 #endif

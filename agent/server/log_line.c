@@ -1,4 +1,4 @@
-/* A record that does not parse is passed on as it is: better a strange line than a lost one. */
+/* A record that does not parse is passed through unchanged, so that no output is lost. */
 #include "agent/server/log_line.h"
 
 #include <sys/stat.h>
@@ -77,7 +77,7 @@ void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t room
     }
 }
 
-/* Does a whole line end with the record that begins at `offset`? */
+/* Reports whether the record at `offset` completes a line. */
 static bool ends_line(int fd, int64_t offset)
 {
     char head[HEAD];
@@ -94,8 +94,8 @@ int64_t log_tail_offset(int fd, uint64_t lines)
         return -1;
     }
     TT_AUTO_FREE char *block = tt_xmalloc(BLOCK);
-    uint64_t ends = 0;               /* whole lines behind the position */
-    int64_t record_end = st.st_size; /* end of the record that is being looked at */
+    uint64_t ends = 0;               /* complete lines after the position */
+    int64_t record_end = st.st_size; /* end of the current record */
     for (int64_t end = st.st_size; end > 0;) {
         int64_t begin = end > BLOCK ? end - BLOCK : 0;
         ssize_t size = pread(fd, block, (size_t)(end - begin), begin);
@@ -104,7 +104,7 @@ int64_t log_tail_offset(int fd, uint64_t lines)
         }
         for (int64_t i = end - 1; i >= begin; i--) {
             if (block[i - begin] != '\n' || i == st.st_size - 1) {
-                continue; /* the newline at the end begins nothing */
+                continue; /* the final newline starts no record */
             }
             ends += ends_line(fd, i + 1) ? 1 : 0;
             if (ends > lines) {

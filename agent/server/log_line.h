@@ -1,7 +1,9 @@
-/* Lines of a container's log as runtimes write them: "TIME stdout|stderr F|P TEXT".
+/* Parses and filters container logs in the CRI logging format: "TIME stdout|stderr F|P TEXT". F
+ * ends a line; P is a partial line that continues in the next record.
  *
- * Ownership: views borrow the input. Thread: any. Errors: false for a line of another shape.
- * Source: CRI logging format (F: the line ends here, P: it goes on in the next record). */
+ * Ownership: views borrow the input.
+ * Thread: any.
+ * Errors: log_line_parse returns false for a malformed record. */
 #ifndef AGENT_SERVER_LOG_LINE_H
 #define AGENT_SERVER_LOG_LINE_H
 
@@ -9,30 +11,31 @@
 
 struct log_line {
     struct tt_str time; /* RFC 3339 with nanoseconds */
-    bool is_stderr;     /* else stdout */
-    bool is_full;       /* F */
-    struct tt_str text; /* what the container wrote, without a newline */
+    bool is_stderr;
+    bool is_full;       /* tag is F */
+    struct tt_str text; /* the container's output, without a newline */
 };
-/* record: without its newline. */
+/* Parses one record, given without its newline. Returns false if it is malformed. */
 bool log_line_parse(struct tt_str record, struct log_line *ret_line);
 
-/* Turns records into what a reader sees. */
+/* The options and state for converting records to the text that a client receives. */
 struct log_filter {
-    bool timestamps;    /* the time before each line */
+    bool timestamps;    /* prefix each line with its time */
     uint64_t since_ms;  /* Unix time; older lines are dropped */
-    uint64_t bytes_max; /* of output; UINT64_MAX: all */
-    uint64_t bytes;     /* put out so far */
+    uint64_t bytes_max; /* output limit; UINT64_MAX = none */
+    uint64_t bytes;     /* output so far */
     bool in_line;       /* the last record was partial */
-    bool is_dropping;   /* and too old */
+    bool is_dropping;   /* the current line is older than since_ms */
 };
-/* Takes all whole records from the front of *input (advances it) and appends to out until `room` is
- * used up or bytes_max is reached. A record longer than LOG_RECORD_MAX is cut. */
+/* log_filter_run consumes complete records from *input and appends their text to `out`, until it
+ * has appended `limit` bytes or reached bytes_max. An unterminated record is split at
+ * LOG_RECORD_MAX. */
 enum { LOG_RECORD_MAX = 128 << 10 };
 void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t room,
                     struct tt_buf *out);
 bool log_filter_is_full(const struct log_filter *filter); /* bytes_max was reached */
 
-/* Offset in the file where the last `lines` lines begin; 0 when it has fewer. -1: errno. */
+/* Returns the file offset of the last `lines` lines, 0 if there are fewer, or -1 with errno set. */
 int64_t log_tail_offset(int fd, uint64_t lines);
 
 #endif

@@ -1,10 +1,10 @@
-/* One stream per request: read a block, filter it, hand it to the connection; stop when the
- * connection is full and go on when it has drained. At the end of the file a follower looks again
- * after a short while, until the container has ended and nothing more came.
+/* Each request is a stream that reads a block, filters it and writes it to the connection, pausing
+ * while the connection is full. At the end of the file, a follower polls until the container has
+ * exited and no more data arrives.
  *
- * Files are opened below ROOT/logs with RESOLVE_BENEATH and without following links, so that
- * nothing a container does can lead out. When the file was rotated (its name has another inode),
- * the old one is read to its end, then the new one. */
+ * Files are opened under ROOT/logs with RESOLVE_BENEATH and without following symlinks, so a
+ * container cannot redirect the path. After a rotation (the name has a new inode), the old file is
+ * read to its end before the new one is opened. */
 #include "agent/server/log_server.h"
 
 #include <errno.h>
@@ -28,30 +28,30 @@ enum {
 };
 
 struct log_server {
-    struct log_server_config config; /* copied; what it points to is kept */
-    struct tt_list streams;          /* struct stream by link, being answered */
+    struct log_server_config config; /* copy; its pointers are borrowed */
+    struct tt_list streams;          /* active streams */
     size_t stream_count;             /* at most STREAMS_MAX */
-    struct tt_timer timer;           /* looks for more of what is followed */
+    struct tt_timer timer;           /* polls followed logs */
     int logs_fd;                     /* ROOT/logs; -1 until it exists */
-    void (*closed)(void *ctx);       /* of close; called when the timer is closed */
-    void *closed_ctx;                /* passed to closed */
+    void (*closed)(void *ctx);       /* called once closing is complete */
+    void *closed_ctx;
 };
 struct stream {
     struct tt_list link;         /* in server->streams */
-    struct log_server *server;   /* kept: it ends its streams before it goes */
-    struct tt_http_exchange *ex; /* being answered; its user pointer is this stream */
+    struct log_server *server;   /* borrowed; outlives its streams */
+    struct tt_http_exchange *ex; /* its user pointer is this stream */
     struct sync_log_query query; /* in the exchange's arena */
-    struct sync_log log;         /* as found when asked: directory, attempt */
-    char path[320];              /* below ROOT/logs */
-    struct log_filter filter;    /* the reader's wishes and how far it is */
+    struct sync_log log;         /* location at the time of the request */
+    char path[320];              /* relative to ROOT/logs */
+    struct log_filter filter;
     struct tt_buf in;            /* read, not yet filtered */
-    struct tt_buf out;           /* filtered, not yet taken */
-    uint64_t tail_lines;         /* UINT64_MAX: all */
-    int fd;                      /* the log that is read; -1: none is open */
-    bool follow;                 /* asked: more is awaited at the end */
-    bool previous;               /* asked: the instance before the newest */
+    struct tt_buf out;           /* filtered, not yet written */
+    uint64_t tail_lines;         /* UINT64_MAX = all */
+    int fd;                      /* the open log; -1 = none */
+    bool follow;                 /* wait for more data at the end */
+    bool previous;               /* read the instance before the newest */
     bool is_blocked;             /* the connection is full */
-    bool is_rotating; /* its file has another name now, and was read to its end once since then */
+    bool is_rotating; /* the rotated file has been at EOF once */
 };
 
 /* ---- files ---- */
@@ -68,7 +68,7 @@ static int open_beneath(struct log_server *server, const char *path)
     return (int)syscall(SYS_openat2, server->logs_fd, path, &how, sizeof how);
 }
 
-/* Opens the newest file; false when there is none. */
+/* Opens the current log file. Returns false if it is missing or not a regular file. */
 static bool open_log(struct stream *stream)
 {
     struct stat st;
@@ -80,7 +80,7 @@ static bool open_log(struct stream *stream)
     return stream->fd >= 0;
 }
 
-/* The name leads to another file now. */
+/* Reports whether the log's path now refers to a different file. */
 static bool is_rotated(const struct stream *stream)
 {
     struct stat mine;
@@ -112,7 +112,7 @@ static void stream_end(struct stream *stream)
     tt_http_stream_end(ex);
 }
 
-/* False: the connection is full. */
+/* Writes the pending output. Returns false if the connection is full. */
 static bool flush(struct stream *stream)
 {
     if (stream->out.len > 0) {
@@ -126,7 +126,7 @@ static bool flush(struct stream *stream)
     return true;
 }
 
-/* Bytes read; 0 at the end (or on an error, which ends the log too). */
+/* Reads one block and returns its size, or 0 at the end of the file or on an error. */
 static size_t fill(struct stream *stream)
 {
     char *at = tt_buf_reserve(&stream->in, BLOCK);
@@ -146,7 +146,7 @@ static void filter(struct stream *stream)
     tt_buf_consume(&stream->in, before - rest.len);
 }
 
-/* More may come to this file, or already came to a new one. */
+/* Reports whether the stream follows an instance that is still running. */
 static bool goes_on(struct stream *stream)
 {
     struct sync_log now;
@@ -157,8 +157,8 @@ static bool goes_on(struct stream *stream)
 
 enum at_end { AT_END_STOP, AT_END_WAIT, AT_END_READ };
 
-/* What to do at the end of a file. A file that was rotated may get some more while the runtime
- * turns to the new one: it is left only when it still has its end there at the next look. */
+/* Decides what to do at the end of the file. A rotated file may still grow while the runtime
+ * switches to the new one, so it is closed only if it is still at EOF on the next poll. */
 static enum at_end at_end(struct stream *stream, bool more)
 {
     if (!stream->follow || !is_rotated(stream)) {
@@ -179,7 +179,7 @@ static void pump(struct stream *stream)
         return;
     }
     while (!log_filter_is_full(&stream->filter)) { /* until the connection is full */
-        /* Asked before the read: what an ending container wrote last is still found. */
+        /* Check before reading, so that an exiting container's last output is not missed. */
         bool more = goes_on(stream);
         size_t size = fill(stream);
         filter(stream);
@@ -192,7 +192,7 @@ static void pump(struct stream *stream)
             break;
         }
         if (next == AT_END_WAIT) {
-            return; /* the timer looks again */
+            return; /* the timer polls again */
         }
     }
     stream_end(stream);
@@ -201,7 +201,7 @@ static void pump(struct stream *stream)
 static void drained(void *ctx, struct tt_http_exchange *ex)
 {
     struct stream *stream = tt_http_user(ex);
-    (void)ctx; /* the server's handler context: the stream knows its server */
+    (void)ctx; /* unused */
     if (stream != NULL) {
         stream->is_blocked = false;
         pump(stream);
@@ -341,7 +341,7 @@ static void on_request(void *ctx, struct tt_http_exchange *ex, const struct tt_u
 static void on_cancelled(void *ctx, struct tt_http_exchange *ex)
 {
     struct stream *stream = tt_http_user(ex);
-    (void)ctx; /* the stream knows its server */
+    (void)ctx; /* unused */
     if (stream != NULL) {
         stream_free(stream);
     }
@@ -355,7 +355,7 @@ static void on_drain(void *ctx)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct log_server *log_server_new(const struct log_server_config *config)
 {

@@ -1,8 +1,8 @@
-/* Serves container logs to the API servers: GET /containerLogs/NAMESPACE/POD/CONTAINER?….
+/* Serves container logs to the API servers: GET /containerLogs/NAMESPACE/POD/CONTAINER.
  *
- * A service of the agent's port. Answers 200 and the text, 400 for a container that has no log yet,
- * 404 for one that is not here. Ownership: keeps loop and sync. Thread: that of the loop. Errors:
- * answered. */
+ * Ownership: borrows the loop and the sync.
+ * Thread: the loop thread.
+ * Errors: HTTP 400 if the container has no log yet; 404 if it is not on this node. */
 #ifndef AGENT_SERVER_LOG_SERVER_H
 #define AGENT_SERVER_LOG_SERVER_H
 
@@ -11,14 +11,14 @@
 
 struct log_server;
 struct log_server_config {
-    struct tt_loop *loop;         /* keeps */
-    struct sync *sync;            /* keeps */
-    const struct tt_clock *clock; /* keeps; wall time for sinceSeconds */
-    const char *root;             /* kept; below it: logs/ */
+    struct tt_loop *loop;         /* borrowed */
+    struct sync *sync;            /* borrowed */
+    const struct tt_clock *clock; /* borrowed; for sinceSeconds */
+    const char *root;             /* borrowed; logs are in ROOT/logs */
 };
 struct log_server *log_server_new(const struct log_server_config *config);
 struct port_service log_server_service(struct log_server *server);
-/* After the port: no stream is left. Frees itself. */
+/* Closes and frees the log server. Close the port first, so that no streams remain. */
 void log_server_close(struct log_server *server, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -1,21 +1,21 @@
-/* Paths are compared as they were sent: the API servers write them, and escape nothing that they
- * need not. */
+/* Paths are compared without decoding: only API servers send them, and they escape only what they
+ * must. */
 #include "agent/server/port.h"
 
 #include "lib/tls/context.h"
 
 enum {
-    CONNECTIONS_MAX = 512, /* each session has one of its own */
+    CONNECTIONS_MAX = 512, /* each session uses one */
     STRANGERS_MAX = 256,
-    BODY_SIZE_MAX = 1024, /* there is none to send */
+    BODY_SIZE_MAX = 1024, /* no request has a body */
     DRAIN_MS = 500,
 };
 
 struct port {
-    struct port_config config;   /* copied; what it points to is kept */
+    struct port_config config;   /* copy; its pointers are borrowed */
     struct tt_http_server *http; /* owned */
-    void (*closed)(void *ctx);   /* of close */
-    void *closed_ctx;            /* of closed */
+    void (*closed)(void *ctx);
+    void *closed_ctx;
 };
 
 static const struct port_service *find_service(const struct port *port,
@@ -66,7 +66,7 @@ static void on_request(void *ctx, struct tt_http_exchange *ex)
 static void on_cancelled(void *ctx, struct tt_http_exchange *ex)
 {
     const struct port_service *service = find_service(ctx, ex);
-    TT_ASSERT(service != NULL); /* what nobody has is answered at once */
+    TT_ASSERT(service != NULL); /* unrouted requests complete immediately */
     service->cancelled(service->ctx, ex);
 }
 
@@ -79,7 +79,7 @@ int port_new(const struct port_config *config, struct port **ret_port, struct tt
         .tls = config->tls,
         .host = config->host,
         .port = config->port,
-        /* Only servers of the cluster have business here, and they only ask. */
+        /* The only clients are the cluster's servers, which send no bodies. */
         .limits = {.connections_max = CONNECTIONS_MAX,
                    .connections_per_client_max = CONNECTIONS_MAX,
                    .strangers_max = STRANGERS_MAX,

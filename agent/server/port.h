@@ -1,9 +1,11 @@
-/* The agent's own port, where the API servers ask for what only the node has: logs, sessions.
+/* The agent's HTTPS server, through which the API servers access logs and streaming sessions.
  *
- * HTTPS with client certificates; only the role server may ask, everybody else gets 403. Each
- * service answers the paths below its own; it sees an exchange until it has answered, or until
- * `cancelled`. Ownership: keeps loop, tls and services. Thread: that of the loop. Errors: those of
- * the listener. */
+ * Clients must present a certificate with the server role; all others get 403. Each service handles
+ * the paths under its prefix and holds an exchange until it has responded or `cancelled` is called.
+ *
+ * Ownership: borrows the loop, the TLS context and the services.
+ * Thread: the loop thread.
+ * Errors: those of the listener. */
 #ifndef AGENT_SERVER_PORT_H
 #define AGENT_SERVER_PORT_H
 
@@ -14,30 +16,30 @@
 enum { PORT_SERVICES_MAX = 8 };
 
 struct port_service {
-    const char *below; /* "/containerLogs/" */
-    /* path: that of ex, whose first segment is the service's. */
+    const char *below; /* e.g. "/containerLogs/" */
+    /* Handles a request. `path` is its split path, including the service's own segment. */
     void (*request)(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path);
-    /* The client went away before the answer ended: ex is gone. */
+    /* Called if the client disconnects before the response is complete; `ex` is then invalid. */
     void (*cancelled)(void *ctx, struct tt_http_exchange *ex);
-    void (*drain)(void *ctx); /* the port closes: end what would not end by itself */
-    void *ctx;                /* of the three */
+    void (*drain)(void *ctx); /* on close: end all open-ended responses */
+    void *ctx;
 };
 struct port;
 struct port_config {
-    struct tt_loop *loop;                            /* keeps */
-    struct tt_tls_context *tls;                      /* keeps; a server context */
-    const struct tt_clock *clock;                    /* keeps; wall time: certificates end */
-    const char *host;                                /* keeps; address to listen on */
-    uint16_t port;                                   /* TCP, to listen on */
-    struct port_service services[PORT_SERVICES_MAX]; /* copied; below NULL: no more */
+    struct tt_loop *loop;                            /* borrowed */
+    struct tt_tls_context *tls;                      /* borrowed; a server context */
+    const struct tt_clock *clock;                    /* borrowed; for certificate expiry */
+    const char *host;                                /* borrowed; listen address */
+    uint16_t port;
+    struct port_service services[PORT_SERVICES_MAX]; /* copied; a NULL prefix ends the list */
 };
 int port_new(const struct port_config *config, struct port **ret_port,
              struct tt_err *err) TT_MUST_USE;
-/* Cuts connections whose certificate has ended or was revoked. Call about every second. */
+/* Closes connections whose certificate has expired or was revoked. Call about once a second. */
 void port_recheck(struct port *port);
-/* The services live until `closed`, which is the last call; frees itself. */
+/* Closes and frees the port. The services must stay valid until `closed` is called. */
 void port_close(struct port *port, void (*closed)(void *ctx), void *ctx);
-/* A refusal in the words of the error, under the status of its code. */
+/* Responds with the error's message and the HTTP status for its code. */
 void port_refuse(struct tt_http_exchange *ex, const struct tt_err *err);
 
 #endif

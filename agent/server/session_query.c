@@ -1,4 +1,4 @@
-/* A command may have any number of words, so that the parameters are looked at one by one. */
+/* Parameters are processed one at a time, because `command` may repeat any number of times. */
 #include "agent/server/session_query.h"
 
 #include "lib/http/uri.h"
@@ -12,7 +12,7 @@ static size_t count_parameters(struct tt_str query)
     return count;
 }
 
-/* The decoded text behind '=', NUL-terminated. */
+/* Decodes a parameter value into a NUL-terminated string. */
 static int decode(struct tt_arena *arena, struct tt_str text, char **ret_text, struct tt_err *err)
 {
     char *out = tt_arena_alloc(arena, text.len + 1);
@@ -33,7 +33,7 @@ static bool is_true(struct tt_str value)
     return tt_str_eq_c(value, "true") || tt_str_eq_c(value, "1");
 }
 
-/* Parameters of others (container=…) mean nothing here: the path has the container. */
+/* Applies one parameter. Unknown ones are ignored, including `container`, which is in the path. */
 static int take(struct session_query *query, const char **words, struct tt_str name,
                 struct tt_str value, struct tt_arena *arena, struct tt_err *err)
 {

@@ -1,8 +1,7 @@
-/* request → the runtime is asked → its address → splice (lib/http/splice.h) → either side ends.
- *
- * The runtime speaks the same protocols as the API's clients, but for the newer ones on WebSocket:
- * channels.h translates them. A client that goes while the runtime is being asked leaves a session
- * without an exchange, which ends with the answer. */
+/* For each request, the runtime supplies a streaming URL, and the two connections are spliced
+ * (lib/http/splice.h) until either side closes. The runtime speaks the same protocols as API
+ * clients, except for the newer WebSocket ones, which channels.h translates. If the client
+ * disconnects during the runtime call, the session is freed when that call completes. */
 #include "agent/server/sessions.h"
 
 #include <stdio.h>
@@ -14,26 +13,26 @@
 
 enum {
     SESSIONS_MAX = 256,
-    REQUESTS_MAX = 192, /* of them, plain requests to pods: the rest is for people */
+    REQUESTS_MAX = 192, /* limit for /connect; the rest is for interactive use */
     HOST_SIZE = 64
 };
 
 struct sessions {
-    struct sessions_config config; /* copied; what it points to is kept */
-    struct tt_list all;            /* struct session by link */
-    size_t count;                  /* in all; at most SESSIONS_MAX */
-    bool is_closing;               /* the last one frees this */
+    struct sessions_config config; /* copy; its pointers are borrowed */
+    struct tt_list all;
+    size_t count;                  /* at most SESSIONS_MAX */
+    bool is_closing;               /* freed with the last session */
 };
 struct session {
     struct tt_list link;           /* in sessions->all */
-    struct sessions *sessions;     /* frees itself after its last session */
-    struct tt_http_exchange *ex;   /* its user pointer is this; NULL: the client is gone */
-    struct sync_running target;    /* what it is in */
+    struct sessions *sessions;     /* borrowed; outlives its sessions */
+    struct tt_http_exchange *ex;   /* user pointer is this; NULL = client disconnected */
+    struct sync_running target;
     struct rt_call call;           /* RT_SESSION; ctx is this */
-    struct tt_http_splice *splice; /* NULL: the runtime was not reached yet */
-    struct channels channels;      /* of a client that speaks WebSocket; zero: none */
-    bool is_asking;                /* call runs */
-    bool is_accepted;              /* the client was answered 101 */
+    struct tt_http_splice *splice; /* NULL until connected */
+    struct channels channels;      /* WebSocket translation; zeroed if unused */
+    bool is_asking;                /* the runtime call is in flight */
+    bool is_accepted;              /* 101 has been sent to the client */
 };
 
 static void free_when_done(struct sessions *sessions)
@@ -53,7 +52,7 @@ static void session_free(struct session *session)
     free_when_done(sessions);
 }
 
-/* The exchange is answered, or gone. */
+/* Detaches the session from its exchange, and frees it unless a runtime call is in flight. */
 static void leave(struct session *session)
 {
     session->ex = NULL;
@@ -73,19 +72,19 @@ static void refuse(struct session *session, const struct tt_err *err)
     port_refuse(ex, err);
 }
 
-/* ---- the stream ---- */
+/* ---- streaming ---- */
 
 static void client_data(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes)
 {
     const struct session *session = tt_http_user(ex);
-    (void)ctx; /* the port's; the session knows its own */
+    (void)ctx; /* unused */
     tt_http_splice_data(session->splice, bytes);
 }
 
 static void client_drained(void *ctx, struct tt_http_exchange *ex)
 {
     const struct session *session = tt_http_user(ex);
-    (void)ctx; /* likewise */
+    (void)ctx; /* unused */
     tt_http_splice_drained(session->splice);
 }
 
@@ -115,8 +114,8 @@ static void runtime_ended(void *ctx, const struct tt_err *err)
     }
 }
 
-/* "http://127.0.0.1:4711/exec/TOKEN". With TLS the runtime would want a client certificate that
- * nobody gave us. */
+/* Parses a URL such as "http://127.0.0.1:4711/exec/TOKEN". HTTPS is rejected, because the runtime
+ * would require a client certificate that the agent does not have. */
 static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunnel_config *tunnel,
                      struct tt_err *err)
 {
@@ -138,7 +137,7 @@ static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunne
     return r;
 }
 
-/* In the client's own protocol, or translated. */
+/* Connects the client to the runtime's streaming server, translating the protocol if necessary. */
 static int join_runtime(struct session *session, struct tt_err *err)
 {
     const struct rt_call *call = &session->call;
@@ -182,7 +181,7 @@ static void runtime_answered(struct rt_call *call, const struct tt_err *cause)
     }
 }
 
-/* The new one is among them. */
+/* Checks the session limit. The count already includes the new session. */
 static int check_room(const struct sessions *sessions, size_t most, struct tt_err *err)
 {
     return sessions->count <= most
@@ -190,7 +189,7 @@ static int check_room(const struct sessions *sessions, size_t most, struct tt_er
                : TT_FAIL(err, TT_EBUSY, "there are %zu sessions on this node", most);
 }
 
-/* ---- ports of pods ---- */
+/* ---- /connect ---- */
 
 static int connect_pod(struct session *session, const struct tt_uri_path *path, struct tt_err *err)
 {
@@ -242,7 +241,7 @@ static int open_session(struct session *session, enum rt_session_kind kind,
     if (r != TT_OK) {
         return r;
     }
-    if (kind == RT_SESSION_ATTACH) { /* what the process has, not what the client thinks */
+    if (kind == RT_SESSION_ATTACH) { /* the container's TTY setting overrides the client's */
         query.session.has_tty = session->target.has_tty;
         query.session.wants_errors = query.session.wants_errors && !session->target.has_tty;
     }
@@ -307,7 +306,7 @@ static void on_connect(void *ctx, struct tt_http_exchange *ex, const struct tt_u
 
 static void on_cancelled(void *ctx, struct tt_http_exchange *ex)
 {
-    (void)ctx; /* the session knows its own */
+    (void)ctx; /* unused */
     leave(tt_http_user(ex));
 }
 
@@ -327,7 +326,7 @@ static void on_drain(void *ctx)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct sessions *sessions_new(const struct sessions_config *config)
 {

@@ -1,11 +1,16 @@
-/* Sessions in pods: a command, a container's own process, its ports.
+/* Serves exec, attach and port forwarding on the agent's port. Every request needs an upgrade.
  *
- * A service of the agent's port: /exec/NAMESPACE/POD/CONTAINER?command=…, /attach/… alike,
- * /portForward/NAMESPACE/POD, each with an upgrade. The runtime is asked for the session, and the
- * client's protocol goes to it as it is. /connect/NAMESPACE/POD/PORT leads to a port of the pod
- * itself, whatever is spoken there: the agent knows the pod's address, nobody can name another.
- * Answers 400 for what does not run, 404 for what is not here. Ownership: keeps loop, sync and
- * driver. Thread: that of the loop. Errors: answered. */
+ *   /exec/NAMESPACE/POD/CONTAINER?command=...
+ *   /attach/NAMESPACE/POD/CONTAINER
+ *   /portForward/NAMESPACE/POD
+ *   /connect/NAMESPACE/POD/PORT
+ *
+ * The first three are proxied to the runtime's streaming server. /connect opens a raw connection to
+ * a port of the pod; the agent supplies the pod's address, so a client cannot choose another.
+ *
+ * Ownership: borrows the loop, the sync and the driver.
+ * Thread: the loop thread.
+ * Errors: HTTP 400 if the target is not running; 404 if it is not on this node. */
 #ifndef AGENT_SERVER_SESSIONS_H
 #define AGENT_SERVER_SESSIONS_H
 
@@ -14,14 +19,14 @@
 
 struct sessions;
 struct sessions_config {
-    struct tt_loop *loop;     /* keeps */
-    struct sync *sync;        /* keeps */
-    struct rt_driver *driver; /* keeps; its close ends what is being opened */
+    struct tt_loop *loop;     /* borrowed */
+    struct sync *sync;        /* borrowed */
+    struct rt_driver *driver; /* borrowed; closing it cancels pending sessions */
 };
 struct sessions *sessions_new(const struct sessions_config *config);
-/* services: room for one of each kind; the number of them. */
+/* Writes the four port services to `services` and returns their number. */
 size_t sessions_services(struct sessions *sessions, struct port_service *services);
-/* After the port: frees itself when the runtime has answered the last question. */
+/* Frees `sessions` once the last runtime call has completed. Close the port first. */
 void sessions_close(struct sessions *sessions);
 
 #endif

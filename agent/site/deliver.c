@@ -1,9 +1,9 @@
-/* A task for each Delivery that home has for this site; tasks run side by side, each one at a time.
+/* Each Delivery has a task. Tasks run concurrently, but each has at most one run at a time. A task
+ * is due immediately when its Delivery has a new generation, shortly after its local object
+ * changes, RESYNC_MS after a successful run, and sooner after a failed one.
  *
- *   home's Delivery has a new generation → due at once; its object here changed → in a moment
- *   it ran well → due again in LOOK_AGAIN_MS; refused, or no answer → sooner
- * The informers keep what home said while it cannot be reached, so this goes on. A task ends with
- * its Delivery, without touching the object. */
+ * The informer caches the Deliveries, so reconciliation continues while the hub is unreachable. A
+ * task is removed with its Delivery, without touching the local object. */
 #include "agent/site/deliver.h"
 
 #include "agent/site/deliver_decide.h"
@@ -17,47 +17,47 @@
 enum {
     TASKS_MAX = 100000,
     RUNNING_MAX = 16,
-    PAUSE_MS = 1000, /* between two runs of a task: pods that start one by one are told together */
+    PAUSE_MS = 1000, /* between runs of a task; batches pod status changes */
     AGAIN_MS = 2000,
     REFUSED_MS = 30000,
     LOOK_AGAIN_MS = 300000,
-    LIVE_SIZE_MAX = 4096, /* of an object that is remembered */
+    LIVE_SIZE_MAX = 4096, /* limit for a cached object */
     LIVE_COUNT_MAX = 1024,
     NAME_SIZE_MAX = 512,
 };
 
 struct task {
     struct deliver *deliver; /* borrowed */
-    char *name;              /* of the Delivery; owned */
-    int64_t generation;      /* newest seen */
-    uint64_t uid_hash;       /* of the Delivery: one that was made anew begins at 1 again */
-    uint64_t due_ms;         /* monotonic: when to run next */
-    uint64_t began_ms;       /* monotonic: the last run; 0: none yet */
-    struct tt_buf live;      /* see struct deliver_order; owned */
-    uint64_t told;           /* likewise */
-    bool is_running;         /* a run is under way */
-    bool is_dirty;           /* something changed since it began */
-    bool is_urgent;          /* likewise: home wants something else */
-    bool is_gone;            /* its Delivery is gone: it ends with its run */
+    char *name;              /* Delivery name; owned */
+    int64_t generation;      /* latest observed */
+    uint64_t uid_hash;       /* detects a recreated Delivery */
+    uint64_t due_ms;         /* monotonic time of the next run */
+    uint64_t began_ms;       /* monotonic start of the last run; 0 = none */
+    struct tt_buf live;      /* owned; see deliver_order.live */
+    uint64_t told;           /* see deliver_order.reported */
+    bool is_running;
+    bool is_dirty;           /* something changed since the run started */
+    bool is_urgent;          /* the desired state changed */
+    bool is_gone;            /* Delivery deleted; freed when the run ends */
 };
-/* What was delivered here, of one kind: its pods come and go. */
+/* The watch on the delivered objects of one kind, whose status changes over time. */
 struct works {
     struct deliver *deliver;        /* borrowed */
-    const struct tt_placed *placed; /* the kind */
-    struct tt_informer *informer;   /* owned; NULL: home has sent none yet */
+    const struct tt_placed *placed;
+    struct tt_informer *informer;   /* owned; NULL until the first such Delivery */
 };
 struct deliver {
-    struct deliver_config config;        /* copied; what it points to is kept */
-    struct tt_kinds *kinds;              /* owned reference: for merging */
-    struct tt_informer *wishes;          /* owned: the Deliveries at home */
-    struct works works[TT_PLACED_COUNT]; /* in the order of tt_placed */
-    struct tt_map *tasks;                /* by name; owned */
-    size_t running;                      /* tasks that run, also those that left the map */
-    struct tt_timer timer;               /* when the next task is due */
-    uint64_t timer_ms;                   /* monotonic: that moment; UINT64_MAX: none is */
-    unsigned open;                       /* timer and informers that are not closed yet */
-    void (*closed)(void *ctx);           /* of close; NULL: it is open */
-    void *closed_ctx;                    /* passed to closed */
+    struct deliver_config config;        /* copy; its pointers are borrowed */
+    struct tt_kinds *kinds;              /* owned reference; for merging */
+    struct tt_informer *wishes;          /* owned; the Deliveries on the hub */
+    struct works works[TT_PLACED_COUNT]; /* indexed like tt_placed */
+    struct tt_map *tasks;                /* owned; by Delivery name */
+    size_t running;                      /* running tasks, including deleted ones */
+    struct tt_timer timer;               /* fires when the next task is due */
+    uint64_t timer_ms;                   /* monotonic deadline; UINT64_MAX = not armed */
+    unsigned open;                       /* timer and informers not yet closed */
+    void (*closed)(void *ctx);           /* NULL until deliver_close */
+    void *closed_ctx;
 };
 
 static uint64_t now_ms(const struct deliver *deliver)
@@ -65,7 +65,7 @@ static uint64_t now_ms(const struct deliver *deliver)
     return tt_clock_ms(deliver->config.clock);
 }
 
-/* Looks at all tasks then, or before that. */
+/* Ensures that the timer fires no later than `at_ms`. */
 static void look_at(struct deliver *deliver, uint64_t at_ms)
 {
     uint64_t now = now_ms(deliver);
@@ -114,12 +114,12 @@ static void ran(void *ctx, enum deliver_result result)
                                     : now_ms(deliver) + pauses_ms[result];
     deliver->running--;
     if (tt_map_count(deliver->tasks) > LIVE_COUNT_MAX) {
-        tt_buf_fini(&task->live); /* all of them together would take too much */
+        tt_buf_fini(&task->live); /* too many tasks to cache objects */
     }
     if (task->is_gone) {
         task_free(task);
     }
-    look_at(deliver, now_ms(deliver)); /* there is room for another one */
+    look_at(deliver, now_ms(deliver)); /* another task may start */
     free_when_done(deliver);
 }
 
@@ -128,10 +128,10 @@ static void run(struct deliver *deliver, struct task *task)
     TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%s", deliver->config.name);
     struct tt_informer_object object;
     if (!tt_informer_get(deliver->wishes, tt_str_c(ns), tt_str_c(task->name), &object)) {
-        return; /* its end is about to be told */
+        return; /* its deletion event is pending */
     }
     if (!task->is_urgent) {
-        tt_buf_reset(&task->live); /* somebody here may have changed it */
+        tt_buf_reset(&task->live); /* the local object may have changed */
     }
     const struct deliver_order order = {.config = &deliver->config,
                                         .kinds = deliver->kinds,
@@ -148,7 +148,7 @@ static void run(struct deliver *deliver, struct task *task)
     deliver_run(&order);
 }
 
-/* Those that there is no room for now wait for the end of a run, which looks again. */
+/* Starts the tasks that are due. Those over RUNNING_MAX start when another run finishes. */
 static void timer_fired(struct tt_timer *timer)
 {
     struct deliver *deliver = TT_CONTAINER_OF(timer, struct deliver, timer);
@@ -168,7 +168,7 @@ static void timer_fired(struct tt_timer *timer)
     look_at(deliver, next_ms);
 }
 
-/* ---- what wakes them ---- */
+/* ---- watch events ---- */
 
 static void wake(struct task *task, bool is_urgent)
 {
@@ -199,7 +199,7 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
 
 static void forget(struct deliver *deliver, struct task *task)
 {
-    (void)tt_map_remove(deliver->tasks, tt_str_c(task->name)); /* it is there */
+    (void)tt_map_remove(deliver->tasks, tt_str_c(task->name)); /* always present */
     if (task->is_running) {
         task->is_gone = true;
     } else {
@@ -209,7 +209,7 @@ static void forget(struct deliver *deliver, struct task *task)
 
 static void watch_works(struct deliver *deliver, struct tt_str delivery);
 
-/* Changes of the status alone are our own: they come with others, and with lists. */
+/* Handles a Delivery event. Status-only changes are this agent's own and do not trigger a run. */
 static void wish_changed(void *ctx, enum tt_informer_change change,
                          const struct tt_informer_object *object)
 {
@@ -224,7 +224,7 @@ static void wish_changed(void *ctx, enum tt_informer_change change,
     task = task != NULL ? task : task_new(deliver, object->name);
     uint64_t uid_hash = tt_str_hash(object->uid);
     if (task != NULL) {
-        task->told = 0; /* the Delivery says what home knows */
+        task->told = 0; /* compare with the Delivery's status again */
     }
     if (task != NULL && (task->generation != object->generation || task->uid_hash != uid_hash)) {
         task->generation = object->generation;
@@ -234,8 +234,8 @@ static void wish_changed(void *ctx, enum tt_informer_change change,
     }
 }
 
-/* All was listed, so the Deliveries say what home knows; it may have forgotten what it was told:
- * somebody may have restored it. */
+/* Makes all tasks compare with their Delivery's status again. After a relist, the hub may have been
+ * restored from a backup and lost earlier reports. */
 static void wishes_listed(void *ctx)
 {
     const struct deliver *deliver = ctx;
@@ -251,9 +251,9 @@ static void workload_changed(void *ctx, enum tt_informer_change change,
 {
     const struct works *works = ctx;
     char name[NAME_SIZE_MAX];
-    (void)change; /* whatever it is: look */
+    (void)change; /* any change triggers a run */
     (void)snprintf(name, sizeof name, "%.*s.%s.%.*s", TT_STR_ARG(object->namespace),
-                   works->placed->plural, TT_STR_ARG(object->name)); /* names of objects fit */
+                   works->placed->plural, TT_STR_ARG(object->name)); /* object names always fit */
     struct task *task = tt_map_get(works->deliver->tasks, tt_str_c(name));
     if (task != NULL) {
         wake(task, false);
@@ -262,20 +262,20 @@ static void workload_changed(void *ctx, enum tt_informer_change change,
 
 static void home_trouble(void *ctx, const struct tt_err *err)
 {
-    (void)ctx; /* the informer goes on by itself */
+    (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "site", "home does not say what it wants now; what runs goes on",
            TT_F_ERR(err));
 }
 
 static void here_trouble(void *ctx, const struct tt_err *err)
 {
-    (void)ctx; /* likewise; the error names the kind */
+    (void)ctx; /* the informer retries; the error names the kind */
     TT_LOG(TT_LOG_WARN, "site", "what home placed in this cluster cannot be watched now",
            TT_F_ERR(err));
 }
 
-/* Those of the Delivery's kind, from the first one on: this cluster need not let home see others.
- */
+/* Starts watching the Delivery's kind on first use, so that the site agent needs no permissions for
+ * other kinds. */
 static void watch_works(struct deliver *deliver, struct tt_str delivery)
 {
     struct tt_str ns, plural;
@@ -301,7 +301,7 @@ static void watch_works(struct deliver *deliver, struct tt_str delivery)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static int open_informers(struct deliver *deliver, struct tt_err *err)
 {
@@ -329,7 +329,7 @@ int deliver_new(const struct deliver_config *config, struct deliver **ret_delive
     deliver->kinds = tt_registry_get(config->registry);
     deliver->timer_ms = UINT64_MAX;
     tt_timer_init(&deliver->timer, config->loop, timer_fired);
-    *ret_deliver = deliver; /* also of a failure: the loop has its timer, so it is closed */
+    *ret_deliver = deliver; /* even on failure, since the timer must be closed */
     return open_informers(deliver, err);
 }
 

@@ -1,10 +1,12 @@
-/* Does what home wants: its Deliveries for this site become ordinary objects here.
+/* Applies the hub's Deliveries for this site as ordinary objects in the local cluster.
  *
- * What home says is compared with what is there whenever either changes, and every five minutes.
- * Only a Delivery that says "remove" deletes anything: one that is gone, or a home that is silent,
- * changes nothing.
- * Ownership: keeps everything in the config. Thread: that of the loop. Errors: a refusal is told
- * home; all else is logged and tried again. */
+ * Each Delivery is reconciled with its local object whenever either changes, and every five
+ * minutes. Only a Delivery with spec.remove deletes an object; a deleted Delivery or an unreachable
+ * hub changes nothing.
+ *
+ * Ownership: borrows everything in the config.
+ * Thread: the loop thread.
+ * Errors: rejections are reported to the hub; other errors are logged and retried. */
 #ifndef AGENT_SITE_DELIVER_H
 #define AGENT_SITE_DELIVER_H
 
@@ -14,18 +16,18 @@
 
 struct deliver;
 struct deliver_config {
-    struct tt_loop *loop;         /* keeps, as the others */
-    struct tt_api_client *home;   /* who wants it */
-    struct tt_api_client *here;   /* where it is to be */
-    struct tt_registry *registry; /* the kinds, for merging */
-    const struct tt_clock *clock; /* for pauses between tries */
-    const char *name;             /* of the site */
-    const char *owner;            /* the site's identity at home: marks what is home's */
+    struct tt_loop *loop;         /* borrowed, as are all fields */
+    struct tt_api_client *home;   /* source of the Deliveries */
+    struct tt_api_client *here;   /* the cluster to apply them to */
+    struct tt_registry *registry; /* schemas for merging */
+    const struct tt_clock *clock; /* for retry delays */
+    const char *name;             /* site name */
+    const char *owner;            /* the site's identity at the hub; marks ownership */
 };
-/* ret_deliver is set in any case, and has to be closed. */
+/* Starts applying Deliveries. *ret_deliver is set even on failure and must be closed. */
 int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
                 struct tt_err *err) TT_MUST_USE;
-/* Frees itself; the clients close at the same time and end what is under way. */
+/* Closes and frees `deliver`. Close the clients at the same time, to cancel its requests. */
 void deliver_close(struct deliver *deliver, void (*closed)(void *ctx), void *ctx);
 
 #endif

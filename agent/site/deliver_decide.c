@@ -1,11 +1,12 @@
-/* The wish and the object are merged as `tuttictl apply` does: fields that home says win, what it
- * has taken back goes, and all else is this site's: what its own reconcilers and people set.
+/* The desired and live objects are merged as in `tuttictl apply`: fields that the hub sets win,
+ * fields that it no longer sets are removed, and all others belong to the site's controllers and
+ * users.
  *
- * Fields that home hands over to the site are only in what is created: afterwards neither the wish
- * nor the memory of the last one has them, so that the merge leaves them alone.
+ * Site-owned fields are included only on creation. They are stripped from both the desired and the
+ * last-applied state, so later merges leave them unchanged.
  *
- * The data of ConfigMaps and Secrets is home's as a whole, so that it needs no annotation to say
- * what it was before, which would have to hold all of it again. */
+ * The hub owns the data of ConfigMaps and Secrets as a whole. That avoids a last-applied
+ * annotation, which would duplicate all of the data. */
 #include "agent/site/deliver_decide.h"
 
 #include "model/kinds/core/normalize.h"
@@ -41,12 +42,12 @@ static void hand_over(const struct deliver_situation *is, yyjson_mut_val *object
     yyjson_arr_foreach(is->local, index, count, field)
     {
         if (tt_str_starts(tt_json_str_of(field), TT_STR("spec."))) {
-            (void)tt_json_remove_path(object, yyjson_get_str(field)); /* it may not be there */
+            (void)tt_json_remove_path(object, yyjson_get_str(field)); /* may be absent */
         }
     }
 }
 
-/* What the object begins with. */
+/* Sets the initial values of the site-owned fields in a new object. */
 static bool put_back(const struct deliver_situation *is, yyjson_mut_doc *doc)
 {
     yyjson_val *field;
@@ -99,7 +100,7 @@ static int merge(const struct deliver_situation *is, yyjson_mut_doc *live_doc,
         return TT_TOO_LARGE(err, "the object");
     }
     for (size_t i = 0; i < DATA_FIELDS && is_data(is->kind); i++) {
-        (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* it may have none */
+        (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
     }
     *ret_merged = merged;
     return tt_applied_merge(is->kind->type, doc, merged, last, wish, err);

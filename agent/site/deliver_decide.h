@@ -1,35 +1,36 @@
-/* What is done here about one object that home wants this site to have: a pure function.
+/* Computes the local action for one object that the hub delivers, as a pure function.
  *
- * Ownership: all in the arena. Thread: any. Errors: TT_EBADREQUEST for what is no manifest,
- * TT_ETOOLARGE when the arena is full. */
+ * Ownership: everything is allocated in the arena.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST for an invalid manifest; TT_ETOOLARGE if the arena is full. */
 #ifndef AGENT_SITE_DELIVER_DECIDE_H
 #define AGENT_SITE_DELIVER_DECIDE_H
 
 #include "lib/json/json.h"
 #include "model/schema/registry.h"
 
-/* What was delivered has this label to find it by, and the annotation TT_PLACED_BY. Whoever takes
- * that away has the object to himself from then on. */
+/* The label for selecting delivered objects. They also have the annotation TT_PLACED_BY; removing
+ * that annotation transfers ownership of the object to the site. */
 #define DELIVER_LABEL "site.tutti.dev/delivered"
 
 enum deliver_action {
-    DELIVER_NOTHING, /* it is as it should be */
+    DELIVER_NOTHING, /* already up to date */
     DELIVER_CREATE,
     DELIVER_REPLACE,
     DELIVER_DELETE,
-    DELIVER_GONE,    /* it is to go, and there is none of home's */
-    DELIVER_FOREIGN, /* there is one of this name that is not home's */
+    DELIVER_GONE,    /* removal: no hub-owned object exists */
+    DELIVER_FOREIGN, /* the name is taken by an object the hub does not own */
 };
 struct deliver_situation {
     struct tt_arena *arena;     /* borrowed */
-    const struct tt_kind *kind; /* of the object */
-    struct tt_str owner;        /* who wants it: the annotation's value */
+    const struct tt_kind *kind;
+    struct tt_str owner;        /* value of the ownership annotation */
     yyjson_val *wish;           /* the manifest */
-    yyjson_val *local;          /* names of its fields that are this site's; NULL: none */
-    struct tt_str live;         /* the object as it is here; empty: there is none */
-    bool is_removal;            /* it is to go */
+    yyjson_val *local;          /* paths of site-owned fields; NULL = none */
+    struct tt_str live;         /* the local object; empty if absent */
+    bool is_removal;            /* the object is to be deleted */
 };
-/* ret_body: what is sent, of CREATE and REPLACE. */
+/* Computes the action for `input`. For CREATE and REPLACE, *ret_body is the object to send. */
 int deliver_decide(const struct deliver_situation *situation, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err) TT_MUST_USE;
 

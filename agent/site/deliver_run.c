@@ -1,9 +1,9 @@
-/*   read the object here → decide → write it, or delete it → tell home, if that is news → done
- *   remembered           → decide → replace it; it is another one by now → read it
+/* A run reads the local object, decides, writes or deletes the object, and reports the status to
+ * the hub if it changed. With a cached object it tries a replace first, and falls back to reading.
  *
- * A write names the version that it was decided on, and a deletion the object's uid too: what
- * somebody changed meanwhile is decided anew. A refusal (what this site does not let home do, what
- * is no valid object) is told home with its reason. */
+ * A write carries the resourceVersion that it was based on, and a deletion also the UID, so a
+ * concurrent change causes a retry. A rejection (missing permission, invalid object) is reported to
+ * the hub with its reason. */
 #include "agent/site/deliver_run.h"
 
 #include "agent/request.h"
@@ -19,20 +19,20 @@ enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE
 const struct tt_api_resource deliver_resource = {"site.tutti.dev", "v1", "deliveries"};
 
 struct run {
-    struct deliver_order order;      /* its json is gone after the start */
-    struct tt_arena *arena;          /* owned; overwritten at the end */
+    struct deliver_order order;      /* its json is valid only during deliver_run */
+    struct tt_arena *arena;          /* owned; wiped when freed */
     yyjson_val *delivery;            /* parsed */
-    const struct tt_placed *placed;  /* what the object is */
-    struct tt_api_resource resource; /* likewise, as paths have it */
-    const struct tt_kind *kind;      /* likewise */
-    struct tt_str ns, name;          /* likewise */
-    const char *state;               /* what home is told; static */
-    uint64_t report_hash;            /* of all that it is told */
-    char message[MESSAGE_MAX];       /* why, of a refusal, or of pods that are not made */
-    int64_t replicas, ready;         /* its pods, if it has some */
-    bool is_new;                     /* it is being created */
-    bool is_remembered;              /* it was not read */
-    bool is_settled;                 /* it is as it wants to be */
+    const struct tt_placed *placed;  /* the object's type */
+    struct tt_api_resource resource;
+    const struct tt_kind *kind;
+    struct tt_str ns, name;          /* of the object */
+    const char *state;               /* status.state to report; static */
+    uint64_t report_hash;            /* hash of the whole report */
+    char message[MESSAGE_MAX];       /* reason for a rejection or ReplicaFailure */
+    int64_t replicas, ready;         /* pod counts, for workloads */
+    bool is_new;                     /* the object is being created */
+    bool is_remembered;              /* using the cached object */
+    bool is_settled;                 /* the object has reached its desired state */
 };
 
 static void end(struct run *run, enum deliver_result result)
@@ -60,19 +60,20 @@ static void send_or_end(struct run *run, struct tt_api_client *client,
     end(run, DELIVER_AGAIN);
 }
 
-/* ---- telling home ---- */
+/* ---- reporting to the hub ---- */
 
 static enum deliver_result result_of(const struct run *run)
 {
     return strcmp(run->state, "Refused") == 0 ? DELIVER_REFUSED : DELIVER_DONE;
 }
 
-/* What came of a failure is not known: whatever is so next is news. */
+/* Records the report. After a failure the hub's state is unknown, so the next report is always
+ * sent. */
 static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
     struct run *run = ctx;
-    (void)status; /* the error says more */
-    (void)answer; /* nothing in it is needed */
+    (void)status; /* err has more detail */
+    (void)answer; /* unused */
     *run->order.told = err == NULL ? run->report_hash : ~run->report_hash;
     if (err != NULL && err->code != TT_ECANCELED) {
         TT_LOG(TT_LOG_WARN, "site", "home cannot be told of a delivery", TT_F_ERR(err));
@@ -138,12 +139,13 @@ static void tell(struct run *run, const char *state)
 
 static void refuse(struct run *run, const char *why)
 {
-    (void)snprintf(run->message, sizeof run->message, "%s", why); /* cut is fine: a text */
+    (void)snprintf(run->message, sizeof run->message, "%s", why); /* truncation is acceptable */
     run->is_settled = false;
     tell(run, "Refused");
 }
 
-/* What this cluster says to a request; false: it was not done, and the run has gone on. */
+/* Reports whether a local request succeeded. If not, this function has rejected or ended the
+ * run. */
 static bool is_done(struct run *run, int status, const struct tt_err *err)
 {
     if (err == NULL) {
@@ -164,7 +166,7 @@ static bool is_done(struct run *run, int status, const struct tt_err *err)
 
 static void read_object(struct run *run);
 
-/* Of what has no state of its own. Secrets lie in as few places as possible. */
+/* Caches the object if its kind has no status. Secrets are never cached, to limit their copies. */
 static void remember(struct run *run, struct tt_str object)
 {
     tt_buf_reset(run->order.live);
@@ -172,7 +174,7 @@ static void remember(struct run *run, struct tt_str object)
         tt_buf_str(run->order.live, object);
     }
     if (!tt_buf_ok(run->order.live)) {
-        tt_buf_reset(run->order.live); /* too large: it is read each time */
+        tt_buf_reset(run->order.live); /* too large to cache */
     }
 }
 
@@ -187,9 +189,9 @@ static void written(void *ctx, int status, struct tt_str answer, const struct tt
         remember(run, answer);
     }
     if (status == 404 && run->is_new) {
-        refuse(run, tt_err_cause(err)); /* its namespace is the site's to make */
+        refuse(run, tt_err_cause(err)); /* the site must create the namespace */
     } else if (is_done(run, status, err)) {
-        run->is_settled = run->placed->end == TT_PLACED_AT_ONCE; /* else it has yet to begin */
+        run->is_settled = run->placed->end == TT_PLACED_AT_ONCE; /* a rollout has not started yet */
         run->message[0] = '\0';
         tell(run, "Applied");
     }
@@ -198,9 +200,9 @@ static void written(void *ctx, int status, struct tt_str answer, const struct tt
 static void deleted(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
     struct run *run = ctx;
-    (void)answer; /* nothing in it is needed */
+    (void)answer; /* unused */
     if (is_done(run, status, err)) {
-        end(run, DELIVER_AGAIN); /* it may take time to end: the next look finds it gone */
+        end(run, DELIVER_AGAIN); /* deletion may take time; the next run confirms it */
     }
 }
 
@@ -307,14 +309,14 @@ static void see_state(struct run *run, struct tt_str live)
                       (is_seen && (end == TT_PLACED_PODS
                                        ? are_pods_new(root, run)
                                        : tt_condition_with_status(root, "Ready", "True") != NULL));
-    /* A quota here, say: home would only see that pods are missing. */
+    /* Report ReplicaFailure (e.g. a quota); otherwise the hub would only see missing pods. */
     struct tt_str failure =
         tt_json_get_str(tt_condition_with_status(root, "ReplicaFailure", "True"), "message");
     (void)snprintf(run->message, sizeof run->message, "%.*s",
                    TT_STR_ARG(tt_utf8_head(failure, sizeof run->message - 1)));
 }
 
-/* live: the object as it is here; empty: there is none. */
+/* Computes and executes the action. `live` is the local object, or empty if it does not exist. */
 static void decide(struct run *run, struct tt_str live)
 {
     struct tt_err own;
@@ -354,8 +356,8 @@ static void read_object(struct run *run)
     send_or_end(run, run->order.config->here, &request);
 }
 
-/* Whether it is an object that may be delivered, under the one name that it is delivered by: so no
- * two Deliveries want the same object. */
+/* Validates the Delivery and returns an error message or NULL. Its name must be derived from its
+ * object, so that no two Deliveries target the same object. */
 static const char *check(struct run *run)
 {
     yyjson_val *object = tt_json_get(run->delivery, "spec.object");

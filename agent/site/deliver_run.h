@@ -1,32 +1,33 @@
-/* One look at one Delivery: read the object here, decide, write it, tell home. What was written
- * last need not be read before home's next change of it: the write says so if it is another one by
- * now.
+/* Reconciles one Delivery: reads the local object, computes the action, writes the object and
+ * reports the status to the hub. If the object was cached from the last write, the read is skipped;
+ * a conflict on the write reveals a stale cache.
  *
- * Ownership: a run owns copies of all it is given, and frees itself after `done`. Thread: that of
- * the clients' loop. Errors: `done` says how it went. */
+ * Ownership: a run copies the Delivery and frees itself before calling `done`.
+ * Thread: the clients' loop.
+ * Errors: reported as the result passed to `done`. */
 #ifndef AGENT_SITE_DELIVER_RUN_H
 #define AGENT_SITE_DELIVER_RUN_H
 
 #include "agent/site/deliver.h"
 #include "model/schema/registry.h"
 
-extern const struct tt_api_resource deliver_resource; /* Deliveries */
+extern const struct tt_api_resource deliver_resource;
 
 enum deliver_result {
-    DELIVER_DONE,    /* home knows how it is */
-    DELIVER_REFUSED, /* it cannot be as it is wanted; home knows */
-    DELIVER_AGAIN,   /* something did not answer, or changed meanwhile */
+    DELIVER_DONE,    /* succeeded, and the hub has the status */
+    DELIVER_REFUSED, /* rejected, and the hub has the reason */
+    DELIVER_AGAIN,   /* transient error or conflict */
 };
 struct deliver_order {
-    const struct deliver_config *config; /* keeps */
-    const struct tt_kinds *kinds;        /* keeps */
+    const struct deliver_config *config; /* borrowed */
+    const struct tt_kinds *kinds;        /* borrowed */
     struct tt_str json;                  /* the Delivery; copied */
-    struct tt_buf *live; /* keeps: the object as it was written last; empty: it has to be read */
-    uint64_t *told;      /* keeps: a hash of what home was told last; 0: the Delivery says it */
-    void (*done)(void *ctx, enum deliver_result result); /* called once, when all is said */
-    void *ctx;                                           /* of done */
+    struct tt_buf *live; /* borrowed; last written object; empty = read it */
+    uint64_t *told;      /* borrowed; hash of the last report; 0 = use status */
+    void (*done)(void *ctx, enum deliver_result result); /* called exactly once */
+    void *ctx;
 };
-/* done may run before this returns. */
+/* Starts a run. `done` may be called before this function returns. */
 void deliver_run(const struct deliver_order *order);
 
 #endif

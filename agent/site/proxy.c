@@ -1,10 +1,12 @@
-/* Happy path: a line is open at each server of home → a question comes, a line of JSON → of a
- * change, its body is fetched → it is asked here → the answer goes back as a POST on the same
- * connection, to the very thread that waits for it. Failure: what cannot be asked is answered with
- * a Status; an answer that cannot be sent is dropped, since home waits no longer than a moment. A
- * change is made once: when this cluster does not say what came of it, home is told just that. What
- * has no end becomes a stream (stream.h). A line that ends takes its questions along, and is opened
- * again: soon when it was lost, later when it was refused. */
+/* The proxy keeps a channel open to each hub server. Each request arrives as a line of JSON; the
+ * body of a write is fetched separately. The request is sent to the local cluster, and the response
+ * is POSTed on the same connection, so it reaches the hub thread that waits for it. Unbounded
+ * responses become streams (stream.h).
+ *
+ * A request that cannot be executed gets a Status. A response that cannot be sent is dropped, since
+ * the hub waits only briefly. A write is attempted once; if its outcome is unknown, the response
+ * states that. When a channel closes, its requests are abandoned and it is reopened: quickly if it
+ * was lost, later if it was rejected. */
 #include "agent/site/proxy.h"
 
 #include "agent/site/stream.h"
@@ -13,14 +15,14 @@
 
 enum {
     ANSWER_SIZE_MAX = 2 << 20,
-    ASKED_MAX = 32,   /* of all lines together */
-    CHANGES_MAX = 24, /* of those: they may take long, and people want to look meanwhile */
+    ASKED_MAX = 32,   /* across all channels */
+    CHANGES_MAX = 24, /* writes can be slow, so reserve slots for reads */
     CHANGES_USER_MAX = 8,
     STREAMS_LINE_MAX = 32,
     ASK_MS = 1000,
     SEND_MS = 1000,
-    /* Of changes: webhooks may have to agree, and nobody repeats what took too long. */
-    BODIES_SIZE_MAX = 16 << 20, /* of all lines together */
+    /* Limits for writes, which may wait for webhooks and are never retried: */
+    BODIES_SIZE_MAX = 16 << 20, /* across all channels */
     FETCH_MS = 5000,
     CHANGE_MS = 30000,
     CHANGE_SEND_MS = 5000,
@@ -30,47 +32,47 @@ enum {
     REFUSED_MS = 30000,
 };
 
-/* To one server of home. */
+/* The channel to one hub server. */
 struct line {
-    struct proxy *proxy;          /* kept */
-    struct tt_api_client *client; /* owned, of one connection; NULL: closed */
-    struct tt_api_call call;      /* the stream of questions */
-    struct tt_buf held;           /* the beginning of a question whose end has not come yet */
-    struct tt_timer again;        /* opens it anew */
-    struct stream *streams[STREAMS_LINE_MAX]; /* what home follows by it; NULL: free */
-    bool is_open;                             /* home has said something */
+    struct proxy *proxy;          /* borrowed */
+    struct tt_api_client *client; /* owned; one connection; NULL = closed */
+    struct tt_api_call call;      /* the stream of requests */
+    struct tt_buf held;           /* incomplete request line */
+    struct tt_timer again;        /* reopens the channel */
+    struct stream *streams[STREAMS_LINE_MAX]; /* active streams; NULL = free slot */
+    bool is_open;                             /* the hub has sent data */
 };
 struct proxy {
-    struct proxy_config config;          /* copied; what it points to is kept */
-    char *path;                          /* of the line; owned */
-    char *open_path;                     /* that opens it, and says what it takes; owned */
-    struct line lines[TT_ENDPOINTS_MAX]; /* in the order of home's servers */
-    uint32_t line_count;                 /* of lines */
-    struct tt_list errands;              /* struct errand by node: asked_count of them */
-    uint32_t asked_count;                /* questions that are not answered yet */
-    uint32_t change_count;               /* of those, changes that have room */
-    size_t body_size;                    /* what these may take with their bodies */
-    uint32_t stream_count;               /* of all lines */
-    uint32_t open_count;                 /* clients and timers that are not closed yet */
-    void (*closed)(void *ctx);           /* of close; NULL: it is open */
-    void *closed_ctx;                    /* passed to closed */
+    struct proxy_config config;          /* copy; its pointers are borrowed */
+    char *path;                          /* owned; path of the link subresource */
+    char *open_path;                     /* owned; path plus the supported features */
+    struct line lines[TT_ENDPOINTS_MAX]; /* one per hub server */
+    uint32_t line_count;
+    struct tt_list errands;              /* relays in progress */
+    uint32_t asked_count;                /* length of relays */
+    uint32_t change_count;               /* admitted writes */
+    size_t body_size;                    /* total body size of those writes */
+    uint32_t stream_count;               /* across all channels */
+    uint32_t open_count;                 /* clients and timers not yet closed */
+    void (*closed)(void *ctx);           /* NULL until proxy_close */
+    void *closed_ctx;
 };
-/* One question on its way. */
+/* One request in progress. */
 struct errand {
-    struct tt_list node;              /* in proxy.errands */
-    struct line *line;                /* kept: it waits for its errands */
-    bool is_stale;                    /* the line by which it came has ended: home gave it up */
-    struct question question;         /* who asks what */
-    struct tt_api_call call;          /* first to this cluster, then to home */
-    struct tt_http_header headers[2]; /* in whose name */
-    struct tt_buf path;               /* of the answer's POST */
-    struct tt_buf body;               /* of a change */
-    bool has_room;                    /* the change is counted in proxy */
-    bool is_heard;                    /* this cluster has the change, and may have made it */
-    struct tt_buf warnings;           /* of this cluster, as parameters of path */
-    struct tt_buf answer;             /* its body */
-    char type[TT_API_TYPE_SIZE];      /* its content type */
-    bool is_cut;                      /* the answer did not get through; what follows says so */
+    struct tt_list node;              /* in proxy.relays */
+    struct line *line;                /* borrowed; outlives its relays */
+    bool is_stale;                    /* its channel closed, so the hub abandoned it */
+    struct question question;
+    struct tt_api_call call;          /* the current call, local or to the hub */
+    struct tt_http_header headers[2]; /* impersonation headers */
+    struct tt_buf path;               /* path of the POST to the hub */
+    struct tt_buf body;               /* request body of a write */
+    bool has_room;                    /* counted in the proxy's write limits */
+    bool is_heard;                    /* the write may have reached the local cluster */
+    struct tt_buf warnings;           /* encoded as query parameters */
+    struct tt_buf answer;             /* response body */
+    char type[TT_API_TYPE_SIZE];      /* response content type */
+    bool is_cut;                      /* sending timed out; now sending an error instead */
 };
 
 static void free_when_done(struct proxy *proxy)
@@ -90,7 +92,7 @@ static void free_when_done(struct proxy *proxy)
     closed(closed_ctx);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void errand_end(struct errand *errand)
 {
@@ -112,7 +114,7 @@ static void errand_end(struct errand *errand)
 
 static void answer_failure(struct errand *errand, const struct tt_err *err);
 
-/* Instead of an answer that did not get through. */
+/* Builds the error that replaces a response whose upload timed out. */
 static int explain_cut(const struct errand *errand, struct tt_err *own)
 {
     if (!errand->question.is_change) {
@@ -126,7 +128,8 @@ static int explain_cut(const struct errand *errand, struct tt_err *own)
                          "the site did not begin the change: it was not made");
 }
 
-/* Home takes silence for a dead link: it is told of an answer that was too large for the way. */
+/* Finishes a relay. If the upload timed out, sends a short error, since the hub would otherwise
+ * conclude that the site is unreachable. */
 static void answered(struct tt_api_call *call, const struct tt_err *err)
 {
     struct errand *errand = call->ctx;
@@ -171,7 +174,7 @@ static void answer_failure(struct errand *errand, const struct tt_err *err)
     answer(errand, question_refuse(&errand->answer, err), NULL);
 }
 
-/* Goes home beside the answer; what there is no room for is left out. */
+/* Adds a warning to the response, unless the size limit is reached. */
 static void add_warning(struct errand *errand, struct tt_str text)
 {
     struct tt_buf *warnings = &errand->warnings;
@@ -193,7 +196,7 @@ static void answer_refusal(struct errand *errand, int status, struct tt_str word
     answer(errand, status, NULL);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void take_piece(struct tt_api_call *call, struct tt_str bytes)
 {
@@ -209,8 +212,8 @@ static void take_warning(struct tt_api_call *call, struct tt_str text)
     add_warning(call->ctx, text);
 }
 
-/* Why this cluster has not said what came of a change: of what did not reach it, nothing. Its 503
- * may come from the middle of a change, and clients of home would repeat that. */
+/* Builds the error for a write without a usable result. A local 503 may occur in the middle of a
+ * write and the hub's clients would retry it, so it is reported as an unknown outcome. */
 static int explain_change(const struct errand *errand, const struct tt_err *err, struct tt_err *own)
 {
     if (!tt_buf_ok(&errand->answer)) {
@@ -256,14 +259,14 @@ static void asked(struct tt_api_call *call, const struct tt_err *err)
         memcpy(errand->type, call->answer_type, sizeof errand->type);
         answer(errand, call->status, errand->type);
     } else if (tt_buf_ok(&errand->answer) && call->status >= 300 && !is_unclear) {
-        answer_refusal(errand, call->status, call->answer); /* this cluster's own words */
+        answer_refusal(errand, call->status, call->answer); /* pass the local error through */
     } else {
         (void)explain(errand, err, &own);
         answer_failure(errand, &own);
     }
 }
 
-/* Of this cluster, in the name of who asks. */
+/* Sends the request to the local cluster, impersonating the requester. */
 static int ask_here(struct errand *errand, struct tt_err *err)
 {
     const struct question *question = &errand->question;
@@ -310,7 +313,7 @@ static void fetched(struct tt_api_call *call, const struct tt_err *err)
     answer_failure(errand, &own);
 }
 
-/* That have room, by all lines. */
+/* Counts the admitted writes of `user` across all channels. */
 static uint32_t changes_of(const struct proxy *proxy, const char *user)
 {
     uint32_t count = 0;
@@ -321,7 +324,8 @@ static uint32_t changes_of(const struct proxy *proxy, const char *user)
     return count;
 }
 
-/* Home gives it once, and knows from then on that the change may have been made. */
+/* Admits a write and fetches its body. The hub serves the body only once, and from then on assumes
+ * that the write may have been applied. */
 static int fetch_body(struct errand *errand, struct tt_err *err)
 {
     struct line *line = errand->line;
@@ -348,7 +352,7 @@ static int fetch_body(struct errand *errand, struct tt_err *err)
     return tt_api_call_start(line->client, &errand->call, err);
 }
 
-/* Takes the question. */
+/* Starts a relay, taking ownership of `request`. */
 static void ask(struct line *line, struct question *question)
 {
     struct proxy *proxy = line->proxy;
@@ -365,7 +369,7 @@ static void ask(struct line *line, struct question *question)
     int r = ++proxy->asked_count > ASKED_MAX
                 ? TT_FAIL(&err, TT_EBUSY, "this site answers %d requests at a time", ASKED_MAX)
                 : TT_OK;
-    if (r == TT_OK && errand->question.is_stream) { /* else it would be one: see follow */
+    if (r == TT_OK && errand->question.is_stream) { /* start_stream had no free slot */
         r = TT_FAIL(&err, TT_EBUSY, "home follows %d things here already", STREAMS_LINE_MAX);
     }
     if (r == TT_OK) {
@@ -392,7 +396,7 @@ static void stream_ended(void *ctx, struct stream *stream)
     TT_ASSERT(false);
 }
 
-/* Takes the question. False: there is no room for it. */
+/* Starts a stream, taking ownership of `request`. Returns false if there is no free slot. */
 static bool follow(struct line *line, struct question *question)
 {
     const struct proxy_config *config = &line->proxy->config;
@@ -414,7 +418,7 @@ static bool follow(struct line *line, struct question *question)
     return false;
 }
 
-/* id UINT64_MAX: all of them. */
+/* Stops the stream `id`, or all streams if `id` is UINT64_MAX. */
 static void unfollow(struct line *line, uint64_t id)
 {
     for (size_t i = 0; i < STREAMS_LINE_MAX; i++) {
@@ -425,7 +429,7 @@ static void unfollow(struct line *line, uint64_t id)
     }
 }
 
-/* ---- lines ---- */
+/* ---- channels ---- */
 
 static void take_line(struct line *line, struct tt_str text)
 {
@@ -433,7 +437,7 @@ static void take_line(struct line *line, struct tt_str text)
     struct tt_err err;
     tt_err_init(&err);
     if (text.len == 0) {
-        return; /* home says that it is there */
+        return; /* keepalive */
     }
     if (question_parse(text, line->proxy->config.home_name, &question, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "site", "home asks what is not understood here", TT_F_ERR(&err));
@@ -460,11 +464,11 @@ static void take_questions(struct tt_api_call *call, struct tt_str bytes)
         }
         tt_buf_reset(&line->held);
     }
-    tt_buf_str(&line->held, rest); /* too long: it is left out when its end comes */
+    tt_buf_str(&line->held, rest); /* an oversized line is dropped at its end */
 }
 
-/* Home waits for them no longer: their answers must not go by the next line, where an older home
- * may have given their numbers to other questions. What this cluster is asked goes on. */
+/* Abandons the relays of a closed channel. Their responses must not use the next channel, where an
+ * older hub may have reused their IDs. Local requests continue. */
 static void give_up_errands(struct line *line)
 {
     struct tt_list *errands = &line->proxy->errands;
@@ -537,11 +541,11 @@ static int line_init(struct line *line, struct proxy *proxy, const struct tt_end
     return TT_OK;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void closed_half_made(void *ctx)
 {
-    (void)ctx; /* nobody waits */
+    (void)ctx; /* nothing waits for it */
 }
 
 int proxy_new(const struct proxy_config *config, struct proxy **ret_proxy, struct tt_err *err)
@@ -580,7 +584,7 @@ void proxy_close(struct proxy *proxy, void (*closed)(void *ctx), void *ctx)
     TT_ASSERT(proxy->closed == NULL);
     proxy->closed = closed;
     proxy->closed_ctx = ctx;
-    proxy->open_count++; /* until all are told */
+    proxy->open_count++; /* keeps the proxy alive during the loop */
     for (uint32_t i = 0; i < proxy->line_count; i++) {
         struct line *line = &proxy->lines[i];
         tt_api_client_close(TT_TAKE(line->client), client_closed, line);

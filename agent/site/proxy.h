@@ -1,12 +1,14 @@
-/* What people at home ask of this cluster, through connections that were opened here.
+/* Proxies API requests from the hub's users to this cluster, over connections that the site opens.
  *
- * One connection to each server of home, since any of them may be asked. Every request is made of
- * this cluster in the name of who asks: the user `site:HOME/NAME` of the group `site:HOME`, where
- * HOME is the name of that cluster. What these may is decided here like for any other user, and the
- * link's own user must be allowed to impersonate them. Reads and changes are bounded in number,
- * size and time; watches, logs that are followed and sessions in number. Ownership: keeps what the
- * configuration points to. Thread: that of the loop. Errors: told to who asked; a connection that
- * is lost is opened again. */
+ * There is one connection to each hub server, since any of them may receive a request. Each request
+ * impersonates the user `site:HUB/NAME` in the group `site:HUB`, where HUB is the hub's cluster
+ * name. These users are authorized locally like any other, and the site agent's own user needs
+ * permission to impersonate them. Reads and writes are limited in number, size and duration;
+ * watches, followed logs and sessions only in number.
+ *
+ * Ownership: borrows what the config points to.
+ * Thread: the loop thread.
+ * Errors: returned to the requester; a lost connection is reopened. */
 #ifndef AGENT_SITE_PROXY_H
 #define AGENT_SITE_PROXY_H
 
@@ -15,17 +17,17 @@
 
 struct proxy;
 struct proxy_config {
-    struct tt_loop *loop;              /* keeps */
-    const struct link_side *home;      /* keeps: its servers, and this site's name there */
-    struct tt_tls_context *home_tls;   /* refs */
-    struct tt_api_client *here;        /* keeps; whose close ends what is asked */
-    const struct link_side *here_side; /* keeps: where sessions go */
-    struct tt_tls_context *here_tls;   /* keeps; likewise */
-    const char *home_name;             /* keeps; of the cluster */
+    struct tt_loop *loop;              /* borrowed */
+    const struct link_side *home;      /* borrowed; hub servers and this site's name */
+    struct tt_tls_context *home_tls;   /* referenced */
+    struct tt_api_client *here;        /* borrowed; closing it cancels local requests */
+    const struct link_side *here_side; /* borrowed; endpoints for sessions */
+    struct tt_tls_context *here_tls;   /* borrowed; for sessions */
+    const char *home_name;             /* borrowed; the hub's cluster name */
 };
 int proxy_new(const struct proxy_config *config, struct proxy **ret_proxy,
               struct tt_err *err) TT_MUST_USE;
-/* Before `here` closes. */
+/* Closes and frees the proxy. Call before closing the local client. */
 void proxy_close(struct proxy *proxy, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -1,9 +1,9 @@
-/* tick → list of nodes, here → sums → the status of the own Site, at home. One round at a time;
- * each minute one begins with the list of pods, for what they have asked for. This cluster need not
- * let the link see them: then nothing is told of what is free.
+/* On each tick, the reporter lists the local nodes, sums their resources and patches the Site's
+ * status on the hub, one round at a time. Once a minute it first lists the pods to sum their
+ * requests. If the site agent may not list pods, free resources are not reported.
  *
- * A site may pay for each byte: in between, a report has only the beat unless something else is
- * new. Each minute it has all, for a home that lost some. */
+ * Because a site may have a metered connection, a report contains only the heartbeat unless
+ * something changed. A full report is sent once a minute, in case the hub lost state. */
 #include "agent/site/report.h"
 
 #include "agent/request.h"
@@ -15,7 +15,7 @@
 #include "model/object/condition.h"
 
 enum {
-    BEAT_MS = 12000, /* home misses the site after 30 s: one report may be lost */
+    BEAT_MS = 12000, /* the hub times out after 30 s, so one may be lost */
     PODS_MS = 60000,
     BODY_MAX = 4096,
     ARENA_CHUNK = 64 << 10,
@@ -27,22 +27,22 @@ static const char *const amounts[] = {"cpu", "memory", "pods"};
 enum { AMOUNTS = sizeof amounts / sizeof amounts[0], TAKEN = 2 };
 
 struct report {
-    struct report_config config;     /* copied; what it points to is kept */
-    struct tt_timer tick;            /* every BEAT_MS */
-    bool is_busy;                    /* a request is under way */
-    struct tt_quantity taken[TAKEN]; /* by pods, in the order of `amounts` */
-    bool knows_taken;                /* from the newest list of pods */
-    uint64_t pods_ms;                /* monotonic: when the next one is due */
-    uint64_t told_ms;                /* monotonic: when home was asked last */
-    uint64_t round_trip_ms;          /* of the last report, rounded up; 0: unknown */
-    struct tt_buf known;             /* what home was told behind the beat; empty: nothing */
-    bool is_timer_closed;            /* of close */
-    void (*closed)(void *ctx);       /* of close; NULL: it is open */
-    void *closed_ctx;                /* passed to closed */
+    struct report_config config;     /* copy; its pointers are borrowed */
+    struct tt_timer tick;            /* every HEARTBEAT_MS */
+    bool is_busy;                    /* a request is in flight */
+    struct tt_quantity taken[TAKEN]; /* pod requests, indexed like `amounts` */
+    bool knows_taken;                /* the last pod list succeeded */
+    uint64_t pods_ms;                /* monotonic time of the next pod list */
+    uint64_t told_ms;                /* monotonic start of the last report */
+    uint64_t round_trip_ms;          /* of the last report, rounded up; 0 = unknown */
+    struct tt_buf known;             /* last status sent; empty = send it in full */
+    bool is_timer_closed;
+    void (*closed)(void *ctx);       /* NULL until report_close */
+    void *closed_ctx;
 };
 struct sums {
-    uint64_t nodes;                      /* that are ready */
-    struct tt_quantity amounts[AMOUNTS]; /* in the order of `amounts` */
+    uint64_t nodes;                      /* ready nodes */
+    struct tt_quantity amounts[AMOUNTS]; /* indexed like `amounts` */
 };
 
 static void free_when_done(struct report *report)
@@ -50,7 +50,7 @@ static void free_when_done(struct report *report)
     if (report->is_timer_closed && !report->is_busy) {
         void (*closed)(void *) = report->closed;
         void *closed_ctx = report->closed_ctx;
-        TT_ASSERT(closed != NULL); /* the timer closes on request only */
+        TT_ASSERT(closed != NULL); /* only report_close closes the timer */
         tt_buf_fini(&report->known);
         tt_free(report);
         closed(closed_ctx);
@@ -68,7 +68,7 @@ static bool ask(struct report *report, struct tt_api_client *client, const struc
     return report->is_busy;
 }
 
-/* ---- what is ---- */
+/* ---- collecting ---- */
 
 static void add_node(struct sums *sums, yyjson_val *node)
 {
@@ -77,7 +77,7 @@ static void add_node(struct sums *sums, yyjson_val *node)
     for (size_t i = 0; i < AMOUNTS; i++) {
         struct tt_quantity amount;
         if (tt_quantity_parse(tt_json_get_str(allocatable, amounts[i]), &amount)) {
-            (void)tt_quantity_add(&sums->amounts[i], &amount); /* beyond 128 bits: less is told */
+            (void)tt_quantity_add(&sums->amounts[i], &amount); /* under-reports on 128-bit overflow */
         }
     }
 }
@@ -125,7 +125,7 @@ static void pods_listed(void *ctx, int status, struct tt_str answer, const struc
     yyjson_doc *doc = NULL;
     yyjson_val *pod;
     size_t index, count;
-    (void)status; /* the error says more */
+    (void)status; /* err has more detail */
     report->is_busy = false;
     if (report->closed != NULL) {
         free_when_done(report);
@@ -140,7 +140,7 @@ static void pods_listed(void *ctx, int status, struct tt_str answer, const struc
     ask_nodes(report);
 }
 
-/* ---- what is told ---- */
+/* ---- reporting ---- */
 
 static void write_free(const struct report *report, const struct sums *sums,
                        struct tt_json_writer *json)
@@ -150,9 +150,9 @@ static void write_free(const struct report *report, const struct sums *sums,
         struct tt_quantity left = sums->amounts[i];
         char text[TT_QUANTITY_TEXT_SIZE];
         if (tt_quantity_cmp(&left, &report->taken[i]) < 0) {
-            left = (struct tt_quantity){.format = left.format}; /* nodes are missing */
+            left = (struct tt_quantity){.format = left.format}; /* requests exceed the ready nodes */
         } else {
-            (void)tt_quantity_sub(&left, &report->taken[i]); /* not below 0 */
+            (void)tt_quantity_sub(&left, &report->taken[i]); /* cannot underflow */
         }
         size_t size = tt_quantity_format(&left, text);
         tt_json_str(json, amounts[i], tt_str(text, size));
@@ -208,10 +208,10 @@ static void write_status(struct report *report, const struct sums *sums, struct 
 static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
     struct report *report = ctx;
-    (void)answer; /* nothing in it is needed */
+    (void)answer; /* unused */
     report->is_busy = false;
     if (err != NULL || report->round_trip_ms == 0) {
-        tt_buf_reset(&report->known); /* it did not come through, or lacked the round trip */
+        tt_buf_reset(&report->known); /* it failed, or lacked roundTripMs */
     }
     report->round_trip_ms =
         err == NULL ? tt_clock_ms(report->config.clock) - report->told_ms + 1 : 0; /* never 0 */
@@ -229,7 +229,7 @@ static void listed(void *ctx, int status, struct tt_str answer, const struct tt_
     struct report *report = ctx;
     struct sums sums;
     struct tt_err own;
-    (void)status; /* the error says more */
+    (void)status; /* err has more detail */
     tt_err_init(&own);
     report->is_busy = false;
     if (err == NULL && sum_up(answer, &sums, &own) != TT_OK) {
@@ -256,14 +256,14 @@ static void listed(void *ctx, int status, struct tt_str answer, const struct tt_
                                     .done = told,
                                     .ctx = report};
     report->told_ms = tt_clock_ms(report->config.clock);
-    (void)ask(report, report->config.home, &request); /* logged; the next tick tries again */
+    (void)ask(report, report->config.home, &request); /* logged; the next tick retries */
 }
 
 static void ask_nodes(struct report *report)
 {
     const struct request request = {
         .method = "GET", .resource = &request_nodes, .done = listed, .ctx = report};
-    (void)ask(report, report->config.here, &request); /* as above */
+    (void)ask(report, report->config.here, &request); /* logged; the next tick retries */
 }
 
 static void tick_fired(struct tt_timer *timer)
@@ -286,7 +286,7 @@ static void tick_fired(struct tt_timer *timer)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct report *report_new(const struct report_config *config)
 {
@@ -305,7 +305,7 @@ static void tick_closed(struct tt_timer *timer)
     free_when_done(report);
 }
 
-/* Requests end with their client, which closes after this was called. */
+/* In-flight requests are canceled by their client, which the caller closes after this call. */
 void report_close(struct report *report, void (*closed)(void *ctx), void *ctx)
 {
     TT_ASSERT(report->closed == NULL);

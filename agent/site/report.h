@@ -1,8 +1,10 @@
-/* Tells home how this site is: every twelve seconds, how many nodes are ready and what they have.
+/* Sends the site's heartbeat to the hub every 12 s, with its ready nodes and their resources. The
+ * hub times heartbeats by its own clock and so detects missed ones.
  *
- * Home notices that it was told, by its own clock; so silence is noticed there, too.
- * Ownership: keeps everything in the config. Thread: that of the loop. Errors: logged; the next
- * report comes soon. When this cluster does not answer, nothing is told. */
+ * Ownership: borrows everything in the config.
+ * Thread: the loop thread.
+ * Errors: logged and retried at the next interval. No heartbeat is sent while the local cluster is
+ * unreachable. */
 #ifndef AGENT_SITE_REPORT_H
 #define AGENT_SITE_REPORT_H
 
@@ -11,13 +13,13 @@
 
 struct report;
 struct report_config {
-    struct tt_loop *loop;         /* keeps, as the others */
-    struct tt_api_client *home;   /* who is told */
-    struct tt_api_client *here;   /* who is asked */
-    const struct tt_clock *clock; /* wall time tells one report from the other */
-    const char *name;             /* of the site */
+    struct tt_loop *loop;         /* borrowed, as are all fields */
+    struct tt_api_client *home;   /* receives the heartbeat */
+    struct tt_api_client *here;   /* source of the status */
+    const struct tt_clock *clock; /* wall time makes each heartbeat distinct */
+    const char *name;             /* site name */
 };
 struct report *report_new(const struct report_config *config);
-void report_close(struct report *report, void (*closed)(void *ctx), void *ctx); /* frees itself */
+void report_close(struct report *report, void (*closed)(void *ctx), void *ctx); /* frees the report */
 
 #endif

@@ -32,7 +32,7 @@ static char *text_of(yyjson_mut_val *root, const char *field)
     return text.len > 0 ? tt_str_xdup(text) : NULL;
 }
 
-/* Home says how it is asked since it lets people change something; before, it only read. */
+/* Parses the fields of a write. Older hubs, which only proxy reads, send no method. */
 static int read_change(yyjson_mut_val *root, struct question *question, struct tt_err *err)
 {
     struct tt_str method = tt_json_mut_get_str(root, "method");
@@ -100,7 +100,7 @@ int question_refuse(struct tt_buf *buf, const struct tt_err *err)
     return status.http_code;
 }
 
-/* From behind `mark` to the next `end`; "" when there is no such thing. */
+/* Returns the text between `mark` and the next `end`, or "" if there is none. */
 static struct tt_str cut_out(struct tt_str text, struct tt_str mark, char end)
 {
     ptrdiff_t at = tt_str_find_str(text, mark);
@@ -109,7 +109,7 @@ static struct tt_str cut_out(struct tt_str text, struct tt_str mark, char end)
     return tt_str_head(rest, size > 0 ? (size_t)size : 0);
 }
 
-/* An administrator copies it into a shell; much of it is as the client wrote it. */
+/* Reports whether `word` is safe to paste into a shell. Much of the hint is client-controlled. */
 static bool is_plain(struct tt_str word)
 {
     for (size_t i = 0; i < word.len; i++) {
@@ -117,10 +117,10 @@ static bool is_plain(struct tt_str word)
             return false;
         }
     }
-    return word.len == 0 || word.ptr[0] != '-'; /* nor an option */
+    return word.len == 0 || word.ptr[0] != '-'; /* must not be an option */
 }
 
-/* `tuttictl why --can` looks for what is missing, and prints the commands that would do. */
+/* Suggests `tuttictl why --can`, which finds the missing permission and prints how to grant it. */
 static bool advise_to_grant(const struct question *question, struct tt_str message,
                             struct tt_buf *text)
 {
@@ -129,7 +129,7 @@ static bool advise_to_grant(const struct question *question, struct tt_str messa
     struct tt_str ns = cut_out(message, TT_STR(" in the namespace \""), '"');
     struct tt_str resource = cut_out(message, TT_STR(" path \""), '"');
     if (resource.len == 0) {
-        (void)tt_str_cut(&subresource, '/', &resource); /* it may have none */
+        (void)tt_str_cut(&subresource, '/', &resource); /* the subresource is optional */
     }
     if (!is_plain(tt_str_c(question->user)) || !is_plain(verb) || !is_plain(resource) ||
         !is_plain(subresource) || !is_plain(ns)) {
@@ -164,7 +164,7 @@ bool question_advise(const struct question *question, struct tt_str refusal, str
         return true;
     }
     if (!tt_str_eq_c(cut_out(message, TT_STR(" User \""), '"'), question->user)) {
-        return false; /* a quota, a policy: it says itself what is wrong */
+        return false; /* e.g. a quota or policy, which explains itself */
     }
     return advise_to_grant(question, message, text);
 }

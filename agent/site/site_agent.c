@@ -1,7 +1,8 @@
-/* The composition of a link. Everything runs on one loop.
+/* Wires up the site agent's components, which all run on one loop.
  *
- * Start: certificates → contexts → a client for each cluster → report, deliveries, proxy. Stop:
- * these, and the clients, whose close ends all requests. */
+ * Startup order: certificates, TLS contexts, a client for each cluster, then the heartbeat,
+ * deliveries and proxy. Shutdown closes those three and then the clients, which cancels all
+ * requests. */
 #include "agent/site/site_agent.h"
 
 #include "agent/site/deliver.h"
@@ -16,26 +17,26 @@
 
 enum { MAILBOX_MAX = 64, CONNECTIONS_MAX = 1, TICK_MS = 1000, SIGNALS = 3, SIDES = 2 };
 
-/* One of the two clusters, as it is connected. */
+/* The connection to one of the two clusters. */
 struct side {
-    const struct link_side *options; /* kept */
+    const struct link_side *options; /* borrowed */
     struct tt_tls_context *tls;      /* owned reference; reloads the files */
-    struct tt_api_client *client;    /* owned; NULL: not open */
-    struct identity identity;        /* as long as the client */
+    struct tt_api_client *client;    /* owned; NULL = not open */
+    struct identity identity;        /* same lifetime as the client */
 };
 struct link {
-    const char *name;                     /* of the site; kept */
-    struct side home, here;               /* as the options call them */
+    const char *name;                     /* site name; borrowed */
+    struct side home, here;
     struct tt_registry *registry;         /* owned */
     struct tt_loop *loop;                 /* owned; run by the main thread */
-    struct report *report;                /* owned; NULL: not open */
-    struct deliver *deliver;              /* owned; NULL: not open */
-    struct proxy *proxy;                  /* owned; NULL: not open */
-    char owner[256];                      /* the site's identity at home: of its certificate */
-    char home_name[TT_CLUSTER_NAME_SIZE]; /* the name of that cluster, likewise */
+    struct report *report;                /* owned; NULL = not open */
+    struct deliver *deliver;              /* owned; NULL = not open */
+    struct proxy *proxy;                  /* owned; NULL = not open */
+    char owner[256];                      /* identity URI in the site's certificate */
+    char home_name[TT_CLUSTER_NAME_SIZE]; /* cluster name in that certificate */
     uv_signal_t signals[SIGNALS];         /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
-    struct tt_timer tick;                 /* every TICK_MS: certificates are renewed and reloaded */
-    struct tt_err failure;                /* of the start on the loop */
+    struct tt_timer tick;                 /* renews and reloads certificates */
+    struct tt_err failure;                /* startup error raised on the loop */
 };
 
 /* ---- certificates ---- */
@@ -220,7 +221,7 @@ static void loop_stopping(void *ctx)
     close_side(&link->here);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static int read_owner(struct link *link, const struct link_side *home, struct tt_err *err)
 {

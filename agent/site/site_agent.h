@@ -1,11 +1,13 @@
-/* The link of a site: `tuttid site`. It connects the cluster it stands in with another one, its
- * home, which sees how the site is and gives it work.
+/* The site agent (`tuttid site`). It connects the local cluster to a hub, which monitors the site
+ * and sends it workloads.
  *
- * The link calls both and is called by nobody, so it works from behind any router. At home it is
- * the site; here it is a user, who may what this cluster allows him. It keeps nothing that counts:
- * it may end at any time, and several of one site do no harm.
- * Ownership: options are kept. Thread: link_run blocks, on a loop of
- * its own. Errors: the start's; afterwards all is logged and tried again. */
+ * The agent only makes outbound connections, so it works behind NAT. It authenticates to the hub as
+ * the site, and to the local cluster as a user with that user's permissions. It is stateless: it
+ * may exit at any time, and running several for one site is harmless.
+ *
+ * Ownership: borrows the options.
+ * Thread: site_agent_run blocks and runs its own loop.
+ * Errors: startup errors are returned; later ones are logged and retried. */
 #ifndef AGENT_SITE_SITE_AGENT_H
 #define AGENT_SITE_SITE_AGENT_H
 
@@ -15,6 +17,6 @@ struct link;
 int link_new(const struct link_options *options, struct link **ret_link,
              struct tt_err *err) TT_MUST_USE;
 int link_run(struct link *link, struct tt_err *err) TT_MUST_USE; /* until SIGTERM */
-void link_free(struct link *link);                               /* NULL is fine */
+void link_free(struct link *link);                               /* accepts NULL */
 
 #endif

@@ -1,4 +1,4 @@
-/* Parsing of `tuttid site`'s command line; every default is said in the help text. */
+/* Parses the command line of `tuttid site`. The help text documents every default. */
 #include "agent/site/site_agent_options.h"
 
 #include <stdio.h>
@@ -65,7 +65,7 @@ static int check_side(struct link_side *side, enum tt_role role, const char *opt
     if (size < 0 || (size_t)size >= sizeof side->cert_path) {
         return TT_FAIL(err, TT_EBADREQUEST, "the path of %s.crt is too long", side->name);
     }
-    /* as long, or shorter */
+    /* Same length as cert_path, so it fits. */
     (void)snprintf(side->key_path, sizeof side->key_path, "%s/%s.key", side->pki, side->name);
     size = snprintf(side->ca_path, sizeof side->ca_path, "%s/ca.crt", side->pki);
     side->files = (struct identity_files){.role = role,

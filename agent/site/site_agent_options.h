@@ -1,7 +1,8 @@
-/* The command line of `tuttid site`.
+/* Options of `tuttid site`.
  *
- * Ownership: strings are argv's or the option file's; link_options_free frees that. Thread: one.
- * Errors: TT_EBADREQUEST, worded for people. */
+ * Ownership: strings point into argv or the --config file, which site_options_free frees.
+ * Thread: a single thread.
+ * Errors: TT_EBADREQUEST with a message for the user. */
 #ifndef AGENT_SITE_SITE_AGENT_OPTIONS_H
 #define AGENT_SITE_SITE_AGENT_OPTIONS_H
 
@@ -9,31 +10,31 @@
 #include "base/log.h"
 #include "base/options.h"
 
-/* Reports come more often: only a connection that lacks even these is asked whether it lives. */
+/* Longer than the heartbeat interval, so only connections that carry no heartbeats are pinged. */
 enum { LINK_KEEPALIVE_MS = 15000 };
-/* One of the two clusters, and who the link is there. */
+/* One of the two clusters, and the site agent's identity there. */
 struct link_side {
-    const char *servers;                           /* comma list of URLs */
+    const char *servers;                           /* comma-separated URLs */
     const char *pki;                               /* directory of NAME.crt, NAME.key and ca.crt */
-    const char *name;                              /* of the certificate */
-    struct tt_endpoint endpoint[TT_ENDPOINTS_MAX]; /* servers, parsed */
+    const char *name;                              /* name in the certificate */
+    struct tt_endpoint endpoint[TT_ENDPOINTS_MAX]; /* parsed servers */
     uint32_t endpoint_count;                       /* at least 1 */
-    char cert_path[512], key_path[512], ca_path[512]; /* in pki */
-    struct identity_files files;                      /* names these paths */
+    char cert_path[512], key_path[512], ca_path[512]; /* files in pki */
+    struct identity_files files;                      /* points to the paths above */
 };
 struct link_options {
-    struct link_side home;        /* where the site reports to; its name is the site's */
-    struct link_side here;        /* the cluster that the link stands in; a user there */
-    const char *log_level;        /* the name of `level` */
-    enum tt_log_level level;      /* log_level, parsed */
-    struct tt_option_file config; /* more options */
-    bool help;                    /* asked for: nothing else is checked */
+    struct link_side home;        /* its name is the site's name */
+    struct link_side here;        /* its name is the local user's name */
+    const char *log_level;
+    enum tt_log_level level;      /* parsed log_level */
+    struct tt_option_file config; /* --config file */
+    bool help;                    /* if set, nothing else is validated */
 };
 
-/* ret stays where it is: it points into itself. */
+/* Parses and validates the options. *ret points into itself and must not be moved. */
 int link_options_parse(int argc, char **argv, struct link_options *ret,
                        struct tt_err *err) TT_MUST_USE;
-void link_options_free(struct link_options *options); /* allocated; after their last use */
+void link_options_free(struct link_options *options); /* also frees `options` itself */
 void link_options_help(struct tt_buf *buf);
 
 #endif

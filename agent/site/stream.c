@@ -1,10 +1,9 @@
-/* Two ways to ask this cluster, one to answer home.
+/* A watch or log is a streamed local request; a session is a bidirectional tunnel. Data from either
+ * is buffered and sent to the hub as a series of POSTs (&status=200&more), one at a time.
  *
- *   watch, log: a request whose answer comes as it comes     session: a tunnel, both ways
- *       ↘ held → POST …&status=200&more → home has it → what came meanwhile → … ↙
- * The first POST has no bytes but a session's headers: it says that the answer begins. The last one
- * lacks `more`. Failure: before the answer begins, a refusal is the whole answer; behind that it is
- * broken off, with a status that says so. A home that wants no more answers 404, and all ends. */
+ * The first POST announces the response and carries only a session's headers. The last one omits
+ * `more`. An error before the response starts is sent as the whole response; a later error aborts
+ * it with status 502. The hub cancels a stream by responding with 404. */
 #include "agent/site/stream.h"
 
 #include "api/client/site_request.h"
@@ -12,35 +11,35 @@
 
 enum {
     PIECE_SIZE_MAX = 128 << 10,
-    HELD_SIZE_MAX = 4 << 20, /* what was on its way when it was paused fits */
+    HELD_SIZE_MAX = 4 << 20, /* fits the data in flight after a pause */
     PAUSE_SIZE = 256 << 10,
     PATH_SIZE_MAX = 1024,
     BROKEN = 502,
 };
 
-/* One request to home at a time, for each direction. */
+/* The request to the hub for one direction; at most one is in flight. */
 struct errand {
-    struct tt_api_call call;    /* a POST to the link at home */
-    struct tt_buf path;         /* of call */
-    struct tt_http_header type; /* of a call without a body, which would have none */
-    bool is_running;            /* its done is due */
+    struct tt_api_call call;    /* a POST to the link subresource */
+    struct tt_buf path;
+    struct tt_http_header type; /* explicit Content-Type, for an empty body */
+    bool is_running;            /* its done callback is pending */
 };
 struct stream {
     struct stream_config config;      /* copied */
     struct question question;         /* owned */
-    struct tt_http_header headers[2]; /* in whose name */
-    struct tt_api_call source;        /* who answers, unless it is a session */
-    bool is_source_running;           /* its done is due */
-    struct tt_http_tunnel *tunnel;    /* of a session; NULL: none, or closed */
-    struct tt_buf held;               /* of the answer, not on its way yet */
-    struct tt_buf sent;               /* on its way: give's body */
-    struct errand give, take;         /* pieces of the answer; what the client says */
-    int status;                       /* of the answer; 0: it has not begun */
-    bool is_told;                     /* home knows that it has */
-    bool is_over;                     /* nothing is added to held any more */
-    bool is_broken;                   /* and something is missing */
-    bool is_last;                     /* the running give is the last */
-    bool is_stopped;                  /* all that runs is being ended */
+    struct tt_http_header headers[2]; /* impersonation headers */
+    struct tt_api_call source;        /* the local request, unless this is a session */
+    bool is_source_running;           /* its done callback is pending */
+    struct tt_http_tunnel *tunnel;    /* sessions only; NULL once closed */
+    struct tt_buf held;               /* response data not yet sent */
+    struct tt_buf sent;               /* body of the current upload */
+    struct errand give, take;         /* response chunks; the client's input */
+    int status;                       /* response status; 0 = not started */
+    bool is_told;                     /* the status has been sent to the hub */
+    bool is_over;                     /* the local response has ended */
+    bool is_broken;                   /* it ended with an error */
+    bool is_last;                     /* the current upload is the last */
+    bool is_stopped;                  /* all calls are being canceled */
 };
 
 static void end_when_done(struct stream *stream)
@@ -58,7 +57,7 @@ static void end_when_done(struct stream *stream)
     tt_free(stream);
 }
 
-/* Without end_when_done: the caller has something to finish first. */
+/* Cancels all calls. The caller must call end_when_done afterwards. */
 static void stop(struct stream *stream)
 {
     stream->is_stopped = true;
@@ -70,7 +69,7 @@ static void stop(struct stream *stream)
     }
 }
 
-/* ---- to home ---- */
+/* ---- sending to the hub ---- */
 
 static void post(struct stream *stream, struct errand *errand, struct tt_str body,
                  void (*done)(struct tt_api_call *call, const struct tt_err *err))
@@ -90,7 +89,7 @@ static void post(struct stream *stream, struct errand *errand, struct tt_str bod
                                         .ctx = stream};
     errand->is_running = tt_api_call_start(stream->config.home, &errand->call, &err) == TT_OK;
     if (!errand->is_running) {
-        stop(stream); /* the connection is being closed */
+        stop(stream); /* the connection is closing */
     }
 }
 
@@ -111,7 +110,7 @@ static void given(struct tt_api_call *call, const struct tt_err *err)
     end_when_done(stream);
 }
 
-/* Puts into `sent` what goes next. */
+/* Moves the next chunk to `sent`, and resumes the source if the buffer has drained enough. */
 static void fill(struct stream *stream)
 {
     struct tt_str held = tt_buf_view(&stream->held);
@@ -134,7 +133,7 @@ static void give_next(struct stream *stream)
     }
     if (stream->is_told) {
         fill(stream);
-    } /* else `sent` has what belongs to the beginning */
+    } /* otherwise `sent` already holds the first body */
     stream->is_last =
         stream->is_over && stream->held.len == 0 && (stream->is_told || stream->status >= 300);
     int status = !stream->is_told                       ? stream->status
@@ -147,7 +146,7 @@ static void give_next(struct stream *stream)
     post(stream, &stream->give, tt_buf_view(&stream->sent), given);
 }
 
-/* The answer is a refusal, in `sent`. */
+/* Sends the error in `sent` as the whole response. */
 static void refuse(struct stream *stream, int status)
 {
     question_log(&stream->question, status);
@@ -156,7 +155,7 @@ static void refuse(struct stream *stream, int status)
     give_next(stream);
 }
 
-/* ---- a watch, a log ---- */
+/* ---- watches and logs ---- */
 
 static void source_started(struct tt_api_call *call)
 {
@@ -171,7 +170,7 @@ static void source_data(struct tt_api_call *call, struct tt_str bytes)
     if (tt_buf_ok(&stream->held)) {
         tt_buf_str(&stream->held, bytes);
     }
-    if (!tt_buf_ok(&stream->held)) { /* cannot be: it was paused long before */
+    if (!tt_buf_ok(&stream->held)) { /* unreachable: the source is paused long before */
         tt_api_call_cancel(call);
     } else if (stream->held.len >= PAUSE_SIZE) {
         tt_api_call_pause(call, true);
@@ -188,7 +187,7 @@ static void source_done(struct tt_api_call *call, const struct tt_err *err)
         stream->is_over = true;
         stream->is_broken = err != NULL;
         give_next(stream);
-    } else if (call->status >= 300) { /* this cluster's own words */
+    } else if (call->status >= 300) { /* pass the local error through */
         tt_buf_str(&stream->sent, tt_str_head(call->answer, PIECE_SIZE_MAX));
         refuse(stream, call->status);
     } else {
@@ -214,7 +213,7 @@ static int open_source(struct stream *stream, struct tt_err *err)
     return r;
 }
 
-/* ---- a session ---- */
+/* ---- sessions ---- */
 
 static void taken(struct tt_api_call *call, const struct tt_err *err)
 {
@@ -231,7 +230,7 @@ static void taken(struct tt_api_call *call, const struct tt_err *err)
     end_when_done(stream);
 }
 
-/* Asks home for what the client says, once the session can take it. */
+/* Fetches the client's next input from the hub, once the tunnel can accept it. */
 static void take_next(struct stream *stream)
 {
     if (stream->is_stopped || stream->take.is_running || !stream->is_told ||
@@ -285,7 +284,7 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
         refuse(stream, status);
     } else if (err != NULL) {
         refuse(stream, question_refuse(&stream->sent, err));
-    } /* else we have closed it ourselves */
+    } /* otherwise it was closed by stop() */
     end_when_done(stream);
 }
 
@@ -320,7 +319,7 @@ static int open_tunnel(struct stream *stream, struct tt_err *err)
     return tt_http_tunnel_open(&config, &stream->tunnel, err);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct stream *stream_start(const struct stream_config *config, struct question *question)
 {

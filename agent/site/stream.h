@@ -1,9 +1,11 @@
-/* An answer to home that has no end: a watch, a log that is followed, a session in a pod.
+/* Streams a long-running response to the hub: a watch, a followed log or a session in a pod.
  *
- * It goes home in pieces, each a request that is answered when the client there has taken it; what
- * a session's client says is fetched in the same way.
- * Ownership: a stream frees itself after `ended`. Thread: that of the loop. Errors: told to who
- * asked; once the answer has begun, by breaking it off. */
+ * The response is sent in chunks. Each chunk is a request that completes when the hub's client has
+ * consumed it. A session's input is fetched from the hub in the same way.
+ *
+ * Ownership: a stream frees itself after calling `ended`.
+ * Thread: the loop thread.
+ * Errors: returned to the requester; once the response has started, by aborting it. */
 #ifndef AGENT_SITE_STREAM_H
 #define AGENT_SITE_STREAM_H
 
@@ -13,18 +15,18 @@
 
 struct stream;
 struct stream_config {
-    struct tt_loop *loop;                            /* keeps, as the others */
-    struct tt_api_client *home;                      /* the connection by which it was asked for */
-    const char *path;                                /* of the link at home */
-    struct tt_api_client *here;                      /* who is asked */
-    const struct link_side *here_side;               /* where, for sessions */
-    struct tt_tls_context *here_tls;                 /* likewise */
-    void (*ended)(void *ctx, struct stream *stream); /* last call, and never inside of start */
-    void *ctx;                                       /* of ended */
+    struct tt_loop *loop;                            /* borrowed, as are all fields */
+    struct tt_api_client *home;                      /* the connection that the request arrived on */
+    const char *path;                                /* path of the link subresource on the hub */
+    struct tt_api_client *here;                      /* for watches and logs */
+    const struct link_side *here_side;               /* endpoints for sessions */
+    struct tt_tls_context *here_tls;                 /* for sessions */
+    void (*ended)(void *ctx, struct stream *stream); /* called last; never from within start */
+    void *ctx;
 };
-/* Takes the question; home is not being closed. */
+/* Starts a stream, taking ownership of `request`. The hub client must not be closing. */
 struct stream *stream_start(const struct stream_config *config, struct question *question);
-uint64_t stream_id(const struct stream *stream); /* that of the question */
-void stream_stop(struct stream *stream);         /* a request to end; idempotent */
+uint64_t stream_id(const struct stream *stream); /* the request's ID */
+void stream_stop(struct stream *stream);         /* asynchronous and idempotent */
 
 #endif

@@ -1,6 +1,6 @@
-/* VOLUME/..data → ..N, VOLUME/NAME → ..data/NAME: changing the one link changes all files at once.
- * The directory ..N is named after a hash of its content, so an unchanged volume is left alone and
- * one that was half written by a killed agent is written again. */
+/* VOLUME/..data is a symlink to ..N, and each VOLUME/NAME is a symlink to ..data/NAME, so replacing
+ * one link switches all files. N is a hash of the content: an unchanged volume is not rewritten,
+ * and a directory that a killed agent left incomplete is written again. */
 #include "agent/volumes/atomic_writer.h"
 
 #include <dirent.h>
@@ -70,7 +70,7 @@ int project_write(const char *path, const struct project_file *file, struct tt_e
             done += (size_t)n;
         }
     }
-    (void)close(fd); /* no fsync: see the header of volumes.h */
+    (void)close(fd); /* no fsync; see volumes.h */
     return failed == 0 ? TT_OK : TT_FAIL_ERRNO(err, failed, "%s", path);
 }
 
@@ -105,7 +105,7 @@ static int write_all(const char *directory, const struct project_file *files, si
     return r;
 }
 
-/* Replaces a link in one step. */
+/* Creates or replaces a symlink atomically. */
 static int link_to(const char *directory, const char *name, const char *target, struct tt_err *err)
 {
     char path[PATH_SIZE];
@@ -122,7 +122,7 @@ static int link_to(const char *directory, const char *name, const char *target, 
     if (size > 0 && tt_str_eq_c(tt_str(now, (size_t)size), target)) {
         return TT_OK;
     }
-    (void)unlink(fresh); /* of an agent that was killed */
+    (void)unlink(fresh); /* left by a killed agent */
     if (symlink(target, fresh) != 0 || rename(fresh, path) != 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", path);
     }
@@ -137,7 +137,7 @@ bool project_is_there(const char *directory)
            readlink(link, target, sizeof target) > 0;
 }
 
-/* The first part of each path is a link at the top. */
+/* Creates a top-level symlink for the first component of each path. */
 static int link_top(const char *directory, const struct project_file *files, size_t count,
                     struct tt_err *err)
 {
@@ -172,7 +172,7 @@ static bool is_wanted(const char *entry, const char *data, const struct project_
     return false;
 }
 
-/* What an earlier content left. Failures leave it for the next change. */
+/* Removes entries of earlier content. On failure, they remain until the next change. */
 static void drop_rest(const char *directory, const char *data, const struct project_file *files,
                       size_t count)
 {

@@ -1,7 +1,8 @@
-/* Writes the content of one projected volume: a set of small files that changes as a whole.
+/* Writes the content of a projected volume: a set of small files that is replaced atomically.
  *
- * Ownership: file names and bytes are borrowed until commit. Thread: one. Errors: TT_EBADREQUEST a
- * path that would leave the volume; errno of the file system. */
+ * Ownership: paths and contents are borrowed for the call.
+ * Thread: a single thread.
+ * Errors: TT_EBADREQUEST for a path that would escape the volume; file system errors. */
 #ifndef AGENT_VOLUMES_ATOMIC_WRITER_H
 #define AGENT_VOLUMES_ATOMIC_WRITER_H
 
@@ -10,21 +11,21 @@
 
 enum { PROJECT_FILES_MAX = 1024 };
 struct project_file {
-    const char *path;    /* below the volume; "a/b" */
+    const char *path;    /* relative to the volume, e.g. "a/b" */
     struct tt_str bytes; /* content; borrowed */
-    unsigned mode;       /* permission bits, whatever the umask */
-    unsigned group;      /* who it belongs to besides root; 0: nobody */
+    unsigned mode;       /* permission bits; the umask is ignored */
+    unsigned group;      /* owning group; 0 = unchanged */
 };
-/* Makes `directory` hold exactly these files; does nothing when it does already. */
+/* Atomically replaces the content of `directory` with `files`, unless it is already the same. */
 int project_commit(const char *directory, const struct project_file *files, size_t count,
                    struct tt_err *err) TT_MUST_USE;
-/* One file at `path` itself, written in place and not synced: nothing that must outlive the node.
- */
+/* Writes one file in place at `path`, without fsync, so it may not survive a node crash. */
 int project_write(const char *path, const struct project_file *file,
                   struct tt_err *err) TT_MUST_USE;
-/* It holds some content. */
+/* Reports whether content has been committed to `directory`. */
 bool project_is_there(const char *directory);
-/* Relative, without empty, "." or ".." parts. */
+/* Reports whether `path` is relative and has no component that is empty, "." or starts with
+ * "..". */
 bool project_path_valid(const char *path);
 
 #endif

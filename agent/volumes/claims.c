@@ -1,7 +1,7 @@
-/* One entry for each PersistentVolume, found by its name and, while a claim has it, by the claim.
- *
- *   kept ──it is over──▶ removing ──directory is gone──▶ telling ──servers know──▶ told
- *                  ▲─────────┴──────────any failure─────────┘ */
+/* There is one entry per PersistentVolume, indexed by name and, while it is bound, by claim. A
+ * reclaimable volume goes through these states, and returns to KEPT on any failure:
+ *   KEPT -> REMOVING -> (directory removed) REPORTING -> (acknowledged) REPORTED
+ */
 #include "agent/volumes/claims.h"
 
 #include <stdio.h>
@@ -16,35 +16,35 @@ enum { VOLUMES_MAX = 200000, ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, RETRY_
 
 enum end { KEPT, REMOVING, TELLING, TOLD };
 struct volume {
-    char *claim;      /* "namespace/name" of the claim that has it; owned; "": none */
-    char *node;       /* where it is; owned; "": anywhere */
-    char *directory;  /* absolute; owned; "": this node cannot mount it */
-    char *type;       /* of a hostPath; owned */
+    char *claim;      /* owned; bound claim's namespace/name, or "" */
+    char *node;       /* owned; node affinity; "" = any node */
+    char *directory;  /* owned; absolute; "" = not mountable here */
+    char *type;       /* owned; hostPath type */
     int64_t size;     /* bytes */
-    bool is_made;     /* its directory is ours */
-    bool is_new;      /* the servers do not know yet that it was made */
-    bool is_over;     /* and has to go */
-    bool is_told;     /* the servers know that it is gone */
-    enum end end;     /* how far that is */
-    uint64_t due_ms;  /* monotonic; not before this */
-    uint64_t tell_ms; /* likewise, of telling that it was made */
+    bool is_made;     /* the agent creates the directory */
+    bool is_new;      /* its creation has not been recorded yet */
+    bool is_over;     /* the directory must be removed */
+    bool is_told;     /* the removal is recorded in its status */
+    enum end end;     /* progress of the removal */
+    uint64_t due_ms;  /* monotonic; earliest removal attempt */
+    uint64_t tell_ms; /* monotonic; earliest creation report */
 };
 struct claims {
-    struct claims_config config; /* as given */
-    struct files files;          /* removals */
-    struct tt_map *by_name;      /* name → struct volume, owned */
-    struct tt_map *by_claim;     /* "namespace/name" → the same, borrowed */
-    bool is_stopped;             /* there is no client any more */
+    struct claims_config config;
+    struct files files;          /* queue of removal jobs */
+    struct tt_map *by_name;      /* owned; name -> struct volume */
+    struct tt_map *by_claim;     /* namespace/name -> borrowed struct volume */
+    bool is_stopped;             /* the client is closing */
 };
-/* The end of one volume's directory; the volume may be forgotten meanwhile. */
+/* The removal of one volume's directory. The volume's entry may be deleted meanwhile. */
 struct removal {
-    struct files_job job;  /* removes it */
-    struct claims *claims; /* kept */
-    char *name;            /* of the volume; owned */
+    struct files_job job;
+    struct claims *claims; /* borrowed */
+    char *name;            /* volume name; owned */
     char *directory;       /* owned */
 };
 
-/* ---- what is known ---- */
+/* ---- volume cache ---- */
 
 static void volume_free(void *value)
 {
@@ -114,14 +114,14 @@ static struct volume *read_volume(const struct claims *claims, struct tt_str nam
         volume->is_made && !tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_MADE);
     volume->directory = directory_of(claims, volume, spec, name);
     volume->type = tt_str_xdup(yyjson_obj_get(spec, "local") != NULL
-                                   ? TT_STR("Directory") /* a disk that is not mounted, say */
+                                   ? TT_STR("Directory") /* detects an unmounted disk */
                                    : tt_json_get_str(spec, "hostPath.type"));
     volume->is_over = volume->is_made && strcmp(volume->node, claims->config.node_name) == 0 &&
                       tt_volume_is_over(root);
     volume->is_told = tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_REMOVED);
     if (!tt_quantity_parse(tt_json_get_str(spec, "capacity.storage"), &size) ||
         !tt_quantity_value(&size, &volume->size)) {
-        volume->size = 0; /* the API has checked it: beyond 64 bits, say */
+        volume->size = 0; /* valid, but e.g. beyond 64 bits */
     }
     return volume;
 }
@@ -136,9 +136,9 @@ void claims_volume_gone(struct claims *claims, struct tt_str name)
     struct volume *volume = tt_map_get(claims->by_name, name);
     if (volume != NULL) {
         if (tt_map_get(claims->by_claim, tt_str_c(volume->claim)) == volume) {
-            (void)tt_map_remove(claims->by_claim, tt_str_c(volume->claim)); /* it is there */
+            (void)tt_map_remove(claims->by_claim, tt_str_c(volume->claim)); /* always present */
         }
-        (void)tt_map_remove(claims->by_name, name); /* likewise */
+        (void)tt_map_remove(claims->by_name, name); /* always present */
     }
 }
 
@@ -154,14 +154,14 @@ void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_
     if (tt_json_read(arena, json, &doc, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "claims", "a volume cannot be read", TT_F_STR("name", name),
                TT_F_ERR(&err));
-        return; /* what was known stays */
+        return; /* keep the previous state */
     }
     struct volume *volume = read_volume(claims, name, yyjson_doc_get_root(doc));
     bool is_new = volume->claim[0] != '\0' && is_here(claims, volume) &&
                   (old == NULL || strcmp(old->claim, volume->claim) != 0);
     volume->end = old != NULL ? old->end : KEPT;
     if (volume->is_over && (volume->end == KEPT || volume->end == TOLD)) {
-        volume->end = volume->is_told ? TOLD : KEPT; /* a restore forgets what they were told */
+        volume->end = volume->is_told ? TOLD : KEPT; /* a restore may have lost the report */
     }
     volume->due_ms = old != NULL ? old->due_ms : 0;
     volume->tell_ms = old != NULL ? old->tell_ms : 0;
@@ -173,7 +173,7 @@ void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_
     }
     if (volume->claim[0] != '\0') {
         int r = tt_map_set(claims->by_claim, tt_str_c(volume->claim), volume, &err);
-        TT_ASSERT(r == TT_OK); /* it has as much room */
+        TT_ASSERT(r == TT_OK); /* same capacity as by_name */
     }
     end_volume(claims, name, volume);
     if (is_new) {
@@ -218,7 +218,7 @@ struct claim_source claims_source(struct claims *claims)
     return (struct claim_source){.find = find, .ctx = claims};
 }
 
-/* ---- the end of a volume ---- */
+/* ---- reclaiming ---- */
 
 static void removal_free(struct removal *removal)
 {
@@ -240,7 +240,7 @@ static void reach(struct removal *removal, enum end end)
 static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
     struct removal *removal = ctx;
-    (void)answer; /* the status is enough */
+    (void)answer; /* unused */
     bool is_known = err == NULL && status >= 200 && status < 300;
     if (!is_known) {
         TT_LOG(TT_LOG_WARN, "claims", "the servers cannot be told yet that a volume is removed",
@@ -250,7 +250,7 @@ static void told(void *ctx, int status, struct tt_str answer, const struct tt_er
     removal_free(removal);
 }
 
-/* reason is a literal. */
+/* Patches the volume's status.reason. `reason` must be a short literal, since it is not escaped. */
 static int say(struct claims *claims, struct tt_str name, const char *reason,
                void (*done)(void *ctx, int status, struct tt_str answer, const struct tt_err *err),
                void *ctx)
@@ -327,8 +327,8 @@ static void end_volume(struct claims *claims, struct tt_str name, struct volume 
 
 static void made_is_told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
 {
-    (void)ctx;    /* the volume itself comes back with it; otherwise it is told again */
-    (void)status; /* likewise */
+    (void)ctx;    /* the watch confirms it; otherwise it is resent */
+    (void)status;
     (void)answer;
     (void)err;
 }
@@ -339,7 +339,7 @@ static void tell_if_made(struct claims *claims, struct tt_str name, struct volum
     if (volume->is_new && volume->claim[0] != '\0' && is_here(claims, volume) &&
         now_ms >= volume->tell_ms && tt_path_exists(volume->directory)) {
         volume->tell_ms = now_ms + RETRY_MS;
-        (void)say(claims, name, TT_VOLUME_MADE, made_is_told, claims); /* again later */
+        (void)say(claims, name, TT_VOLUME_MADE, made_is_told, claims); /* retried later */
     }
 }
 

@@ -1,13 +1,17 @@
-/* What the claims of this node's pods stand for, and the end of volumes that were made here.
+/* Resolves this node's PersistentVolumeClaims to directories, and reclaims the volumes that were
+ * provisioned here. A volume of the class local is the directory ROOT/volumes/NAME, created when
+ * the first pod needs it.
  *
- *   ROOT/volumes/NAME/…   of the class local; made when the first pod needs it
- * It hears of all PersistentVolumes. The directory of one goes only when the servers say that its
- * claim is gone, its policy is Delete and it is marked as deleted (tt_volume_is_over); then they
- * are told, and the object goes, too. That nothing is known of a volume never means that.
- * They are also told once it was made: a disk that is not mounted, or a backup that was restored,
- * must not have a database begin anew.
- * Ownership: copies what it keeps. Thread: that of the loop; directories are removed on the pool.
- * Errors: what fails is tried again. */
+ * The module receives all PersistentVolumes. It removes a directory only if the claim is deleted,
+ * the reclaim policy is Delete and the volume is marked for deletion (tt_volume_is_over). It then
+ * reports the removal, after which the object is deleted. An unknown volume is never removed.
+ *
+ * The creation of a directory is reported too, so that an unmounted disk or a restored backup
+ * cannot silently give a database an empty volume.
+ *
+ * Ownership: copies what it keeps.
+ * Thread: the loop thread; directories are removed on the thread pool.
+ * Errors: failed operations are retried. */
 #ifndef AGENT_VOLUMES_CLAIMS_H
 #define AGENT_VOLUMES_CLAIMS_H
 
@@ -15,43 +19,43 @@
 #include "agent/volumes/files.h"
 #include "base/clock.h"
 
-/* The volume of a claim; texts are borrowed until the next turn of the loop. */
+/* The volume of a claim. Strings are valid until the next loop iteration. */
 struct claimed {
     const char *directory; /* absolute */
-    const char *type;      /* of a hostPath, as its API says; "" is anything */
-    bool is_made;          /* its directory is ours to make */
-    bool is_new;           /* and never was, as far as the servers know */
-    int64_t size;          /* bytes that have to be free when it is made */
+    const char *type;      /* hostPath type; "" = any */
+    bool is_made;          /* the agent creates the directory */
+    bool is_new;           /* its creation has not been recorded yet */
+    int64_t size;          /* free bytes required at creation */
 };
-/* How others find it (tests have their own). */
+/* The interface for resolving claims, which tests replace. */
 struct claim_source {
-    /* TT_EBUSY: no volume yet, ask again when `changed` was called · TT_EBADREQUEST: none that this
-     * node could mount */
+    /* Finds a claim's volume. Returns TT_EBUSY if it has none yet (retry after `changed`), or
+     * TT_EBADREQUEST if this node cannot mount it. */
     int (*find)(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed *ret_claimed,
                 struct tt_err *err);
-    void *ctx; /* of find */
+    void *ctx;
 };
 
 struct claims;
 struct claims_config {
-    /* request_send (tests have their own) */
+    /* request_send, or a test double. */
     int (*send)(struct tt_api_client *client, const struct request *request, struct tt_err *err);
-    struct tt_api_client *client; /* keeps; for send */
-    struct tt_loop *loop;         /* keeps */
-    const struct tt_clock *clock; /* keeps */
-    const char *root;             /* the data directory; keeps */
-    const char *node_name;        /* keeps */
-    void (*changed)(void *ctx);   /* a claim has got a volume that this node can mount */
-    void *ctx;                    /* of changed */
+    struct tt_api_client *client; /* borrowed; passed to send */
+    struct tt_loop *loop;         /* borrowed */
+    const struct tt_clock *clock; /* borrowed */
+    const char *root;             /* borrowed; the data directory */
+    const char *node_name;        /* borrowed */
+    void (*changed)(void *ctx);   /* a claim was bound to a volume on this node */
+    void *ctx;
 };
 struct claims *claims_new(const struct claims_config *config);
 struct claim_source claims_source(struct claims *claims);
 void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_str json);
 void claims_volume_gone(struct claims *claims, struct tt_str name);
-/* Every second or so: tells of directories that were made, tries again what failed. */
+/* Reports newly created directories and retries failed operations. Call about once a second. */
 void claims_tick(struct claims *claims);
-/* Before the client closes: removals that still run are not told. NULL is fine. */
+/* Stops reporting to the servers. Call before closing the client. Accepts NULL. */
 void claims_stop(struct claims *claims);
-void claims_free(struct claims *claims); /* when its loop has ended; NULL is fine */
+void claims_free(struct claims *claims); /* after the loop exits; accepts NULL */
 
 #endif

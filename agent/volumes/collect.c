@@ -1,5 +1,4 @@
-/* Collectors add files one by one; each kind of source is one function. The files' paths are
- * checked when they are committed. */
+/* Each kind of source has one function that adds its files. Paths are validated at commit. */
 #include "agent/volumes/collect.h"
 
 #include "agent/pod/resource_field.h"
@@ -9,12 +8,12 @@
 enum { FILE_MODE = 0644, GROUP_READS = 0040 };
 
 struct collector {
-    const struct env_context *context; /* borrowed; the pod and its sources */
-    struct tt_arena *arena;            /* the caller's; of paths and bytes */
-    struct project_file *files;        /* PROJECT_FILES_MAX */
-    size_t count;                      /* filled of files */
-    unsigned mode;                     /* of files that name none */
-    unsigned group;                    /* the pod's fsGroup, which reads them; 0: none */
+    const struct env_context *context; /* borrowed */
+    struct tt_arena *arena;            /* the caller's; holds paths and contents */
+    struct project_file *files;        /* capacity: ATOMIC_WRITER_FILES_MAX */
+    size_t count;
+    unsigned mode;                     /* default file mode */
+    unsigned group;                    /* the pod's fsGroup; 0 = none */
 };
 
 static int add_file(struct collector *collector, struct tt_str path, struct tt_str bytes,
@@ -36,7 +35,7 @@ static unsigned mode_of(yyjson_val *object, const char *name, unsigned fallback)
     return mode >= 0 && mode <= 0777 ? (unsigned)mode : fallback;
 }
 
-/* Text of data; base64 of a Secret's data and of binaryData. */
+/* Copies a value into the arena, decoding base64 for Secret data and binaryData. */
 static int bytes_of(struct collector *collector, struct tt_str text, bool is_base64,
                     struct tt_str *ret_bytes, struct tt_err *err)
 {
@@ -58,7 +57,7 @@ static int bytes_of(struct collector *collector, struct tt_str text, bool is_bas
     return TT_OK;
 }
 
-/* item: {key, path, mode} of a volume's items. */
+/* Adds the file for `item`, a {key, path, mode} entry of the volume's items. */
 static int add_item(struct collector *collector, yyjson_val *object, bool is_secret,
                     yyjson_val *item, struct tt_err *err)
 {
@@ -104,7 +103,7 @@ static int add_map(struct collector *collector, yyjson_val *map, bool is_base64,
     return TT_OK;
 }
 
-/* source: the configMap or secret part of a volume or of a projected source. */
+/* Adds the files of `source`, the configMap or secret field of a volume or projected source. */
 static int add_object(struct collector *collector, yyjson_val *source, const char *name_member,
                       bool is_secret, struct tt_err *err)
 {
@@ -137,7 +136,7 @@ static int add_object(struct collector *collector, yyjson_val *source, const cha
     return TT_OK;
 }
 
-/* metadata.labels and .annotations as a whole are lines KEY="VALUE". */
+/* Formats all labels or annotations as KEY="VALUE" lines. Returns NULL if they are too large. */
 static const char *map_text(struct collector *collector, const char *dotted)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -149,7 +148,7 @@ static const char *map_text(struct collector *collector, const char *dotted)
     yyjson_obj_foreach(tt_json_get(collector->context->pod->root, dotted), index, count, key, value)
     {
         tt_buf_printf(&text, "%s%s=", text.len > 0 ? "\n" : "", yyjson_get_str(key));
-        tt_json_write(&text, value); /* in quotes, with line breaks and quotes escaped */
+        tt_json_write(&text, value); /* quoted and escaped */
     }
     return tt_buf_ok(&text) ? tt_arena_strndup(collector->arena, text.ptr ? text.ptr : "", text.len)
                             : NULL;

@@ -1,8 +1,9 @@
-/* Which files a ConfigMap, Secret, projected or downward volume holds, with their bytes.
+/* Collects the files and contents of a ConfigMap, Secret, projected or downward API volume.
  *
- * Ownership: all copied into the arena, so that it can go to another thread. Thread: that of the
- * loop (it reads what is known of objects). Errors: TT_EBUSY an object is not known yet ·
- * TT_ENOTFOUND it, or a key of it, is missing · TT_EBADREQUEST a source the agent does not know. */
+ * Ownership: everything is copied into the arena, so the result can move to another thread.
+ * Thread: the loop thread, because it reads the object cache.
+ * Errors: TT_EBUSY if an object is not fetched yet; TT_ENOTFOUND if an object or key is missing;
+ * TT_EBADREQUEST for an unsupported source. */
 #ifndef AGENT_VOLUMES_COLLECT_H
 #define AGENT_VOLUMES_COLLECT_H
 
@@ -10,14 +11,15 @@
 #include "agent/volumes/atomic_writer.h"
 
 struct collected {
-    struct project_file *files; /* in the caller's arena; paths not yet checked */
-    size_t count;               /* at most PROJECT_FILES_MAX */
+    struct project_file *files; /* in the caller's arena; paths not yet validated */
+    size_t count;               /* at most ATOMIC_WRITER_FILES_MAX */
 };
-/* The part of a volume whose content is projected; NULL: another type. */
+/* Returns the volume's configMap, secret, projected or downwardAPI source, or NULL for other
+ * types. */
 yyjson_val *collect_part(yyjson_val *volume);
-/* It holds a Secret, alone or among others. */
+/* Reports whether the volume contains a Secret or a service account token. */
 bool collect_is_secret(yyjson_val *volume);
-/* ret_files is set on failure too (what there was until then). */
+/* Collects the volume's files. On failure, *ret_files holds those collected so far. */
 int collect_files(const struct env_context *context, yyjson_val *volume, struct tt_arena *arena,
                   struct collected *ret_files, struct tt_err *err) TT_MUST_USE;
 

@@ -1,4 +1,5 @@
-/* Two lists; whenever a job ends, the first waiting one whose pod is free begins. */
+/* Jobs are either waiting or running. When one finishes, the first waiting job whose pod has no
+ * running job starts. */
 #include "agent/volumes/files.h"
 
 #include <string.h>
@@ -19,10 +20,10 @@ static void after(uv_work_t *uv, int status)
 {
     struct files_job *job = TT_CONTAINER_OF(uv, struct files_job, uv);
     struct files *files = job->files;
-    TT_ASSERT(status == 0); /* nobody cancels */
+    TT_ASSERT(status == 0); /* jobs are never canceled */
     tt_list_remove(&job->link);
     files->running_count--;
-    start_next(files); /* done may end the owner of the lists */
+    start_next(files); /* first, because done may free `files` */
     job->done(job, job->result == TT_OK ? NULL : &job->err);
 }
 
@@ -34,7 +35,7 @@ static bool pod_is_free(const struct files *files, const struct files_job *job)
             return false;
         }
     }
-    /* An earlier one of the same pod that waits goes first. */
+    /* An earlier waiting job of the same pod goes first. */
     for (const struct tt_list *node = files->waiting.next; node != &job->link; node = node->next) {
         if (strcmp(TT_CONTAINER_OF(node, struct files_job, link)->pod, job->pod) == 0) {
             return false;
@@ -57,7 +58,7 @@ static void start_next(struct files *files)
         tt_list_push_back(&files->running, &job->link);
         files->running_count++;
         int r = uv_queue_work(tt_loop_uv(files->loop), &job->uv, work, after);
-        TT_ASSERT(r == 0); /* it fails without a callback only */
+        TT_ASSERT(r == 0); /* fails only without a callback */
     }
 }
 

@@ -1,9 +1,9 @@
-/* Work on files off the loop: jobs run on libuv's pool, those of one pod one after the other in
- * their order, those of different pods beside each other.
+/* Runs file jobs on libuv's thread pool. Jobs of one pod run sequentially, in order; jobs of
+ * different pods run concurrently.
  *
- * Ownership: a job is the submitter's until done. Thread: all but `work` on the loop; `work` runs
- * on a pool thread and touches nothing but what the job owns. Errors: those of work, given to done,
- * which runs exactly once and never inside files_run. */
+ * Ownership: the submitter owns a job and keeps it valid until `done`.
+ * Thread: the loop thread, except `work`, which must touch only what the job owns.
+ * Errors: those of `work` are passed to `done`, which runs once and never within files_run. */
 #ifndef AGENT_VOLUMES_FILES_H
 #define AGENT_VOLUMES_FILES_H
 
@@ -12,22 +12,22 @@
 #include "base/loop.h"
 
 struct files_job {
-    char pod[64];                                                  /* uid: whose files these are */
-    int (*work)(struct files_job *job, struct tt_err *err);        /* on a pool thread */
-    void (*done)(struct files_job *job, const struct tt_err *err); /* NULL: it worked */
-    void *ctx;                                                     /* the submitter's */
-    /* While it runs. */
+    char pod[64];                                                  /* pod UID; serializes jobs */
+    int (*work)(struct files_job *job, struct tt_err *err);        /* runs on a pool thread */
+    void (*done)(struct files_job *job, const struct tt_err *err); /* err is NULL on success */
+    void *ctx;
+    /* Internal state: */
     struct tt_list link;
-    struct files *files; /* whose lists it is in */
-    uv_work_t uv;        /* request of libuv's pool */
-    int result;          /* what work returned; written on the pool thread */
-    struct tt_err err;   /* why work failed; written on the pool thread */
+    struct files *files;
+    uv_work_t uv;
+    int result;          /* written on the pool thread */
+    struct tt_err err;   /* written on the pool thread */
 };
 struct files {
-    struct tt_loop *loop;   /* keeps */
-    struct tt_list waiting; /* jobs by link, in the order they came */
-    struct tt_list running; /* jobs by link, at most one of each pod */
-    unsigned running_count; /* of running; at most RUNNING_MAX */
+    struct tt_loop *loop;   /* borrowed */
+    struct tt_list waiting; /* in submission order */
+    struct tt_list running; /* at most one job per pod */
+    unsigned running_count; /* at most RUNNING_MAX */
 };
 void files_init(struct files *files, struct tt_loop *loop);
 void files_run(struct files *files, struct files_job *job);

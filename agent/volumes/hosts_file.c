@@ -3,10 +3,10 @@
 #include "base/file.h"
 
 enum { NODE_FILE_MAX = 64 << 10, TEXT_MAX = 2 << 20 };
-/* Programs look for this line to learn whose the file is. */
+/* Tools recognize a managed hosts file by this line. */
 #define OWN_HEAD "# Kubernetes-managed hosts file.\n"
 
-/* The pod's address leads to its full name, if it has one, and to its host name. */
+/* Adds the localhost entries and maps the pod IP to its FQDN, if it has one, and its hostname. */
 static void add_own(const struct env_context *context, struct tt_buf *out)
 {
     const struct pod *pod = context->pod;

@@ -1,13 +1,16 @@
-/* The hosts file of a pod: its own names, or what the node's says, and its hostAliases.
+/* Generates a pod's hosts file: its own names (or the node's file), followed by its hostAliases.
+ * Source: Kubernetes API, HostAlias; hosts(5).
  *
- * Ownership: the text lives in the arena. Thread: that of the loop; it reads a small file. Errors:
- * TT_ETOOLARGE. Source: Kubernetes API, HostAlias; hosts(5). */
+ * Ownership: the text is allocated in the arena.
+ * Thread: the loop thread; reads one small file.
+ * Errors: TT_ETOOLARGE. */
 #ifndef AGENT_VOLUMES_HOSTS_FILE_H
 #define AGENT_VOLUMES_HOSTS_FILE_H
 
 #include "agent/pod/env.h"
 
-/* node_file: "/etc/hosts", where a pod in the node's network begins. */
+/* Generates the file's text. `node_file`, normally "/etc/hosts", is the base for hostNetwork
+ * pods. */
 int hosts_file_text(const struct env_context *context, const char *node_file,
                     struct tt_arena *arena, struct tt_str *ret_text,
                     struct tt_err *err) TT_MUST_USE;

@@ -1,5 +1,4 @@
-/* tmpfs, never with devices or set-user-id programs, and without swap where the kernel can (6.4).
- */
+/* Mounts are always nodev and nosuid, and noswap where the kernel supports it (since 6.4). */
 #include "agent/volumes/memory_fs.h"
 
 #include <errno.h>

@@ -1,6 +1,8 @@
-/* File systems in memory for what must not come to a disk.
+/* Mounts tmpfs for data that must never be written to disk.
  *
- * Ownership: paths are borrowed. Thread: any; blocks. Errors: errno with the path. */
+ * Ownership: paths are borrowed.
+ * Thread: any; blocks.
+ * Errors: errno with the path. */
 #ifndef AGENT_VOLUMES_MEMORY_FS_H
 #define AGENT_VOLUMES_MEMORY_FS_H
 
@@ -10,13 +12,12 @@
 #include "base/err.h"
 
 struct memory_fs_options {
-    uint64_t size_max; /* bytes; 0: the kernel's default, half of the memory */
-    unsigned mode;     /* of its top directory */
-    bool no_programs;  /* nothing in it can be executed */
+    uint64_t size_max; /* bytes; 0 = the kernel's default, half of RAM */
+    unsigned mode;     /* mode of the root directory */
+    bool no_programs;  /* mount with noexec */
 };
-/* Has the directory, which exists, lie in memory: mounts a file system there unless it does already
- * (a mount of its own, or all of the path is in memory). What lay in it on a disk is removed
- * before. */
+/* Mounts a tmpfs on the existing `directory`, unless it is already on a memory file system. Any
+ * content on disk is removed first. */
 int memory_fs_mount(const char *directory, const struct memory_fs_options *options,
                     struct tt_err *err) TT_MUST_USE;
 

@@ -18,9 +18,9 @@
 #include "base/file.h"
 
 enum {
-    LOOK_WORK = 4, /* to look at one volume for a mount */
+    LOOK_WORK = 4, /* cost of checking one volume for a mount */
     PRIVATE_MODE = 0700,
-    MESSAGE_MODE = 0666, /* whoever the container runs as writes it */
+    MESSAGE_MODE = 0666, /* writable by any container user */
     HOSTS_MODE = 0644,
     PROPAGATION_PRIVATE = 0,
     PROPAGATION_FROM_HOST = 1,
@@ -31,11 +31,11 @@ enum {
 
 struct planner {
     const char *root;                   /* the data directory */
-    const struct env_context *context;  /* borrowed; the pod */
+    const struct env_context *context;  /* borrowed */
     struct tt_arena *arena;             /* the caller's */
-    struct rt_container_config *config; /* the caller's: what is filled in */
-    struct mount_parts *parts;          /* the caller's: what is to be made */
-    struct expander *variables;         /* of subPathExpr */
+    struct rt_container_config *config; /* the caller's; output */
+    struct mount_parts *parts;          /* the caller's; output */
+    struct expander *variables;         /* for subPathExpr */
 };
 
 static int too_many(struct tt_err *err)
@@ -76,7 +76,7 @@ static int host_path(const struct planner *planner, yyjson_val *volume, const ch
     return r != TT_OK || *ret_path != NULL ? r : too_many(err);
 }
 
-/* subPath, or subPathExpr with the container's variables; "" when there is neither. */
+/* Gets the mount's subPath or expanded subPathExpr, or "" if it has neither. */
 static int sub_path_of(const struct planner *planner, yyjson_val *item, const char **ret_path,
                        struct tt_err *err)
 {
@@ -194,8 +194,8 @@ static bool is_taken(const struct rt_mount *mounts, size_t count, struct tt_str 
     return taken;
 }
 
-/* A hosts file of its own, unless a volume is mounted there or the node's is what the pod wants: a
- * runtime would give every pod a copy of that, in which the pod's own name is missing. */
+/* Adds the pod's hosts file, unless a volume is mounted there or the node's file is sufficient. The
+ * runtime's default is a copy of the node's file, which lacks the pod's own name. */
 static int plan_hosts(const struct planner *planner, struct rt_mount *mounts, size_t *count,
                       struct tt_err *err)
 {
@@ -218,7 +218,7 @@ static int plan_hosts(const struct planner *planner, struct rt_mount *mounts, si
     return r != TT_OK || target != NULL ? r : too_many(err);
 }
 
-/* The file of its last words, unless a volume is mounted there. */
+/* Adds the termination message file, unless a volume is mounted at its path. */
 static int plan_message(const struct planner *planner, struct rt_mount *mounts, size_t *count,
                         struct tt_err *err)
 {
@@ -276,7 +276,7 @@ static int plan_all(const struct planner *planner, yyjson_val *list, struct tt_e
     return r;
 }
 
-/* The variables that subPathExpr may name. */
+/* Defines the container's variables for subPathExpr. */
 static int know_variables(struct expander *variables, const struct rt_container_config *config,
                           struct tt_err *err)
 {
@@ -321,7 +321,7 @@ int mounts_plan(const char *root, const struct env_context *context, struct tt_a
 
 /* ---- applying ---- */
 
-/* Opens a path below a directory: no link and no ".." leads out of it. */
+/* Opens `path` beneath `directory`; neither symlinks nor ".." can escape it. */
 static int open_below(int directory, const char *path)
 {
     const struct open_how how = {.flags = O_PATH | O_CLOEXEC,
@@ -329,8 +329,8 @@ static int open_below(int directory, const char *path)
     return (int)syscall(SYS_openat2, directory, path, &how, sizeof how);
 }
 
-/* A new directory of this mode whatever the umask; one that is there stays as it is. 0 or errno. A
- * container may have put a link in its place by the time its mode is set. */
+/* Creates a directory with exactly `mode`, unless it exists. Returns 0 or errno. The mode is set
+ * through O_NOFOLLOW, because a container may replace the directory with a symlink. */
 static int make_at(int parent, const char *name, mode_t mode)
 {
     if (mkdirat(parent, name, PRIVATE_MODE) != 0) {
@@ -344,12 +344,12 @@ static int make_at(int parent, const char *name, mode_t mode)
     return failed;
 }
 
-/* Makes what is missing of a path, one directory after the other; 0 or errno. */
+/* Creates the missing directories of `path`, one at a time. Returns 0 or errno. */
 static int make_below(int directory, const char *path, mode_t mode)
 {
     char part[PATH_MAX];
     int failed = 0;
-    size_t done = 0; /* the directory that path[done] stands in is there */
+    size_t done = 0; /* length of the prefix that exists */
     while (failed == 0 && path[done] != '\0') {
         size_t size = strcspn(path + done, "/");
         (void)snprintf(part, sizeof part, "%.*s", (int)(done > 0 ? done - 1 : 0), path);
@@ -359,16 +359,16 @@ static int make_below(int directory, const char *path, mode_t mode)
             return errno;
         }
         failed = make_at(parent, part, mode);
-        (void)close(parent); /* it was only a place */
+        (void)close(parent); /* nothing was written */
         done += size + (path[done + size] == '/' ? 1 : 0);
     }
     return failed;
 }
 
-/* Never more than the place itself: what is bound to it is somebody's. */
+/* Unmounts and removes `target`. Never recurses, since mounted content belongs to a volume. */
 static int remove_place(const char *target, struct tt_err *err)
 {
-    int r = unmount_all_at(target, err); /* an agent that was killed may have bound twice */
+    int r = unmount_all_at(target, err); /* a killed agent may have mounted twice */
     if (r == TT_OK && unlink(target) != 0 && errno != ENOENT && rmdir(target) != 0) {
         r = TT_FAIL_ERRNO(err, errno, "remove %s", target);
     }
@@ -430,9 +430,9 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
                 ? TT_FAIL(err, TT_ENOTFOUND, "subPath \"%s\" is not in its volume", part->sub_path)
                 : TT_FAIL_ERRNO(err, failed, "subPath \"%s\"", part->sub_path);
     if (fd >= 0) {
-        (void)close(fd); /* the mount holds it */
+        (void)close(fd); /* the mount keeps a reference */
     }
-    (void)close(directory); /* it was only a place */
+    (void)close(directory); /* nothing was written */
     return r;
 }
 

@@ -1,37 +1,40 @@
-/* Where a container sees files of its node: volumes, parts of them, and files made for it alone.
+/* Prepares a container's mounts: volumes, subPaths, and its hosts and termination message files.
  *
- *   mounts_plan (on the loop) → mounts_apply (on a pool thread) → the container
- * A part of a volume (subPath) is looked up below the volume by the kernel, so that no link in it
- * leads out, and bound to a place of its own: what was looked at is what is mounted, whatever the
- * pod's other containers do meanwhile. Those places lie in ROOT/pods/UID/parts.
- * Ownership: all in the arena. Thread: as above; remove on a pool thread. Errors: TT_EBADREQUEST a
- * mount that makes no sense · TT_ENOTFOUND a part that is not there · TT_ETOOLARGE · TT_EIO …. */
+ * The kernel resolves a subPath beneath its volume, so symlinks cannot escape. The opened file is
+ * then bind-mounted under ROOT/pods/UID/parts, so the pod's other containers cannot swap it after
+ * the check.
+ *
+ * Ownership: everything is allocated in the arena.
+ * Thread: mounts_plan on the loop; mounts_apply and mounts_remove on a pool thread.
+ * Errors: TT_EBADREQUEST for an invalid mount; TT_ENOTFOUND for a missing subPath; TT_ETOOLARGE;
+ * I/O errors. */
 #ifndef AGENT_VOLUMES_MOUNTS_H
 #define AGENT_VOLUMES_MOUNTS_H
 
 #include "agent/volumes/volumes.h"
 
-struct mount_part {       /* made before its container */
-    const char *target;   /* path that the container's mount leads to */
-    const char *volume;   /* directory of the volume; NULL: target is a file with text */
-    const char *sub_path; /* below volume */
-    bool is_made;         /* the directory is made when it is missing */
-    struct tt_str text;   /* of a file: written anew; none: it is left as it is */
+struct mount_part {       /* created before its container */
+    const char *target;   /* host path that the container mounts */
+    const char *volume;   /* volume directory; NULL = target is a plain file */
+    const char *sub_path; /* relative to volume */
+    bool is_made;         /* create the directory if it is missing */
+    struct tt_str text;   /* file content; empty = keep the existing content */
 };
 struct mount_parts {
-    const char *directory;    /* of all targets */
-    struct mount_part *parts; /* in the order of the spec */
-    size_t count;             /* at most the container's mounts, and two */
+    const char *directory;    /* parent of all targets */
+    struct mount_part *parts; /* in spec order */
+    size_t count;             /* at most the number of volumeMounts plus two */
 };
 
-/* Sets config->mounts and config->message_path; config->env is there. */
+/* Sets config->mounts and config->message_path, and lists in *ret_parts what mounts_apply must
+ * create. config->env must already be resolved. */
 int mounts_plan(const char *root, const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct mount_parts *ret_parts,
                 struct tt_err *err) TT_MUST_USE;
 int mounts_apply(const struct mount_parts *parts, struct tt_err *err) TT_MUST_USE;
-/* Unbinds and removes what was made for a pod; absent is fine. Never touches a volume's files. */
+/* Unmounts and removes a pod's mount targets, if any. Never touches a volume's files. */
 int mounts_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;
-/* File that a container leaves its last words in. */
+/* Formats the host path of a container instance's termination message file. */
 int mounts_message_path(const char *root, const char *uid, const char *container, uint32_t attempt,
                         char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
 

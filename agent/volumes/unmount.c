@@ -1,5 +1,5 @@
-/* The kernel's list says what is mounted; each place is then looked up below the directory, where a
- * link cannot lead elsewhere, and what was found is what is unmounted. */
+/* Mount points come from mountinfo. Each is opened beneath the directory without following
+ * symlinks, and unmounted through that file descriptor. */
 #include "agent/volumes/unmount.h"
 
 #include <errno.h>
@@ -16,13 +16,13 @@
 
 enum {
     LAYERS_MAX = 64,
-    ROUNDS_MAX = 64,           /* a mount may hide others, which are seen once it is gone */
+    ROUNDS_MAX = 64,           /* unmounting may reveal hidden mounts */
     LIST_SIZE_MAX = 256 << 20, /* 100,000 mounts with the longest names */
-    PLACE_FIELD = 4,           /* of a line of mountinfo, from 0 */
+    PLACE_FIELD = 4,           /* zero-based field of a mountinfo line */
 };
 
-/* 0 or errno; EINVAL when nothing is mounted there. Private first: unmounting a tree of mounts
- * takes those in it away from all places that they are shared with, which are the node's own. */
+/* Unmounts `fd`. Returns 0 or errno, which is EINVAL if it is not a mount point. The tree is made
+ * private first, so that the unmount does not propagate to the node's own mounts. */
 static int unmount_fd(int fd)
 {
     char path[64];
@@ -38,7 +38,7 @@ int unmount_all_at(const char *path, struct tt_err *err)
         int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         int failed = fd >= 0 ? unmount_fd(fd) : errno;
         if (fd >= 0) {
-            (void)close(fd); /* it was only a place */
+            (void)close(fd); /* O_PATH only */
         }
         if (failed != 0) {
             return failed == EINVAL || failed == ENOENT
@@ -49,12 +49,12 @@ int unmount_all_at(const char *path, struct tt_err *err)
     return TT_FAIL(err, TT_EBUSY, "%s is mounted again and again", path);
 }
 
-/* The path of a mount: blanks and the like are written as \ and three octal digits. */
+/* Extracts the mount point from a mountinfo line, decoding its three-digit octal escapes. */
 static void read_place(struct tt_str line, struct tt_buf *place)
 {
     struct tt_str field = TT_STR_NONE;
     for (int i = 0; i <= PLACE_FIELD; i++) {
-        (void)tt_str_cut(&line, ' ', &field); /* the kernel writes them all */
+        (void)tt_str_cut(&line, ' ', &field); /* all fields are always present */
     }
     tt_buf_reset(place);
     while (field.len > 0) {
@@ -76,11 +76,11 @@ static bool unmount_beneath(int directory, const char *path)
         return false;
     }
     bool is_done = unmount_fd(fd) == 0;
-    (void)close(fd); /* it was only a place */
+    (void)close(fd); /* O_PATH only */
     return is_done;
 }
 
-/* One walk over the list. Places that cannot be reached now may be hidden by another mount. */
+/* Makes one pass over mountinfo. An unreachable mount point may be hidden by another mount. */
 static int unmount_listed(int directory, struct tt_str top, size_t *ret_count, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf place;
@@ -112,7 +112,7 @@ int unmount_all_below(const char *directory, struct tt_err *err)
         r = unmount_listed(fd, tt_str_c(top), &count, err);
     }
     if (fd >= 0) {
-        (void)close(fd); /* it was only a place */
+        (void)close(fd); /* O_PATH only */
     }
     return r;
 }

@@ -1,10 +1,10 @@
-/* A plan holds one item per volume: its directory and what becomes of it. Projected kinds carry all
- * their files and commit them, the others make a directory or look at one of the host. That of a
- * claim is a link to where its volume is, which outlives the pod.
+/* A plan has one item per volume. Projected volumes carry all of their files; the other kinds
+ * create a directory or check a host path. A claim's directory is a symlink to its volume, which
+ * outlives the pod.
  *
- * Volumes with a Secret, and empty ones that ask for memory, lie in a file system of their own in
- * memory (memory_fs.h), so that no secret comes to a disk. Removal unmounts before it deletes, also
- * what the pod's containers mounted themselves. */
+ * Volumes with a Secret and emptyDirs with medium Memory get their own tmpfs (memory_fs.h), so no
+ * secret reaches a disk. Removal first unmounts everything, including mounts that the pod's
+ * containers created. */
 #include "agent/volumes/volumes.h"
 
 #include <dirent.h>
@@ -29,27 +29,27 @@ enum {
     SHARED_MODE = 0777,
     FILE_MODE = 0644,
     PROJECTED_MODE = 0755,
-    MOUNT_WORK = 8,             /* to look at one volume for a mount */
-    SECRET_SIZE_MAX = 32 << 20, /* of a volume: both contents while one replaces the other */
+    MOUNT_WORK = 8,             /* cost of checking one volume for a mount */
+    SECRET_SIZE_MAX = 32 << 20, /* per volume; fits old and new content */
 };
 
 enum item_kind { ITEM_PROJECTED, ITEM_EMPTY, ITEM_HOST_PATH, ITEM_CLAIM };
 struct item {                 /* all in the plan's arena */
-    enum item_kind kind;      /* what apply does with it */
-    const char *volume;       /* its name, for errors */
-    const char *directory;    /* a host path for ITEM_HOST_PATH */
-    const char *type;         /* of a host path, or of claimed.directory */
-    struct claimed claimed;   /* ITEM_CLAIM: what the directory links to; texts in the arena */
-    struct collected content; /* ITEM_PROJECTED: files with all bytes */
-    struct tt_err *unknown;   /* why the content is not known now; NULL: it is */
-    bool in_memory;           /* lies in a file system in memory */
-    uint64_t size_max;        /* of a file system in memory; 0: the kernel's default */
-    unsigned group;           /* owns it and all that is made in it; 0: none */
+    enum item_kind kind;
+    const char *volume;       /* name, for errors */
+    const char *directory;    /* the host path for ITEM_HOST_PATH */
+    const char *type;         /* hostPath type, also for claims */
+    struct claimed claimed;   /* ITEM_CLAIM: the symlink's target */
+    struct collected content; /* ITEM_PROJECTED: files and contents */
+    struct tt_err *unknown;   /* why the content is unavailable; NULL if known */
+    bool in_memory;           /* mounted as tmpfs */
+    uint64_t size_max;        /* tmpfs size; 0 = the kernel's default */
+    unsigned group;           /* fsGroup, inherited by new files; 0 = none */
 };
 struct volumes {
-    struct tt_arena *arena;            /* owned; items, texts and contents */
-    char directory[VOLUMES_PATH_SIZE]; /* of the pod */
-    struct item *items;                /* in the arena; in the order of the spec */
+    struct tt_arena *arena;            /* owned; holds items, strings and contents */
+    char directory[VOLUMES_PATH_SIZE]; /* the pod's directory */
+    struct item *items;                /* in the arena, in spec order */
     size_t item_count;                 /* at most spec.volumes */
     const char **log_directories;      /* in the arena; absolute, one per container */
     size_t log_count;                  /* at most the pod's containers */
@@ -68,8 +68,7 @@ static int format(char out[VOLUMES_PATH_SIZE], struct tt_err *err, const char *f
                : TT_FAIL(err, TT_EBADREQUEST, "a path of the pod is too long");
 }
 
-/* uid, names: one path segment each. The API has checked them; a path is built from them only when
- * they are what they should be. */
+/* Checks that a UID or name is a safe path segment, although the API server has validated it. */
 static int check_segment(const char *text, struct tt_err *err)
 {
     if (text[0] == '\0' || text[0] == '.' || strchr(text, '/') != NULL) {
@@ -115,7 +114,8 @@ static int copy_text(struct tt_arena *arena, struct tt_str text, const char **re
     return *ret != NULL ? TT_OK : TT_TOO_LARGE(err, "the volume data of the pod");
 }
 
-/* The servers are away, or slow: what was there serves on, if it was. */
+/* Marks the item's content as unavailable. Apply keeps the existing content, or fails if there is
+ * none. */
 static int put_off(struct volumes *plan, struct item *item, const struct tt_err *cause,
                    struct tt_err *err)
 {
@@ -284,7 +284,7 @@ void volumes_free(struct volumes *plan)
     for (size_t i = 0; i < plan->item_count; i++) {
         const struct item *item = &plan->items[i];
         for (size_t f = 0; item->in_memory && f < item->content.count; f++) {
-            struct tt_str bytes = item->content.files[f].bytes; /* secrets, in the own arena */
+            struct tt_str bytes = item->content.files[f].bytes; /* secrets, in the plan's arena */
             explicit_bzero((void *)(uintptr_t)bytes.ptr, bytes.len);
         }
     }
@@ -294,7 +294,7 @@ void volumes_free(struct volumes *plan)
 
 /* ---- applying: on any thread ---- */
 
-/* What a path has to be, as its type says; "" is anything. */
+/* Reports whether `mode` matches the hostPath `type`; "" matches anything. */
 static bool fits(struct tt_str type, mode_t mode)
 {
     return type.len == 0 || (tt_str_eq_c(type, "Directory") && S_ISDIR(mode)) ||
@@ -327,7 +327,7 @@ static int apply_host_path(const char *path, const char *wanted, struct tt_err *
                : TT_FAIL(err, TT_EBADREQUEST, "hostPath %s is no %s", path, wanted);
 }
 
-/* Gives the directory to the group, with what is made in it from now on. */
+/* Applies fsGroup to the directory and, through setgid, to files that are created in it. */
 static int give_to_group(const char *directory, unsigned group, struct tt_err *err)
 {
     struct stat st;
@@ -346,7 +346,8 @@ static int top_of(const char *path, char out[VOLUMES_PATH_SIZE], struct tt_err *
     return format(out, err, "%.*s", end != NULL ? (int)(end - path) : 0, path);
 }
 
-/* The size is asked for once, when the volume begins: later it may take what the disk has. */
+/* Creates a provisioned volume's directory. Its size is checked only now, and not enforced
+ * later. */
 static int make_claimed(const struct claimed *claimed, struct tt_err *err)
 {
     char top[VOLUMES_PATH_SIZE];
@@ -494,7 +495,7 @@ int volumes_apply(const struct volumes *plan, struct tt_err *err)
 
 /* ---- removal ---- */
 
-/* The log directory carries the uid at its end; the other parts may not be known any more. */
+/* Removes the log directories that end in `uid`; the pod's name may no longer be known. */
 static int remove_logs(const char *root, const char *uid, struct tt_err *err)
 {
     char path[VOLUMES_PATH_SIZE];

@@ -1,14 +1,17 @@
-/* The files of a pod on its node: volumes, log directory, and where containers see them.
+/* Manages a pod's files on the node: its volumes and log directory.
  *
- *   ROOT/pods/UID/volumes/NAME/…   0700 above, so that only containers get in; of a claim a link
+ *   ROOT/pods/UID/volumes/NAME   a volume, or a symlink for a claim; UID has mode 0700
  *   ROOT/logs/NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log
- * ConfigMap, Secret, projected and downward volumes are written like Kubernetes does: a new
- * directory, then one rename of the link `..data`, so that a container never sees half an update.
- * Those with a Secret lie in memory, never on a disk.
- * Ownership: paths are the caller's buffers or in its arena. Thread: plan on the loop;
- * apply and remove block (files without fsync: what is lost is written again), so from the pool,
- * one at a time for a pod. Errors: TT_EBUSY an object is not known yet · TT_ENOTFOUND it is missing
- * · TT_EBADREQUEST a volume the agent does not know · TT_EIO … */
+ *
+ * As in Kubernetes, ConfigMap, Secret, projected and downward API volumes are written to a new
+ * directory and activated by renaming the link `..data`, so a container never sees a partial
+ * update. Volumes with a Secret are kept in memory. Files are not synced; lost ones are rewritten.
+ *
+ * Ownership: paths are in the caller's buffers or arena.
+ * Thread: volumes_plan on the loop; apply and remove block, so run them on the pool, one at a time
+ * per pod.
+ * Errors: TT_EBUSY if an object is not fetched yet; TT_ENOTFOUND if it is missing; TT_EBADREQUEST
+ * for an unsupported volume; I/O errors. */
 #ifndef AGENT_VOLUMES_VOLUMES_H
 #define AGENT_VOLUMES_VOLUMES_H
 
@@ -16,23 +19,25 @@
 
 enum { VOLUMES_PATH_SIZE = 512 };
 
-/* ROOT must exist and be absolute. */
+/* volumes_pod_path formats a pod's directory and volumes_log_path its log directory. `root` must be
+ * absolute and exist. */
 int volumes_pod_path(const char *root, const char *uid, char out[VOLUMES_PATH_SIZE],
                      struct tt_err *err) TT_MUST_USE;
 int volumes_log_path(const char *root, const char *ns, const char *pod, const char *uid,
                      char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
-/* Directory of a volume that is made for the pod. */
+/* Formats the directory of the pod's volume `name`. */
 int volumes_path(const char *root, const struct pod *pod, struct tt_str name,
                  char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
-/* What a pod's volumes should hold, complete with all bytes; secrets are wiped by free. */
+/* The desired content of a pod's volumes, as built by volumes_plan. volumes_free wipes its
+ * secrets. */
 struct volumes;
 int volumes_plan(const char *root, const struct env_context *context, struct volumes **ret_plan,
                  struct tt_err *err) TT_MUST_USE;
-void volumes_free(struct volumes *plan); /* NULL is fine */
+void volumes_free(struct volumes *plan); /* accepts NULL */
 TT_DEFINE_AUTO(volumes)
-/* Makes what is missing and brings all content up to date. Idempotent. */
+/* Creates missing volumes and updates their content. Idempotent. */
 int volumes_apply(const struct volumes *plan, struct tt_err *err) TT_MUST_USE;
-/* Removes files, logs and mounts of a pod. Absent is fine. */
+/* Removes a pod's files, logs and mounts. Succeeds if there are none. */
 int volumes_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -1,6 +1,7 @@
 #include "api/admission/async.h"
 
-/* Of one asker at a time: a plan for a hundred pods leaves room for others at the same webhook. */
+/* Limits the calls in flight per admission, so that a plan for a hundred pods does not starve other
+ * requests to the same webhook. */
 enum { OUT_MAX = 16 };
 
 int tt_ask_busy(struct tt_err *err)
@@ -12,8 +13,8 @@ static void take_back(struct tt_asking *asking, struct tt_webhook_call *call)
 {
     asking->is_busy |= call->code == TT_EBUSY;
     if (call->is_hurried && call->code == TT_ETIMEOUT) {
-        /* The request has no time left: that is no reason to pass an optional webhook over. It is
-         * wanted again, and then there is nobody to wait for. */
+        /* The request's own deadline expired, which must not cause an optional webhook to be
+         * skipped. The call becomes pending again, and the next attempt times out immediately. */
         call->code = TT_EBUSY;
     }
     asking->out--;
@@ -28,7 +29,7 @@ static uint64_t left_ms(const struct tt_asking *asking)
     return asking->until_ms > now ? asking->until_ms - now : 0;
 }
 
-/* As many as may be out; the others follow when these are back. */
+/* Sends pending calls up to IN_FLIGHT_MAX. The rest are sent as responses arrive. */
 static void send_more(struct tt_asking *asking)
 {
     struct tt_webhook_call *call;
@@ -41,7 +42,7 @@ static void send_more(struct tt_asking *asking)
         call->done = answered;
         call->ctx = asking;
         asking->out++;
-        if (left == 0 || asking->caller->call(asking->caller, call) != TT_OK) { /* still ours */
+        if (left == 0 || asking->caller->call(asking->caller, call) != TT_OK) { /* ownership was not transferred */
             call->code = TT_EBUSY;
             take_back(asking, call);
         }

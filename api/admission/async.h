@@ -1,8 +1,10 @@
-/* Has the questions of an admission asked and waits, without holding anybody up, until all are
- * answered: for whoever admits on a loop (api/serve/reviews.c, reconciler/engine/).
+/* Sends the pending webhook calls of an admission and waits, without blocking, until all have
+ * completed. Used by code that runs admission on an event loop (api/serve/reviews.c,
+ * reconciler/engine/).
  *
- * Ownership: the user's, with its reviews, until `done`, and longer if he likes. Thread: that which
- * drains `reply`. Errors: as named. */
+ * Ownership: the caller owns the struct and its reviews, and keeps them at least until `done` runs.
+ * Thread: the thread that drains `reply`.
+ * Errors: documented per function. */
 #ifndef API_ADMISSION_ASYNC_H
 #define API_ADMISSION_ASYNC_H
 
@@ -10,20 +12,20 @@
 #include "base/clock.h"
 
 struct tt_asking {
-    struct tt_reviews reviews; /* questions and answers */
-    /* The user's, before tt_ask. */
+    struct tt_reviews reviews; /* pending and completed calls */
+    /* Set by the caller before tt_async_review_start. */
     struct tt_webhook_caller *caller;       /* borrowed */
-    struct tt_mailbox *reply;               /* borrowed; of the thread */
+    struct tt_mailbox *reply;               /* borrowed; the calling thread's mailbox */
     const struct tt_clock *clock;           /* borrowed */
-    uint64_t until_ms;                      /* monotonic: what all of them together may take */
-    void (*done)(struct tt_asking *asking); /* all are answered; never inside of tt_ask */
-    /* Its own. */
-    size_t out;   /* calls that are not back; else it may be freed */
-    bool is_busy; /* one was not made, for others are: try again later */
+    uint64_t until_ms;                      /* monotonic deadline for all calls together */
+    void (*done)(struct tt_asking *asking); /* all calls completed; always asynchronous */
+    /* Internal state. */
+    size_t out;   /* calls in flight; do not free until 0 */
+    bool is_busy; /* a call hit a concurrency limit; retry later */
 };
-/* Asks what reviews.wanted holds, at least one. Not TT_OK (TT_EBUSY, TT_ETIMEOUT): done is not
- * called. */
+/* Sends the calls in reviews.pending, which must not be empty. On failure (TT_EBUSY, TT_ETIMEOUT),
+ * `done` is not called. */
 int tt_ask(struct tt_asking *asking, struct tt_err *err) TT_MUST_USE;
-int tt_ask_busy(struct tt_err *err); /* TT_EBUSY, worded for the client */
+int tt_ask_busy(struct tt_err *err); /* Returns TT_EBUSY with a message for the client. */
 
 #endif

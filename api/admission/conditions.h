@@ -1,11 +1,13 @@
-/* Expressions of webhooks and policies, at work on a request.
+/* Evaluates the CEL expressions of webhooks and policies against a request.
  *
- *   tt_conditions_read, with the configuration
- *   tt_evaluation_begin → tt_conditions_hold, tt_evaluate …, for each request
+ *   per configuration: tt_conditions_read
+ *   per request:       tt_evaluation_begin → tt_conditions_match, tt_evaluate, ...
  *
- * Ownership: what is read borrows from the configuration and lives in its arena; an evaluation
- * borrows from the request and lives in the admission's arena. Thread: any. Errors: why an
- * expression could not be worked out, TT_ETOOLARGE when all of a request take too long. */
+ * Ownership: compiled conditions borrow from the configuration and live in its arena. An evaluation
+ * borrows from the request and lives in the admission's arena.
+ * Thread: any.
+ * Errors: the reason an expression failed; TT_ETOOLARGE if the request's cost budget is exhausted.
+ */
 #ifndef API_ADMISSION_CONDITIONS_H
 #define API_ADMISSION_CONDITIONS_H
 
@@ -13,29 +15,31 @@
 #include "model/kinds/extensions/expression.h"
 
 struct tt_conditions {
-    struct tt_cel **items; /* all must hold */
-    yyjson_val *list;      /* as they are written, in the same order */
-    size_t count;          /* of items */
+    struct tt_cel **items; /* all must be true */
+    yyjson_val *list;      /* source JSON, in the same order */
+    size_t count;
 };
-/* list: [{"name", "expression"}]; NULL: none. */
+/* Compiles `list`, an array of {"name", "expression"} objects. NULL means no conditions. */
 int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_expression_variable place,
                        struct tt_conditions *ret_conditions, struct tt_err *err) TT_MUST_USE;
 
 struct tt_evaluation {
-    struct tt_cel_value values[TT_EXPRESSION_ALL]; /* null unless they are set */
-    struct tt_arena *arena;                        /* of the admission */
-    uint64_t *work;                                /* left to the whole request */
+    struct tt_cel_value values[TT_EXPRESSION_ALL]; /* CEL variables; null unless set */
+    struct tt_arena *arena;                        /* the admission's arena */
+    uint64_t *work;                                /* remaining cost budget of the whole request */
 };
-/* Sets object, oldObject and request. as: what the object is told as. */
+/* Initializes an evaluation and sets the variables object, oldObject and request. `as` is the API
+ * version in which the object is presented. */
 int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
                         const struct tt_review *review, const struct tt_kind *as,
                         struct tt_err *err) TT_MUST_USE;
 int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
                 struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
-/* Must be true or false: all else is an error. */
+/* Evaluates a boolean expression. A result of any other type is an error. */
 int tt_evaluate_truth(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
                       bool *ret_truth, struct tt_err *err) TT_MUST_USE;
-/* One that is false decides, whatever is wrong with others. */
+/* Sets *ret_matches to whether all conditions are true. A false condition takes precedence over
+ * errors in other conditions. */
 int tt_conditions_hold(const struct tt_conditions *conditions,
                        const struct tt_evaluation *evaluation, bool *ret_holds,
                        struct tt_err *err) TT_MUST_USE;

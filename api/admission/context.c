@@ -8,7 +8,7 @@
 
 enum { COMPARES_USUAL = 8 };
 
-/* Most writes rely on a row or two, and one of a saved plan on hundreds. */
+/* Grows the array on demand: most writes depend on one or two rows, a saved plan on hundreds. */
 static bool make_room(struct tt_admission *admission)
 {
     size_t cap = tt_size_min(tt_size_max(2 * admission->compare_cap, COMPARES_USUAL),

@@ -11,17 +11,20 @@
 
 /* Returns the key of an object, allocated in the arena; empty if the reference is invalid. */
 struct tt_str admission_key(const struct tt_admission *admission, const struct tt_object_ref *ref);
-/* Calls each for the stored objects below a list prefix; what is not TT_OK ends it. */
+/* Calls `each` for every stored object under a list prefix. Stops at the first result other than
+ * TT_OK and returns it. */
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                    int (*each)(void *ctx, const struct tt_item *item, struct tt_err *err),
                    void *ctx, struct tt_err *err) TT_MUST_USE;
-/* A stored object, whose row becomes a compare. It is not sealed. */
+/* Parses a stored object, which must not be encrypted, and adds a compare for its row. */
 int admission_read(struct tt_admission *admission, const struct tt_item *item,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
-/* The same by its parts; *ret_root is NULL when there is none. */
+/* Looks up an object by reference, parses it and adds a compare for its row. Sets *ret_root to NULL
+ * if the object does not exist. */
 int admission_find(struct tt_admission *admission, const struct tt_object_ref *ref,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
-/* default_class.c: the name of the class that is annotated with mark: "true"; "": there is none. */
+/* Finds the default class: the one whose `annotation` is "true". Sets *ret_name to "" if there is
+ * none (default_class.c). */
 int admission_default_class(struct tt_admission *admission, const struct tt_object_ref *classes,
                             const char *mark, struct tt_str *ret_name,
                             struct tt_err *err) TT_MUST_USE;
@@ -30,9 +33,10 @@ int admission_default_class(struct tt_admission *admission, const struct tt_obje
 bool admission_rely_on_grant(struct tt_admission *admission, const struct tt_rbac_grant *rows);
 /* Returns true if the subject has every permission; false if there is no subject. */
 bool admission_may_do_everything(struct tt_admission *admission);
-/* A copy as stored objects are read; NULL: the arena is full. */
+/* Returns an immutable copy of `value`, the form in which stored objects are read, or NULL if the
+ * arena is full. */
 yyjson_val *admission_frozen(const struct tt_admission *admission, yyjson_mut_val *value);
-/* `pods "web"`, as refusals begin. */
+/* Returns the resource and name that start a rejection message, such as `pods "web"`. */
 const char *admission_title(const struct tt_object *object, struct tt_arena *arena);
 
 /* Rejects the request with `text`, which is also kept in admission->reviews because the error may

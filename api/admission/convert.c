@@ -41,7 +41,8 @@ static int failed(struct tt_admission *admission, const struct tt_object *object
         err);
 }
 
-/* It may change labels, annotations and what is no metadata. */
+/* Returns an error message if the webhook returned the wrong type or changed the object's identity,
+ * else NULL. A webhook may change labels, annotations and fields outside metadata. */
 static const char *check(const struct tt_object *object, const struct tt_object *other)
 {
     if (!tt_str_eq(tt_json_mut_get_str(other->root, "apiVersion"), other->kind->api_version) ||

@@ -1,16 +1,19 @@
-/* Conversion webhooks: what an object that is about to be written is in the other versions of its
- * kind (model/crd/conversion.h). For whoever writes, clients and reconcilers alike.
+/* Calls conversion webhooks to compute the other versions of an object that is about to be written
+ * (model/crd/conversion.h). Used for writes by both clients and controllers.
  *
- * Ownership: as of tt_admission. Thread: any. Errors: TT_EPENDING as of review.h; TT_EINTERNAL when
- * the webhook cannot be asked or does not answer as it should: nothing is written then.
+ * Ownership: as for struct tt_admission.
+ * Thread: any.
+ * Errors: TT_EPENDING as described in review.h. TT_EINTERNAL if the webhook is unreachable or its
+ * response is invalid, in which case nothing is written.
  * Source: Kubernetes API, ConversionReview of apiextensions.k8s.io/v1. */
 #ifndef API_ADMISSION_CONVERT_H
 #define API_ADMISSION_CONVERT_H
 
 #include "api/admission/review.h"
 
-/* Sets object->versions. stored: what it replaces, of admission->version; NULL: it is new. One that
- * says the same as before keeps what is there, and nobody is asked. */
+/* Sets object->versions. `stored` is the item in admission->version that the object replaces, or
+ * NULL for a create. If the content is unchanged, reuses the stored conversions without calling the
+ * webhook. */
 int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_item *stored, struct tt_err *err) TT_MUST_USE;
 

@@ -1,12 +1,12 @@
-/* Kinds with classes (Ingresses, claims of volumes): which one an object gets that names none. Of
- * several that are marked it is the newest, and of those of one moment the first by name. */
+/* Selects the default class for an Ingress or PersistentVolumeClaim that specifies none. If several
+ * classes are marked as default, the newest wins, and ties are broken by name. */
 #include "api/admission/context.h"
 
 struct choice {
     struct tt_admission *admission; /* borrowed */
-    const char *mark;               /* annotation of the default class */
-    struct tt_str name;             /* of the class found; "": none */
-    struct tt_str created;          /* when, as it is written: later ones sort behind */
+    const char *mark;               /* annotation that marks the default class */
+    struct tt_str name;             /* best class so far; "" if none */
+    struct tt_str created;          /* its creationTimestamp; sorts as text */
 };
 
 static int see_class(void *ctx, const struct tt_item *item, struct tt_err *err)

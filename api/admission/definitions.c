@@ -1,5 +1,5 @@
-/* Happy path: all rows are listed, oldest first, and given to the registry, which reads those that
- * changed. Nothing here depends on when it is called: equal stores give equal registries. */
+/* Lists all definitions, oldest first, and passes them to the registry, which parses those that
+ * changed. The result does not depend on timing: equal stores produce equal registries. */
 #include "api/admission/definitions.h"
 
 #include <stdlib.h>
@@ -29,7 +29,7 @@ void tt_definitions_take(struct tt_registry *registry, struct tt_version *versio
     TT_AUTO_FREE struct tt_definition *all = tt_xcalloc(count + 1, sizeof *all);
     TT_AUTO(tt_scan) scan = NULL;
     int r = tt_scan_new(version, TT_STR(TT_DEFINITIONS_PREFIX), tt_buf_view(&end), 0, &scan, NULL);
-    TT_ASSERT(r == TT_OK); /* the version's own revision is always there */
+    TT_ASSERT(r == TT_OK); /* a version's own revision is never compacted */
     for (size_t i = 0; i < count; i++) {
         items[i] = tt_scan_next(scan);
         TT_ASSERT(items[i] != NULL);

@@ -1,17 +1,20 @@
-/* The registry of kinds, fed from the store: every member serves what the CustomResourceDefinitions
- * of its own store say.
+/* Keeps the registry of kinds in sync with the store. Each member serves the
+ * CustomResourceDefinitions in its own store.
  *
- * Ownership: borrows everything. Thread: tt_definitions_take one at a time, the rest any. Errors:
- * none; what cannot be served says so in its status (reconciler/core/definition_controller.c). */
+ * Ownership: borrows its arguments.
+ * Thread: one tt_definitions_load at a time; otherwise any.
+ * Errors: none. A definition that cannot be served reports that in its status
+ * (reconciler/core/definition_controller.c). */
 #ifndef API_ADMISSION_DEFINITIONS_H
 #define API_ADMISSION_DEFINITIONS_H
 
 #include "model/crd/crd.h"
 #include "store/version.h"
 
-/* Has the registry what this version's definitions say? */
+/* Reports whether the registry is up to date with the definitions in `version`. */
 bool tt_definitions_are_known(const struct tt_registry *registry, const struct tt_version *version);
-/* Reads and compiles what changed: milliseconds for a large definition, so not on a loop. */
+/* Parses and compiles the definitions that changed. A large definition takes milliseconds, so do
+ * not call this on an event loop. */
 void tt_definitions_take(struct tt_registry *registry, struct tt_version *version);
 
 #endif

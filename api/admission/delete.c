@@ -1,7 +1,7 @@
-/* What a DELETE asks for and whether it may be: options, preconditions, protected Namespaces. What
- * happens to the object is model/object/deletion.h.
+/* Admission of DELETE requests: options, preconditions and protected Namespaces. The effect on the
+ * object is implemented in model/object/deletion.h.
  *
- * Failure: a precondition that does not hold is a conflict; Namespaces every cluster has stay. */
+ * Failure: a failed precondition is a conflict. The built-in Namespaces cannot be deleted. */
 #include "api/admission/chain.h"
 #include "base/intmath.h"
 #include "model/object/strategy.h"

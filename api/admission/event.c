@@ -1,20 +1,21 @@
-/* What a node agent may report: Events about its Node in the namespace "default", and about its
- * pods in theirs. An Event lives in a namespace that others own: a finalizer would hold that
- * namespace for ever, and an owner would let the agent choose when the Event goes.
+/* Restricts the Events that a node agent may write: Events about its Node in the "default"
+ * namespace, and about its pods in their namespaces. Other users own those namespaces, so
+ * finalizers (which would block namespace deletion forever) and owner references (which would let
+ * the agent choose when the Event is deleted) are forbidden.
  *
- * Events are gone after an hour, but an agent can keep its own alive, so what counts is how many
- * there are: EVENTS_MAX about one object, found by their names, of EVENT_SIZE_MAX each. Two that
- * are created at a time would not see each other: each also writes the agent's row
- * t/reporters/<node>, and one of them has to decide again.
+ * Events expire after an hour, but an agent can keep refreshing its own, so they are limited by
+ * count: EVENTS_MAX per object, found by name prefix, of EVENT_SIZE_MAX each. Concurrent creates
+ * would not see each other, so each also writes the agent's row t/reporters/<node>, which forces
+ * one of them to be admitted again.
  *
- * Happy path: kind, name and namespace of what it is about are compared with the node and the pod's
- * row. Failure: 403, in the words of the other refusals. */
+ * Happy path: the involved object's kind, name and namespace are checked against the node and the
+ * pod's row. Failure: 403, worded like the other rejections. */
 #include "api/admission/object.h"
 
 enum {
-    EVENTS_MAX = 128, /* about one object; the agent's own recorder makes up to 85 an hour */
-    EVENT_SIZE_MAX = 8 << 10, /* a message of 1 KiB fits, however it is escaped */
-    NAME_PREFIX_MAX = 236,    /* of an object's name that its Events' begin with */
+    EVENTS_MAX = 128, /* per object; the agent's recorder creates up to 85 per hour */
+    EVENT_SIZE_MAX = 8 << 10, /* fits a 1 KiB message with any escaping */
+    NAME_PREFIX_MAX = 236,    /* bytes of the object name that prefix Event names */
 };
 
 static int forbid(const struct tt_admission *admission, const struct tt_object *event,
@@ -49,13 +50,14 @@ static int check_about(const struct tt_admission *admission, const struct tt_obj
                         err);
 }
 
-/* Those of an Event that is there count, too: it is not the agent's to take them off. */
+/* Rejects an Event that has finalizers or owner references. Also applied to the existing Event,
+ * because the agent must not remove them. */
 static int check_bonds(const struct tt_admission *admission, const struct tt_object *event,
                        struct tt_err *err)
 {
     static const struct {
-        const char *path; /* dotted; absent or empty */
-        const char *what; /* the refusal's words behind the node */
+        const char *path; /* dotted path; must be absent or empty */
+        const char *what; /* message text after the node name */
     } bonds[] = {
         {"metadata.finalizers", "is not allowed to modify finalizers"},
         {"metadata.ownerReferences", "is not allowed to modify owner references"},
@@ -81,7 +83,7 @@ static int check_size(const struct tt_admission *admission, const struct tt_obje
                : forbid(admission, event, "may only report Events of up to 8 KiB", err);
 }
 
-/* What the names of Events about this object begin with, as a range of keys. */
+/* Computes the key range of the Events about the given object, from their name prefix. */
 static int events_range(const struct tt_object *event, struct tt_str about, struct tt_buf *from,
                         struct tt_buf *to, struct tt_err *err)
 {
@@ -95,7 +97,8 @@ static int events_range(const struct tt_object *event, struct tt_str about, stru
     return r;
 }
 
-/* The agent's row: written with each new Event, so that no two are decided on the same state. */
+/* Adds a write of the agent's row to each Event create, so that no two creates are admitted against
+ * the same state. */
 static int take_turn(struct tt_admission *admission, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;

@@ -1,9 +1,10 @@
-/* An eviction asks the PodDisruptionBudgets of a pod.
+/* Checks an eviction against the pod's PodDisruptionBudgets.
  *
- *   nothing to lose (it has ended, never ran, is going already) → it goes
- *   one budget with something left → that is taken, in the transaction that ends the pod, and the
- *     pod says why it ends
- *   nothing left → 429 with the cause DisruptionBudget; the client asks again later
+ * - A pod that is terminal, pending or already being deleted is evicted unconditionally.
+ * - If the one matching budget allows a disruption, it is decremented in the transaction that
+ *   deletes the pod, and the pod gets a DisruptionTarget condition.
+ * - Otherwise the response is 429 with the cause DisruptionBudget, and the client retries.
+ *
  * Source: Kubernetes 1.32, the eviction subresource. */
 #include "api/admission/context.h"
 #include "base/clock.h"
@@ -13,9 +14,9 @@
 
 struct search {
     struct tt_admission *admission; /* borrowed */
-    yyjson_val *labels;             /* of the pod */
-    const struct tt_item *budget;   /* found; borrowed from the version; NULL: none */
-    size_t count;                   /* of those found */
+    yyjson_val *labels;             /* the pod's labels */
+    const struct tt_item *budget;   /* borrowed from the version; NULL if none matches */
+    size_t count;                   /* number of matching budgets */
 };
 
 static int see_budget(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -118,7 +119,8 @@ static int ask(struct tt_admission *admission, const struct tt_item *item, struc
     return take_one(admission, item, &budget, tt_object_name(pod), err);
 }
 
-/* A condition that Jobs and people read. */
+/* Adds the DisruptionTarget condition, which Jobs and users read. Returns false if the arena is
+ * full. */
 static bool say_why(const struct tt_admission *admission, struct tt_object *pod)
 {
     char now[TT_TIME_TEXT_SIZE];

@@ -1,7 +1,6 @@
-/* rules → namespaceSelector → objectSelector. Of all rules one must fit.
- *
- * With matchPolicy Equivalent a rule that names another version of the resource counts, too, and
- * the object is then told as that version. */
+/* Matches a request against the rules (at least one must match), the namespaceSelector and the
+ * objectSelector. With matchPolicy Equivalent, a rule that names another version of the resource
+ * also matches, and the object is presented in that version. */
 #include "api/admission/filter.h"
 
 #include "api/admission/context.h"
@@ -31,11 +30,12 @@ static bool has(yyjson_val *list, struct tt_str word)
     return false;
 }
 
-/* "pods", "pods/log", "pods" + "/" + "*", "*" (no subresources) and "*" + "/" + "status". */
+/* Matches the patterns "pods", "pods/log", "pods" + "/" + "*", "*" (no subresources) and "*" + "/"
+ * + "status". */
 static bool names_resource(struct tt_str text, const struct tt_review *review)
 {
     struct tt_str sub = text, resource;
-    (void)tt_str_cut(&sub, '/', &resource); /* never NULL: the schema has seen it */
+    (void)tt_str_cut(&sub, '/', &resource); /* never NULL after schema validation */
     bool has_sub = resource.len < text.len;
     return (tt_str_eq_c(resource, "*") || tt_str_eq(resource, review->kind->plural)) &&
            (has_sub ? tt_str_eq_c(sub, "*") || tt_str_eq(sub, review->subresource)
@@ -55,8 +55,8 @@ static bool has_resource(yyjson_val *list, const struct tt_review *review)
     return false;
 }
 
-/* Where a webhook makes versions of each other the object is told as it was written: it is not
- * another one yet. */
+/* Returns the first of `versions` that is served, or NULL. For a kind with a conversion webhook,
+ * returns the version that was written, because the object has not been converted yet. */
 static const struct tt_kind *other_version(yyjson_val *versions, const struct tt_kind *kind,
                                            const struct tt_kinds *kinds)
 {
@@ -73,7 +73,7 @@ static const struct tt_kind *other_version(yyjson_val *versions, const struct tt
     return NULL;
 }
 
-/* None: all objects. */
+/* An empty list matches every name. */
 static bool has_name(yyjson_val *names, const struct tt_review *review)
 {
     size_t i, n;
@@ -99,8 +99,8 @@ static bool fits(yyjson_val *rule, const struct tt_review *review)
            (scope.len == 0 || tt_str_eq_c(scope, "*") || tt_str_eq_c(scope, own));
 }
 
-/* As what the rules want to hear of it; NULL: not at all. The version that is written comes first.
- */
+/* Returns the version of the kind that the rules match, preferring the version being written, or
+ * NULL if no rule matches. */
 static const struct tt_kind *match_rules(yyjson_val *rules, bool is_exact,
                                          const struct tt_kinds *kinds,
                                          const struct tt_review *review)
@@ -131,7 +131,7 @@ static yyjson_mut_val *labels_of(yyjson_mut_val *object)
     return tt_json_mut_get(object, "metadata.labels");
 }
 
-/* A Namespace is in itself; what lies in none is always chosen. */
+/* A Namespace is matched by its own labels. Other cluster-scoped objects always match. */
 static int match_namespace(const struct tt_review_filter *filter, struct tt_admission *admission,
                            const struct tt_review *review, bool *ret_matches, struct tt_err *err)
 {
@@ -165,7 +165,7 @@ static bool match_object(const struct tt_review_filter *filter, const struct tt_
 
 /* ---- filters ---- */
 
-/* None: everything. */
+/* An absent selector matches everything. */
 static int read_selector(struct tt_arena *arena, yyjson_val *value,
                          const struct tt_label_selector **ret_selector, struct tt_err *err)
 {
@@ -192,7 +192,7 @@ int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *
                     struct tt_err *err)
 {
     bool is_any = filter->is_open && yyjson_arr_size(filter->rules) == 0;
-    /* Or a webhook could keep itself from being removed. */
+    /* This group is exempt; otherwise a webhook could block its own removal. */
     bool is_own = tt_str_eq_c(review->kind->group, TT_REVIEW_GROUP);
     const struct tt_kind *as =
         is_own   ? NULL

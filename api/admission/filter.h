@@ -1,14 +1,17 @@
-/* Requests as webhooks and policies are told of them, and which of these they are about.
+/* Describes a request as webhooks and policies see it, and matches it against their rules and
+ * selectors.
  *
- * Ownership: a filter borrows from the configuration it was read from. Thread: any. Errors: of a
- * match: the Namespace could not be read. Source: Kubernetes 1.32. */
+ * Ownership: a filter borrows from the configuration that it was read from.
+ * Thread: any.
+ * Errors: matching fails if the Namespace cannot be read.
+ * Source: Kubernetes 1.32. */
 #ifndef API_ADMISSION_FILTER_H
 #define API_ADMISSION_FILTER_H
 
 #include "api/admission/object.h"
 #include "model/object/selector.h"
 
-/* Of what registers webhooks and policies. */
+/* API group of webhook configurations and policies. */
 #define TT_REVIEW_GROUP "admissionregistration.k8s.io"
 
 enum tt_review_operation {
@@ -17,35 +20,36 @@ enum tt_review_operation {
     TT_REVIEW_DELETE,
     TT_REVIEW_CONNECT
 };
-const char *tt_review_operation_name(enum tt_review_operation operation); /* "CREATE" */
+const char *tt_review_operation_name(enum tt_review_operation operation); /* for example "CREATE" */
 
-/* A request as webhooks are told of it. */
+/* The attributes of a request under admission review. */
 struct tt_review {
-    enum tt_review_operation operation; /* what is done */
-    const struct tt_kind *kind;         /* of the resource */
-    struct tt_str subresource;          /* "": the object itself */
-    struct tt_str ns, name;             /* of the object; name "" when the server makes one */
-    /* Of object and old when they are no objects of the kind: "Scale", "autoscaling/v1"; else "".
-     */
+    enum tt_review_operation operation;
+    const struct tt_kind *kind;
+    struct tt_str subresource;          /* "" for the main resource */
+    struct tt_str ns, name;             /* name is "" if the server generates it */
+    /* Type of `object` and `old` if it differs from `kind`, such as "Scale" and "autoscaling/v1";
+     * otherwise "". */
     struct tt_str body_kind, body_version;
-    yyjson_mut_doc *doc;    /* of object */
-    yyjson_mut_val *object; /* as it will be; NULL: it goes, or there is none */
-    yyjson_mut_val *old;    /* as it is; NULL: there is none */
+    yyjson_mut_doc *doc;    /* document that holds object */
+    yyjson_mut_val *object; /* new state; NULL for a delete or without a body */
+    yyjson_mut_val *old;    /* current state; NULL if none */
 };
 
 struct tt_review_filter {
-    yyjson_val *rules;                          /* one of them fits */
-    yyjson_val *excluded;                       /* none of them does; NULL: there are none */
-    bool is_open;                               /* without rules all requests fit; else none */
-    bool is_exact;                              /* other versions of a resource do not count */
+    yyjson_val *rules;                          /* at least one must match */
+    yyjson_val *excluded;                       /* none may match; NULL if there are none */
+    bool is_open;                               /* empty rules match all requests instead of none */
+    bool is_exact;                              /* matchPolicy is Exact */
     const struct tt_label_selector *namespaces; /* never NULL */
-    const struct tt_label_selector *objects;    /* likewise */
+    const struct tt_label_selector *objects;    /* never NULL */
 };
-/* from: an object with selectors, matchPolicy and, under this name, rules; NULL: all requests fit.
- */
+/* Reads a filter from `from`, an object with selectors, matchPolicy and a list of rules under the
+ * key `rules`. A NULL `from` places no restriction on requests. */
 int tt_filter_read(struct tt_arena *arena, yyjson_val *from, const char *rules,
                    struct tt_review_filter *ret_filter, struct tt_err *err) TT_MUST_USE;
-/* *ret_as: the version of the kind that the rules name; NULL: the request is none of these. */
+/* Matches a request against the filter. Sets *ret_as to the version of the kind that the matching
+ * rule names, or to NULL if the request does not match. */
 int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *admission,
                     const struct tt_review *review, const struct tt_kind **ret_as,
                     struct tt_err *err) TT_MUST_USE;

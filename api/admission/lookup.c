@@ -1,4 +1,4 @@
-/* How admission looks at what is there beside the object. */
+/* Reads the other stored objects that an admission decision depends on. */
 #include "api/admission/context.h"
 
 #include "model/object/renames.h"

@@ -1,6 +1,6 @@
-/* Happy path of a create: what the server sets and the schema's defaults, the plugins, the
- * schema's checks, the Namespace's row (read and compared), the grant's demands. Failure: the
- * messages of Kubernetes' own lifecycle admission, since clients show and match them. */
+/* Happy path of a create: set server fields and schema defaults, run the plugins, validate the
+ * schema, read and compare the Namespace's row, and enforce the grant. Failure: the messages match
+ * Kubernetes' NamespaceLifecycle admission, because clients display and match them. */
 #include "api/admission/object.h"
 
 #include "api/admission/chain.h"
@@ -10,8 +10,8 @@
 
 enum { SITE_STATUS_SIZE_MAX = 16 << 10 };
 
-/* The mark is looked for as bytes first: nearly every Namespace lives, and an annotation may carry
- * the same name. */
+/* Searches the raw bytes first, because few Namespaces are terminating. A hit is confirmed by
+ * parsing, because an annotation may have the same name. */
 static bool is_terminating(const struct tt_admission *admission, struct tt_str stored)
 {
     static const char mark[] = "\"deletionTimestamp\"";
@@ -50,7 +50,7 @@ int tt_admit_namespace(struct tt_admission *admission, const struct tt_object *o
     return tt_admission_compare(admission, key, item->mod_revision, err);
 }
 
-/* Of a kind that users define: its definition is there and stays. */
+/* Checks that a custom resource's definition exists and is not being deleted. */
 static int admit_definition(struct tt_admission *admission, const struct tt_kind *kind,
                             struct tt_err *err)
 {
@@ -81,8 +81,8 @@ int tt_admit_grant(const struct tt_admission *admission, const struct tt_object 
     return tt_admit_own_event(admission, object, err);
 }
 
-/* What webhooks make of a new object is prepared once more: nothing that they write passes by what
- * all objects pass. */
+/* Prepares a new object and runs the mutating webhooks. A mutated object is prepared again, so that
+ * webhook output cannot bypass the common rules. */
 static int create_prepared(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_object_create *params, struct tt_err *err)
 {
@@ -176,8 +176,8 @@ int tt_admit_reviewed(struct tt_admission *admission, const struct tt_object *ob
     return r ? r : tt_review_validate(admission, &review, err);
 }
 
-/* Another cluster writes the status of each of its Deliveries: what it says must not fill every
- * server here. */
+/* Limits the size of a Delivery's status. Another cluster writes it, and must not be able to fill
+ * every server in this one. */
 static int check_report(const struct tt_object *object, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;

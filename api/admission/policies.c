@@ -1,8 +1,7 @@
-/* One binding after the other: is the request one of those it is about? Then its policy's variables
- * are worked out, and all that must hold.
+/* Processes the bindings in order. If a binding matches the request, its policy's variables are
+ * evaluated, followed by its validations.
  *
- * Failure: an expression that cannot be worked out refuses the request, unless the policy's
- * failurePolicy is Ignore. */
+ * Failure: an evaluation error rejects the request unless the policy's failurePolicy is Ignore. */
 #include "api/admission/policies.h"
 
 #include "api/admission/context.h"
@@ -94,7 +93,7 @@ static int read_binding(struct tt_policies *policies, struct tt_arena *arena, yy
         policy = policy->next;
     }
     if (policy == NULL) {
-        return TT_OK; /* it has no effect until its policy is there */
+        return TT_OK; /* a binding has no effect until its policy exists */
     }
     struct tt_policy_binding *binding = room(arena, sizeof *binding, err);
     if (binding == NULL) {
@@ -123,9 +122,9 @@ int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struc
                                                 : read_binding(policies, arena, root, err);
 }
 
-/* ---- who may write them ---- */
+/* ---- authorization ---- */
 
-/* What paramKind names; NULL: nothing that is known, or nothing. */
+/* Resolves a paramKind. Returns NULL if it is unset or unknown. */
 static const struct tt_kind *param_kind(const struct tt_admission *admission, struct tt_str version,
                                         struct tt_str kind)
 {
@@ -134,8 +133,9 @@ static const struct tt_kind *param_kind(const struct tt_admission *admission, st
                : NULL;
 }
 
-/* Messages may hold what parameters say. Which of them a binding names may change with the next
- * write, so all of the kind count; and every kind, where it is not known yet. */
+/* Validation messages can reveal parameter values. A later write can change which object a binding
+ * refers to, so the user needs access to all objects of the kind, or to all kinds if the kind is
+ * not known yet. */
 int admission_policy_rights(struct tt_admission *admission, const struct tt_object *object,
                             struct tt_err *err)
 {
@@ -172,7 +172,7 @@ int admission_policy_rights(struct tt_admission *admission, const struct tt_obje
                          admission_title(object, admission->arena));
 }
 
-/* ---- what expressions are about ---- */
+/* ---- expression variables ---- */
 
 static int set_object(struct tt_admission *admission, const struct tt_object_ref *ref,
                       struct tt_cel_value *ret_value, struct tt_err *err)
@@ -187,7 +187,8 @@ static int set_object(struct tt_admission *admission, const struct tt_object_ref
     return r;
 }
 
-/* *ret_skips: without parameters the binding lets the request pass. */
+/* Loads the binding's parameters. Sets *ret_skips if they are missing and the binding allows
+ * that. */
 static int set_params(struct tt_admission *admission, const struct tt_policy_binding *binding,
                       const struct tt_review *review, struct tt_cel_value *ret_value,
                       bool *ret_skips, struct tt_err *err)
@@ -221,7 +222,7 @@ static int set_params(struct tt_admission *admission, const struct tt_policy_bin
                                 "with `Deny` parameterNotFoundAction");
 }
 
-/* One that cannot be worked out is missed only by those that use it. */
+/* A variable that fails to evaluate only fails the expressions that use it. */
 static int set_variables(const struct tt_policy *policy, struct tt_evaluation *evaluation,
                          struct tt_err *err)
 {
@@ -247,7 +248,7 @@ static int set_variables(const struct tt_policy *policy, struct tt_evaluation *e
     return TT_OK;
 }
 
-/* ---- what becomes of a request ---- */
+/* ---- evaluation ---- */
 
 static bool has_action(const struct tt_policy_binding *binding, const char *wanted)
 {
@@ -296,7 +297,8 @@ static int against(struct tt_admission *admission, const struct tt_policy_bindin
                : TT_OK;
 }
 
-/* messageExpression, else message, else the expression itself. */
+/* Returns the result of messageExpression, falling back to message and then to the expression
+ * text. */
 static struct tt_str message_of(const struct tt_policy_rule *rule,
                                 const struct tt_evaluation *evaluation)
 {
@@ -349,7 +351,8 @@ static int judge(struct tt_admission *admission, const struct tt_policy_binding 
     return r;
 }
 
-/* Variables and parameters, then whether it is about this request at all. */
+/* Loads the parameters and the Namespace, evaluates the match conditions and, if the policy
+ * applies, evaluates its variables. */
 static int prepare(struct tt_admission *admission, const struct tt_policy_binding *binding,
                    const struct tt_review *review, struct tt_evaluation *evaluation,
                    bool *ret_applies, struct tt_err *err)

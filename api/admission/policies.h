@@ -1,44 +1,46 @@
-/* ValidatingAdmissionPolicies that are in force: what must hold for objects that are written, as
- * expressions. They are worked out where the request is decided, nobody is asked.
+/* The active ValidatingAdmissionPolicies: CEL expressions that written objects must satisfy. They
+ * are evaluated in process during admission, without network calls.
  *
- * Ownership: of tt_webhooks, whose arena they live in. Thread: as that. Errors: of reading, as
- * that. Source: Kubernetes 1.32, admissionregistration.k8s.io/v1. */
+ * Ownership: policies belong to a struct tt_webhooks and live in its arena.
+ * Thread: the thread of that struct tt_webhooks.
+ * Errors: loading fails as described in webhooks.h.
+ * Source: Kubernetes 1.32, admissionregistration.k8s.io/v1. */
 #ifndef API_ADMISSION_POLICIES_H
 #define API_ADMISSION_POLICIES_H
 
 #include "api/admission/conditions.h"
 
 struct tt_policy_rule {
-    yyjson_val *root;          /* as it is written */
+    yyjson_val *root;          /* source JSON */
     struct tt_cel *expression; /* must be true */
-    struct tt_cel *message;    /* what is said when it is not; NULL: as `root` says */
+    struct tt_cel *message;    /* messageExpression; NULL: use the message in root */
 };
 struct tt_policy {
-    struct tt_policy *next;          /* of all */
+    struct tt_policy *next;
     struct tt_str name;              /* for messages */
-    yyjson_val *spec;                /* as it is written */
-    struct tt_review_filter filter;  /* which requests it is about */
-    struct tt_conditions conditions; /* likewise */
-    struct tt_policy_rule *rules;    /* what must hold */
-    size_t rule_count;               /* of rules */
+    yyjson_val *spec;                /* source JSON */
+    struct tt_review_filter filter;  /* matchConstraints */
+    struct tt_conditions conditions; /* matchConditions */
+    struct tt_policy_rule *rules;    /* validations */
+    size_t rule_count;
     struct tt_cel **variables;       /* in the order of spec.variables */
-    size_t variable_count;           /* of variables */
+    size_t variable_count;
 };
 struct tt_policy_binding {
-    struct tt_policy_binding *next; /* of all, by name */
+    struct tt_policy_binding *next; /* sorted by name */
     struct tt_str name;             /* for messages */
-    yyjson_val *spec;               /* as it is written */
+    yyjson_val *spec;               /* source JSON */
     const struct tt_policy *policy; /* never NULL */
-    struct tt_review_filter filter; /* of the requests that the policy is about */
+    struct tt_review_filter filter; /* narrows the policy's filter */
 };
 struct tt_policies {
-    struct tt_policy *items;            /* NULL: none */
-    struct tt_policy_binding *bindings; /* whose policy is there */
-    struct tt_policy_binding *last;     /* of them */
-    size_t binding_count;               /* of them */
+    struct tt_policy *items;            /* NULL if none */
+    struct tt_policy_binding *bindings; /* only bindings whose policy exists */
+    struct tt_policy_binding *last;     /* tail of bindings */
+    size_t binding_count;
 };
-bool tt_policies_own(struct tt_str key); /* of a policy or a binding */
-/* Takes one in, in the order of their keys: policies come before what binds them. */
+bool tt_policies_own(struct tt_str key); /* Reports whether the key is a policy's or a binding's. */
+/* Adds one policy or binding. Call it in key order, so that policies precede their bindings. */
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
                      yyjson_val *root, struct tt_err *err) TT_MUST_USE;
 

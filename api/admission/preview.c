@@ -10,7 +10,7 @@ struct tt_forecast *tt_forecast_new(size_t size_max)
         tt_arena_free(arena);
         return NULL;
     }
-    tt_arena_hold_secret(arena); /* a plan may show what only its reader may see */
+    tt_arena_hold_secret(arena); /* a plan may contain data that only its reader may see */
     *forecast = (struct tt_forecast){.arena = arena};
     return forecast;
 }

@@ -1,12 +1,13 @@
-/* ResourceQuotas: what an object takes is added to status.used of each quota in the same
- * transaction that writes the object, so no two writers ever share the last of it.
+/* Enforces ResourceQuotas. An object's usage is added to status.used of each quota in the
+ * transaction that writes the object, so concurrent writers cannot overcommit a quota.
  *
- *   for each quota of the namespace that covers the object, for each name in spec.hard:
- *     no status.used yet → refused until the reconciler has summed up
- *     used + taken > hard → refused
- *     else → used grows, the quota is written, too
- * What is given back is summed up anew by the reconciler (reconciler/core/quota_controller.c).
- * Failure: 403 in the words of Kubernetes. */
+ *   for each quota in the namespace that covers the object, for each name in spec.hard:
+ *     no status.used yet      → reject until the controller has computed it
+ *     used + requested > hard → reject
+ *     otherwise               → increase used and write the quota too
+ *
+ * The controller recomputes usage when resources are released (reconciler/core/quota_controller.c).
+ * Failure: 403, with the messages of Kubernetes. */
 #include "api/admission/context.h"
 #include "model/kinds/core/quota_usage.h"
 
@@ -15,12 +16,12 @@ enum { TEXT_SIZE_MAX = 8 << 10 };
 struct charge {
     struct tt_admission *admission; /* borrowed */
     const struct tt_object *object; /* borrowed */
-    const struct tt_object *old;    /* borrowed; NULL: it is new */
-    struct tt_quota_object now;     /* it, as stored objects are read */
-    struct tt_quota_object before;  /* likewise, what it was; root NULL: it is new */
+    const struct tt_object *old;    /* borrowed; NULL for a create */
+    struct tt_quota_object now;     /* immutable copy of object */
+    struct tt_quota_object before;  /* immutable copy of old; root is NULL for a create */
     struct tt_buf exceeded[3];      /* requested, used, limited: "pods=1,cpu=2" */
     struct tt_buf unknown;          /* names without status.used */
-    bool is_charged;                /* the quota at hand changed */
+    bool is_charged;                /* the current quota was modified */
 };
 
 static void list(struct tt_buf *buf, struct tt_str name, const struct tt_quantity *amount)
@@ -34,18 +35,18 @@ static void list(struct tt_buf *buf, struct tt_str name, const struct tt_quantit
     }
 }
 
-/* What the write takes beyond what the object had; zero or less: nothing. */
+/* Computes the increase in usage caused by the write. Zero or less means no charge. */
 static void taken(const struct charge *charge, struct tt_str name, struct tt_quantity *ret)
 {
     struct tt_quantity before;
     tt_quota_amount(name, &charge->now, ret);
     if (charge->before.root != NULL) {
         tt_quota_amount(name, &charge->before, &before);
-        (void)tt_quantity_sub(ret, &before); /* both are amounts of one object */
+        (void)tt_quantity_sub(ret, &before); /* cannot overflow: amounts of a single object */
     }
 }
 
-/* Of one name in spec.hard. */
+/* Charges one resource name in spec.hard. Returns false if the arena is full. */
 static bool charge_one(struct charge *charge, struct tt_object *quota, struct tt_str name,
                        struct tt_str hard)
 {
@@ -91,7 +92,7 @@ static int refuse(const struct charge *charge, struct tt_str quota, struct tt_er
                    TT_STR_ARG(tt_buf_view(&charge->exceeded[2])));
 }
 
-/* Of one name in spec.hard, as "limits.cpu", for one list of a pod's containers. */
+/* Checks that every container in one of the pod's lists specifies `name`, such as "limits.cpu". */
 static int check_list(const struct charge *charge, yyjson_val *quota, const char *name,
                       const char *list_path, struct tt_err *err)
 {
@@ -114,7 +115,7 @@ static int check_list(const struct charge *charge, yyjson_val *quota, const char
     return TT_OK;
 }
 
-/* Who bounds the processor or memory has to know what each container takes of it. */
+/* A quota on CPU or memory requires every container to specify that resource. */
 static int check_stated(const struct charge *charge, yyjson_val *quota, struct tt_err *err)
 {
     static const char *const names[] = {"cpu",        "memory",          "requests.cpu",
@@ -130,8 +131,8 @@ static int check_stated(const struct charge *charge, yyjson_val *quota, struct t
     return r;
 }
 
-/* The quota as this write leaves it so far: an earlier object of the same transaction may have
- * charged it. */
+/* Returns the quota including pending writes, because an earlier object in the same transaction may
+ * have charged it. */
 static struct tt_str newest(const struct tt_admission *admission, const struct tt_item *item)
 {
     for (size_t i = 0; i < admission->also_count; i++) {
@@ -177,7 +178,7 @@ static int charge_all(struct charge *charge, struct tt_object *quota, struct tt_
                : TT_OK;
 }
 
-/* Only where there are quotas the object is copied. */
+/* Copies the objects lazily, so that namespaces without quotas pay nothing. */
 static int read_objects(struct charge *charge, struct tt_err *err)
 {
     if (charge->now.root == NULL) {
@@ -220,7 +221,7 @@ static int charge_quota(void *ctx, const struct tt_item *item, struct tt_err *er
     return r == TT_OK && charge->is_charged ? write_quota(admission, item, &quota, err) : r;
 }
 
-/* Can an update take more than the object had? Most kinds only count. */
+/* Reports whether an update can increase the object's usage. Most kinds are only counted. */
 static bool is_weighed(const struct tt_kind *kind)
 {
     bool found = false;
@@ -235,7 +236,7 @@ int tt_admit_quota(struct tt_admission *admission, const struct tt_object *objec
 {
     const struct tt_object_ref quotas = {.resource = TT_STR("resourcequotas"),
                                          .ns = tt_object_namespace(object)};
-    const struct tt_kind *kind = tt_kind_stored(object->kind); /* quotas count what is stored */
+    const struct tt_kind *kind = tt_kind_stored(object->kind); /* quotas count the storage kind */
     struct charge charge = {.admission = admission,
                             .object = object,
                             .old = old,

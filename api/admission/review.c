@@ -1,11 +1,12 @@
-/* Mutating webhooks are asked in their order, each about what the one before made of the object,
- * and those that ask for it once more when the object changed behind them. Validating ones are
- * asked together: all their questions are noted before the attempt ends.
+/* Mutating webhooks are called in order, each with the output of the previous one. Those with
+ * reinvocationPolicy IfNeeded are called again if the object changed after their turn. Validating
+ * webhooks run in parallel: all their calls are recorded before the attempt ends.
  *
- * Every attempt replays what was answered: nothing is kept but questions and answers, so the object
- * that was judged is the one that is written.
- * Failure: a webhook that cannot be asked refuses the request, unless its failurePolicy is Ignore.
- * One that was not asked for lack of room is asked later: that is no reason to pass it over. */
+ * Every attempt replays the responses received so far. Only calls and responses are retained, so
+ * the object that was validated is the object that is written.
+ *
+ * Failure: an unreachable webhook rejects the request unless its failurePolicy is Ignore. A call
+ * that was not sent because of a concurrency limit is retried, never skipped. */
 #include "api/admission/review.h"
 
 #include "api/admission/context.h"
@@ -15,13 +16,13 @@
 
 enum {
     ARENA_CHUNK = 8 << 10,
-    /* Twice the object, its patch and an answer, parsed. */
+    /* Fits two copies of the object, its patch and a response, all parsed. */
     ARENA_MAX = 4 * TT_OBJECT_GROWN_MAX + 4 * TT_WEBHOOK_ANSWER_SIZE_MAX,
     BODY_MAX = 3 * TT_OBJECT_GROWN_MAX,
     TIMEOUT_S_DEFAULT = 10,
     PORT_DEFAULT = 443,
-    EXPRESSION_WORK = 500000, /* steps: some 20 ms */
-    ROUNDS = 2, /* of mutating webhooks: all, then those that want to be asked again */
+    EXPRESSION_WORK = 500000, /* steps; about 20 ms */
+    ROUNDS = 2, /* of mutating webhooks: all, then reinvocations */
 };
 
 /* ---- calls ---- */
@@ -30,7 +31,7 @@ struct tt_webhook_call *tt_webhook_call_new(void)
 {
     struct tt_arena *arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     struct tt_webhook_call *call = tt_arena_alloc(arena, sizeof *call);
-    TT_ASSERT(call != NULL); /* the first of many bytes */
+    TT_ASSERT(call != NULL); /* first allocation in a large arena */
     memset(call, 0, sizeof *call);
     call->arena = arena;
     return call;
@@ -92,7 +93,7 @@ void tt_reviews_fini(struct tt_reviews *reviews)
     tt_reviews_forget(reviews);
 }
 
-/* ---- one question ---- */
+/* ---- requests ---- */
 
 static struct tt_str keep(struct tt_arena *arena, struct tt_str text)
 {
@@ -100,8 +101,8 @@ static struct tt_str keep(struct tt_arena *arena, struct tt_str text)
     return copy != NULL ? tt_str(copy, text.len) : TT_STR_NONE;
 }
 
-/* What names no authority is kept as it is: then nobody is trusted, instead of everybody whom the
- * system trusts. */
+/* Decodes a caBundle. An undecodable bundle is kept unchanged, so that no CA is trusted instead of
+ * all system CAs. */
 static struct tt_str decode_bundle(struct tt_arena *arena, struct tt_str encoded)
 {
     if (encoded.len == 0) {
@@ -172,7 +173,7 @@ const struct tt_webhook_call *tt_reviews_find(const struct tt_reviews *reviews,
     return call;
 }
 
-/* ---- one answer ---- */
+/* ---- responses ---- */
 
 static void warn(struct tt_reviews *reviews, yyjson_val *warnings)
 {
@@ -212,7 +213,7 @@ static int denied(struct tt_admission *admission, const struct tt_webhook *webho
     return admission_refuse(admission, answer->code, text, err);
 }
 
-/* *ret_patch: "" when the object stays as it is. */
+/* Applies a webhook's verdict. Sets *ret_patch to "" if the object is unchanged. */
 static int judge(struct tt_admission *admission, const struct review_question *question,
                  const struct tt_webhook_call *call, struct tt_str *ret_patch, struct tt_err *err)
 {
@@ -233,7 +234,7 @@ static int judge(struct tt_admission *admission, const struct review_question *q
     return TT_OK;
 }
 
-/* What the webhook has said to this question. */
+/* Applies the webhook's response to this request, or records a pending call if there is none. */
 static int consult(struct tt_admission *admission, const struct review_question *question,
                    struct tt_str *ret_patch, struct tt_err *err)
 {
@@ -258,9 +259,9 @@ static int consult(struct tt_admission *admission, const struct review_question 
     return tt_reviews_want(admission->reviews, &like, &wanted, err);
 }
 
-/* ---- objects that change ---- */
+/* ---- mutation ---- */
 
-/* A webhook may change what an object says, not which object it is. */
+/* A webhook may change an object's content, but not its identity. */
 static int check_identity(const struct tt_object *object, const struct tt_review *review,
                           struct tt_err *err)
 {
@@ -275,7 +276,7 @@ static int patch_object(struct tt_object *object, const struct tt_review *review
                         struct tt_str text, struct tt_err *err)
 {
     yyjson_mut_doc *patch = NULL;
-    struct tt_issues ignored; /* what the kind does not know goes, as Kubernetes does it */
+    struct tt_issues ignored; /* unknown fields are pruned, as in Kubernetes */
     yyjson_mut_val *root = object->root;
     tt_issues_init(&ignored, object->arena);
     int r = tt_json_parse(object->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &patch, err);
@@ -294,7 +295,7 @@ static int patch_object(struct tt_object *object, const struct tt_review *review
     return r ? r : check_identity(object, review, err);
 }
 
-/* One webhook, about one object: asked, and done as it says. */
+/* Consults one mutating webhook and applies its patch. */
 static int mutate_with(struct tt_admission *admission, const struct tt_webhook *webhook,
                        struct tt_review *review, struct tt_object *object, size_t *changes,
                        struct tt_err *err)
@@ -318,7 +319,7 @@ static int mutate_with(struct tt_admission *admission, const struct tt_webhook *
     if (r == TT_OK) {
         return TT_OK;
     }
-    /* The object may be changed in part: it cannot go on even when the webhook is optional. */
+    /* The object may be partially patched, so fail even if the webhook is optional. */
     return admission_refuse(
         admission, TT_EINTERNAL,
         tt_arena_printf(admission->arena,
@@ -340,7 +341,7 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
     if (count == 0) {
         return TT_OK;
     }
-    size_t *seen = tt_arena_alloc(admission->arena, count * sizeof *seen); /* changes, by each */
+    size_t *seen = tt_arena_alloc(admission->arena, count * sizeof *seen); /* value of changes after each webhook */
     int r = seen != NULL ? TT_OK : no_memory(err);
     for (size_t k = 0; r == TT_OK && k < ROUNDS * count; k++) {
         const struct tt_webhook *webhook = &webhooks->items[k % count];
@@ -354,7 +355,7 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
     return r;
 }
 
-/* ---- objects that stay ---- */
+/* ---- validation ---- */
 
 static int ask_one(struct tt_admission *admission, const struct tt_webhook *webhook,
                    const struct tt_review *review, struct tt_err *err)
@@ -370,8 +371,7 @@ static int ask_one(struct tt_admission *admission, const struct tt_webhook *webh
                : failed(admission, webhook, "it wants to change what cannot be changed here", err);
 }
 
-/* All questions are noted before one of them is waited for; a refusal that is known counts at once.
- */
+/* Records all calls before waiting for any of them. A known rejection is returned immediately. */
 static int ask_all(struct tt_admission *admission, const struct tt_review *review, bool is_mutating,
                    struct tt_err *err)
 {
@@ -395,7 +395,7 @@ int tt_review_validate(struct tt_admission *admission, const struct tt_review *r
     if (admission->reviews == NULL) {
         return TT_OK;
     }
-    int r = admission_policies(admission, review, err); /* they cost no call */
+    int r = admission_policies(admission, review, err); /* first, because they need no call */
     return r ? r : ask_all(admission, review, false, err);
 }
 

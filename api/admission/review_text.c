@@ -1,4 +1,4 @@
-/* The uid stands first in the request, so that two bodies that ask the same are equal behind it. */
+/* The uid comes first in the request, so that equivalent bodies are byte-identical after it. */
 #include "api/admission/review_text.h"
 
 #include "base/json.h"
@@ -7,9 +7,9 @@
 #define V1      "admission.k8s.io/v1"
 #define V1BETA1 "admission.k8s.io/v1beta1"
 
-/* ---- the question ---- */
+/* ---- request ---- */
 
-/* The first version that both know; the schema sees to it that there is one. */
+/* Returns the first version that both sides support. The schema guarantees that there is one. */
 static const char *version_of(const struct tt_webhook *webhook)
 {
     size_t i, n;
@@ -35,7 +35,7 @@ static void write_kind(struct tt_json_writer *w, const char *key, const struct t
         name = review->body_kind;
         group = TT_STR("");
         if (tt_str_find(version, '/') >= 0) {
-            (void)tt_str_cut(&version, '/', &group); /* it has one */
+            (void)tt_str_cut(&version, '/', &group); /* the separator exists */
         }
     }
     tt_json_object(w, key);
@@ -90,7 +90,7 @@ static void write_user(struct tt_json_writer *w, const struct tt_subject *subjec
     tt_json_object_end(w);
 }
 
-/* As the version that is wanted: they differ in nothing else. */
+/* Writes the object in the requested version. Versions differ only in apiVersion. */
 static void write_object(struct tt_json_writer *w, const char *key, yyjson_mut_val *object,
                          const struct review_question *question)
 {
@@ -105,7 +105,7 @@ static void write_object(struct tt_json_writer *w, const char *key, yyjson_mut_v
     if (version != NULL) {
         struct tt_str wanted = question->as->api_version;
         kept = *version;
-        (void)yyjson_mut_set_strn(version, wanted.ptr, wanted.len); /* a place in the object */
+        (void)yyjson_mut_set_strn(version, wanted.ptr, wanted.len); /* the value exists in the object */
     }
     tt_json_mut_write(w->buf, object);
     if (version != NULL) {
@@ -128,7 +128,7 @@ static void write_options(struct tt_json_writer *w, const struct tt_review *revi
     tt_json_object_end(w);
 }
 
-/* What is said of a request beside its objects. */
+/* Writes the request's attributes, except for its objects. */
 static void write_about(struct tt_json_writer *w, const struct review_question *question,
                         const struct tt_admission *admission)
 {
@@ -181,9 +181,9 @@ const char *review_write(struct tt_buf *buf, const struct review_question *quest
     return version;
 }
 
-/* ---- the answer ---- */
+/* ---- response ---- */
 
-/* The code nearest to an HTTP status: the table of codes says which status each has. */
+/* Returns the error code closest to an HTTP status. */
 static int code_of(int64_t status)
 {
     static const int codes[] = {TT_EUNAUTHORIZED, TT_EFORBIDDEN, TT_ENOTFOUND,   TT_EMETHOD,
@@ -220,7 +220,7 @@ static const char *check_envelope(const struct tt_webhook_call *call, yyjson_val
 {
     yyjson_val *response = yyjson_obj_get(root, "response");
     struct tt_str version = tt_json_get_str(root, "apiVersion");
-    /* It ends with its quotation mark. */
+    /* uid_end follows the closing quotation mark. */
     struct tt_str uid =
         tt_str(call->body.ptr + call->uid_end - TT_UUID_TEXT_SIZE, TT_UUID_TEXT_SIZE - 1);
     bool names_version = tt_str_eq_c(version, call->version) &&

@@ -1,36 +1,37 @@
-/* AdmissionReview, as webhooks read and write it.
+/* Encodes AdmissionReview requests and decodes their responses.
  *
- * Ownership: what is read lives in the arena. Thread: any. Errors: an answer that is none is told
- * as `problem`, for whoever decides what becomes of the request then. Source: Kubernetes API,
- * admission.k8s.io/v1 and v1beta1. */
+ * Ownership: decoded data lives in the arena.
+ * Thread: any.
+ * Errors: an invalid response is reported in `problem`, and the caller decides the outcome.
+ * Source: Kubernetes API, admission.k8s.io/v1 and v1beta1. */
 #ifndef API_ADMISSION_REVIEW_TEXT_H
 #define API_ADMISSION_REVIEW_TEXT_H
 
 #include "api/admission/review.h"
 
 struct review_question {
-    const struct tt_webhook *webhook; /* who is asked; NULL: of review_write_about */
-    const struct tt_review *review;   /* about what */
-    const struct tt_kind *as;         /* the version it wants to hear of */
+    const struct tt_webhook *webhook; /* NULL for review_write_attributes */
+    const struct tt_review *review;
+    const struct tt_kind *as;         /* version in which the object is presented */
 };
-/* Appends the body, with whom the admission is for; *ret_uid_end: behind the uid, which differs
- * each time. Returns the version of AdmissionReview that it is written in; static. */
+/* Appends the AdmissionReview body, including the admission's user. Sets *ret_uid_end to the offset
+ * after the uid, which differs on every call. Returns the apiVersion used, a static string. */
 const char *review_write(struct tt_buf *buf, const struct review_question *question,
                          const struct tt_admission *admission, size_t *ret_uid_end);
 
-/* Appends what `request` is in expressions: the question without uid and objects. */
+/* Appends the value of the CEL variable `request`: the request without its uid and objects. */
 void review_write_about(struct tt_buf *buf, const struct review_question *question,
                         const struct tt_admission *admission);
 
 struct review_answer {
-    const char *problem;           /* it is no answer: why; NULL: it is one */
-    bool is_allowed;               /* may the request go on? */
-    int code;                      /* TT_E…, of a refusal */
-    struct tt_str message, reason; /* likewise; may be "" */
-    struct tt_str patch;           /* JSON Patch; "": the object stays */
-    yyjson_val *warnings;          /* texts; NULL: none */
+    const char *problem;           /* why the response is invalid; NULL if valid */
+    bool is_allowed;
+    int code;                      /* TT_E* code of a denial */
+    struct tt_str message, reason; /* of a denial; may be "" */
+    struct tt_str patch;           /* JSON Patch; "" if none */
+    yyjson_val *warnings;          /* array of strings; NULL if none */
 };
-/* call: answered with TT_OK. */
+/* Decodes the response of a call that completed with TT_OK. */
 void review_read(struct tt_arena *arena, const struct tt_webhook_call *call,
                  struct review_answer *ret_answer);
 

@@ -1,6 +1,6 @@
-/* Happy path: plain objects pass through without a copy; Secrets are sealed into, or unsealed from,
- * a buffer that is then moved to the request's arena. Failure: no sealer means no Secrets at all,
- * never a plaintext one. */
+/* Happy path: plaintext objects pass through without a copy. Secrets are encrypted or decrypted
+ * into a buffer, which is then copied to the request's arena. Failure: without a sealer, Secrets
+ * are unavailable; they are never stored as plaintext. */
 #include "api/admission/seal.h"
 
 #include <inttypes.h>
@@ -25,8 +25,9 @@ static bool lies_open(struct tt_str kind)
            !tt_behaviour_of(tt_str_c(tt_placed[i].group), tt_str_c(tt_placed[i].plural))->is_sealed;
 }
 
-/* A Delivery is as secret as what it carries: most are copies of ConfigMaps, which lie open. Quotes
- * inside of strings are escaped, so kinds are found where the text says one; all of them count. */
+/* Reports whether a Delivery carries an object that is encrypted at rest. Most carry ConfigMaps,
+ * which are not. Quotes inside strings are escaped, so a text search finds exactly the "kind"
+ * fields, and all of them are checked. */
 static bool carries_secrets(struct tt_str text)
 {
     const struct tt_str word = TT_STR("\"kind\":\"");
@@ -112,7 +113,7 @@ int tt_value_seal(const struct tt_sealer *sealer, struct tt_arena *arena, struct
     if (!sealer) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "no key to seal Secrets is configured");
     }
-    tt_arena_hold_secret(arena); /* value's bytes */
+    tt_arena_hold_secret(arena); /* it holds the plaintext */
     TT_AUTO_BUF struct tt_buf sealed;
     tt_buf_init(&sealed, SEALED_SIZE_MAX);
     char *key_id = tt_arena_alloc(arena, TT_SEAL_KEY_ID_SIZE);
@@ -132,7 +133,7 @@ int tt_value_seal(const struct tt_sealer *sealer, struct tt_arena *arena, struct
     return TT_OK;
 }
 
-/* ---- over a key ring ---- */
+/* ---- key ring implementation ---- */
 
 static int ring_seal(const struct tt_sealer *sealer, struct tt_str aad, struct tt_str plain,
                      struct tt_buf *sealed, char ret_key_id[TT_SEAL_KEY_ID_SIZE],

@@ -1,5 +1,5 @@
-/* Happy path: the row is there, and what lies in it bears the uid. An object that is being deleted
- * counts until its time is over: a pod needs its token to end well. */
+/* Happy path: the row exists and its object has the expected uid. An object that is being deleted
+ * remains valid until its grace period expires, because a pod needs its token to shut down. */
 #include "api/admission/token.h"
 
 #include "base/clock.h"
@@ -47,16 +47,16 @@ int tt_token_find(const struct tt_token_source *source, const char *resource, st
     return TT_OK;
 }
 
-/* One kind of object that a token may be bound to. */
+/* An object that a token may be bound to. */
 struct bound {
-    const char *resource;          /* plural, of the core group */
-    const char *kind;              /* for the message */
+    const char *resource;          /* plural name in the core group */
+    const char *kind;              /* for messages */
     struct tt_str ns;              /* "" for a Node */
-    struct tt_token_object object; /* without a name: not bound */
+    struct tt_token_object object; /* not bound if the name is empty */
 };
 enum { BOUND_COUNT = 4 };
 
-/* The node of a pod's token is only told. */
+/* The node in a pod's token is informational, not a binding. */
 static void list_bounds(const struct tt_account_token *token, struct bound out[BOUND_COUNT])
 {
     static const struct tt_token_object none;

@@ -1,10 +1,13 @@
-/* A call of a webhook, on its way from whoever decides to whoever has the connections and back.
+/* A webhook call, passed from admission to the component that owns the connections and back.
  *
- * Who decides makes one (review.c), with all it needs in an arena of its own; the caller
- * (api/webhook/) fills in what was answered. Ownership: the call's, with its arena, goes along: to
- * the caller with `call`, back with `done`. Thread: submit from any; done runs where `reply` is
- * drained, once, never inside of call. Errors: of call TT_EBUSY or TT_ECLOSED, then nothing was
- * taken; all else stands in the call. */
+ * Admission creates the call (review.c), with all its data in a dedicated arena. The webhook caller
+ * (api/webhook/) fills in the response.
+ *
+ * Ownership: the call and its arena are transferred to the caller by `call` and returned by `done`.
+ * Thread: submit from any thread. `done` runs once, on the thread that drains `reply`, never from
+ * within `call`.
+ * Errors: `call` returns TT_EBUSY or TT_ECLOSED without taking ownership. All other errors are
+ * reported in the struct. */
 #ifndef API_ADMISSION_WEBHOOK_CALL_H
 #define API_ADMISSION_WEBHOOK_CALL_H
 
@@ -14,42 +17,43 @@
 
 enum { TT_WEBHOOK_ANSWER_SIZE_MAX = 3 << 20, TT_WEBHOOK_MESSAGE_SIZE = 512 };
 
-/* Where a webhook is: what configurations and definitions call clientConfig. */
+/* The address of a webhook, from the clientConfig of a configuration or definition. */
 struct tt_webhook_place {
-    struct tt_str url;         /* "https://HOST[:PORT]/PATH"; "": the Service */
+    struct tt_str url;         /* "https://HOST[:PORT]/PATH"; "" to use the Service */
     struct tt_str ns, service; /* of the Service */
-    uint16_t port;             /* likewise */
-    struct tt_str path;        /* there; "" or "/…" */
-    struct tt_str ca_pem;      /* who signed its certificate; "": the system's authorities */
+    uint16_t port;             /* of the Service */
+    struct tt_str path;        /* on the Service; "" or starts with "/" */
+    struct tt_str ca_pem;      /* CA bundle; "" for the system CAs */
 };
 struct tt_webhook_call {
-    struct tt_msg msg;                          /* whoever has the call */
-    struct tt_webhook_call *next;               /* in a list of whoever has it */
-    struct tt_arena *arena;                     /* owned; the call and all it names lie in it */
-    struct tt_webhook_place place;              /* where to */
+    struct tt_msg msg;                          /* used by the current owner */
+    struct tt_webhook_call *next;               /* list link for the current owner */
+    struct tt_arena *arena;                     /* owned; holds the call and all its data */
+    struct tt_webhook_place place;
     struct tt_str body;                         /* JSON */
-    uint32_t timeout_ms;                        /* for all of it */
-    bool is_hurried;                            /* that is less than the webhook may take */
-    struct tt_webhook_caller *caller;           /* the caller's */
-    struct tt_mailbox *reply;                   /* kept */
-    void (*done)(struct tt_webhook_call *call); /* once, on the thread that drains reply */
-    void *ctx;                                  /* of done */
-    /* What was asked, to know it again; of the asker. */
-    uint64_t asked;      /* who: a webhook's number */
-    size_t uid_end;      /* in body, behind what differs between two equal questions */
-    const char *version; /* static; of the format that body is written in */
-    /* The answer. TT_OK: the webhook's, status 200. TT_EBUSY: it was not asked, for others are. All
-     * other codes: it could not be asked, and message says why. */
+    uint32_t timeout_ms;                        /* for the entire call */
+    bool is_hurried;                            /* timeout_ms is below the webhook's own timeout */
+    struct tt_webhook_caller *caller;           /* set by the webhook caller */
+    struct tt_mailbox *reply;                   /* retained */
+    void (*done)(struct tt_webhook_call *call); /* called once, on the thread that drains reply */
+    void *ctx;                                  /* for done */
+    /* Set by admission, to match the response to a later attempt. */
+    uint64_t asked;      /* tt_webhook.id */
+    size_t uid_end;      /* offset in body after the random uid */
+    const char *version; /* apiVersion of body; static */
+    /* The result. TT_OK: the webhook responded with status 200. TT_EBUSY: the call was not sent
+     * because of a concurrency limit. Any other code: the call failed, and `message` has the
+     * reason. */
     int code;
-    struct tt_str answer;                  /* its body */
-    char message[TT_WEBHOOK_MESSAGE_SIZE]; /* for people; "" with TT_OK */
+    struct tt_str answer;                  /* response body */
+    char message[TT_WEBHOOK_MESSAGE_SIZE]; /* error text; "" if code is TT_OK */
 };
-/* Empty, in an arena of its own that holds as much as a question and its answer may need. */
+/* Creates an empty call in its own arena, which is large enough for a request and its response. */
 struct tt_webhook_call *tt_webhook_call_new(void);
-void tt_webhook_call_free(struct tt_webhook_call *call); /* NULL is fine */
+void tt_webhook_call_free(struct tt_webhook_call *call); /* accepts NULL */
 
 struct tt_webhook_caller {
-    /* submits, see the top; any thread */
+    /* Submits a call from any thread. Takes ownership unless it returns TT_EBUSY or TT_ECLOSED. */
     int (*call)(struct tt_webhook_caller *caller, struct tt_webhook_call *call) TT_MUST_USE;
 };
 

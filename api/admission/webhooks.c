@@ -1,19 +1,19 @@
-/* One pass over the configurations' rows, in the order of their keys: mutating ones come first, and
- * each by name, as Kubernetes asks them. */
+/* Loads the configurations in one scan. Key order puts mutating configurations first and sorts each
+ * kind by name, which is the order in which Kubernetes calls them. */
 #include "api/admission/webhooks.h"
 
 #include "api/admission/context.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
-    ARENA_MAX = 16 * TT_WEBHOOKS_SIZE_MAX, /* text, and what is parsed of it */
-    ARENA_TRY_MAX = ARENA_MAX / 2,         /* before a write: others may write at the same time */
-    PER_OBJECT_MAX = 1 << 16,              /* webhooks: an object has no room for more */
+    ARENA_MAX = 16 * TT_WEBHOOKS_SIZE_MAX, /* text plus parsed form */
+    ARENA_TRY_MAX = ARENA_MAX / 2,         /* leaves headroom for concurrent writes */
+    PER_OBJECT_MAX = 1 << 16,              /* webhooks; more cannot fit in one object */
 };
 
 struct reading {
-    struct tt_webhooks *webhooks; /* borrowed; what is read goes there */
-    size_t capacity;              /* of its items */
+    struct tt_webhooks *webhooks; /* borrowed; receives the result */
+    size_t capacity;              /* of webhooks->items */
 };
 
 static int read_webhook(struct reading *reading, const struct tt_item *item, yyjson_val *root,
@@ -76,7 +76,7 @@ static int read_item(struct reading *reading, const struct tt_item *item, struct
     return r;
 }
 
-/* but: a key that is left out; "": none. */
+/* Loads all configurations except the one with the key `skip_key`, which may be "". */
 static int read_all(struct reading *reading, struct tt_version *version, struct tt_str but,
                     struct tt_err *err)
 {
@@ -144,7 +144,7 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
                                   err);
 }
 
-/* The object as it will be stored, beside the others. */
+/* Loads the object as it will be stored, together with the other configurations. */
 static int try_with(struct reading *reading, struct tt_version *version,
                     const struct tt_object *object, struct tt_err *err)
 {
@@ -161,15 +161,16 @@ static int try_with(struct reading *reading, struct tt_version *version,
     if (r || !tt_buf_ok(&text)) {
         return r ? r : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     }
-    /* What is wrong with the others must not keep anybody from mending it; room is for all. */
+    /* Errors in other configurations must not block repairs, but the memory limit applies to
+     * all. */
     r = read_all(reading, version, tt_buf_view(&key), NULL);
     const struct tt_item item = {.key = tt_buf_view(&key), .value = {.bytes = tt_buf_view(&text)}};
     return r == TT_ETOOLARGE ? TT_FAIL(err, r, "all of them together need too much memory")
                              : read_item(reading, &item, err);
 }
 
-/* A write waits until all of them are read. One that is stored and cannot be read would end all
- * writes, so it is refused, whatever the schema overlooks. */
+/* Every write waits until all configurations are loaded, so a stored one that fails to load would
+ * block all writes. This check rejects it even if the schema misses the problem. */
 int admission_webhooks_try(const struct tt_admission *admission, const struct tt_object *object,
                            struct tt_err *err)
 {

@@ -1,49 +1,51 @@
-/* The webhooks and policies that are registered in a version of the store, and whom of them a
- * request concerns.
+/* Loads the webhooks and policies registered in a store version, and matches requests to them.
  *
- * Read from all objects of their group, and again when one of them has changed: a write that
- * concerns none costs a comparison of two numbers. Ownership: the set is its holder's; what stands
- * in it borrows from its arena. Thread: one per set. Errors: of reading: a webhook that cannot be
- * read must not be passed over. */
+ * The set is built from all objects of their API group and rebuilt when one of them changes. Other
+ * writes cost only a comparison of two revisions.
+ *
+ * Ownership: the holder owns the set, whose contents live in its arena.
+ * Thread: one per set.
+ * Errors: loading fails if any webhook cannot be read, because none may be skipped. */
 #ifndef API_ADMISSION_WEBHOOKS_H
 #define API_ADMISSION_WEBHOOKS_H
 
 #include "api/admission/policies.h"
 
-#define TT_WEBHOOKS_PREFIX "o/" TT_REVIEW_GROUP "/" /* of keys */
+#define TT_WEBHOOKS_PREFIX "o/" TT_REVIEW_GROUP "/" /* prefix of store keys */
 
-/* Of all configurations together, in bytes of JSON: every server reads them all. */
+/* Maximum total size of all configurations, in bytes of JSON. Every server loads all of them. */
 enum { TT_WEBHOOKS_SIZE_MAX = 4 << 20 };
 
 struct tt_webhook {
     struct tt_str name;              /* for messages */
-    uint64_t id;                     /* of this webhook as it is written now */
-    yyjson_val *root;                /* as it is written */
-    struct tt_review_filter filter;  /* which requests it is about */
-    struct tt_conditions conditions; /* likewise */
-    bool is_mutating;                /* may change objects */
-    bool is_asked_again;             /* when others changed the object after it */
-    bool is_optional;                /* failurePolicy Ignore */
+    uint64_t id;                     /* changes whenever the configuration is written */
+    yyjson_val *root;                /* source JSON */
+    struct tt_review_filter filter;  /* rules and selectors */
+    struct tt_conditions conditions; /* matchConditions */
+    bool is_mutating;
+    bool is_asked_again;             /* reinvocationPolicy is IfNeeded */
+    bool is_optional;                /* failurePolicy is Ignore */
 };
 struct tt_webhooks {
-    struct tt_arena *arena;      /* owned; NULL: nothing was read yet */
-    struct tt_webhook *items;    /* mutating ones first, in the order in which they are asked */
-    size_t count;                /* of items */
-    struct tt_policies policies; /* ValidatingAdmissionPolicies, which live beside them */
-    uint64_t changed_at;         /* tt_version_marked of the version it was read from */
+    struct tt_arena *arena;      /* owned; NULL before the first load */
+    struct tt_webhook *items;    /* in call order, mutating webhooks first */
+    size_t count;
+    struct tt_policies policies; /* ValidatingAdmissionPolicies */
+    uint64_t changed_at;         /* tt_version_marked at the time of loading */
 };
-/* Zeroed at first. Reads again what has changed. */
+/* Reloads the set if a configuration has changed in `version`. Zero `webhooks` before the first
+ * call. */
 int tt_webhooks_follow(struct tt_webhooks *webhooks, struct tt_version *version,
                        struct tt_err *err) TT_MUST_USE;
-void tt_webhooks_fini(struct tt_webhooks *webhooks); /* zeroed is fine */
-/* False: no request is looked at by any of them. */
+void tt_webhooks_fini(struct tt_webhooks *webhooks); /* accepts a zeroed struct */
+/* Reports whether any webhook or policy binding is registered. */
 static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)
 {
     return webhooks->count + webhooks->policies.binding_count > 0;
 }
 
-/* The version of the kind that the webhook wants to hear of; NULL: the request does not concern it.
- */
+/* Matches a request against a webhook. Sets *ret_as to the version of the kind that the webhook
+ * expects, or to NULL if the request does not match. */
 int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admission,
                      const struct tt_review *review, const struct tt_kind **ret_as,
                      struct tt_err *err) TT_MUST_USE;

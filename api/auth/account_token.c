@@ -1,6 +1,6 @@
-/* Happy path: parse → key by id → signature → claims → form, issuer and times. Failure: the first
- * thing that does not hold, in words for whoever holds the token; a token of a key we do not know
- * is told apart, since the set at hand may be old. */
+/* Happy path: parse, find the key by ID, verify the signature, then check the claims, issuer and
+ * validity period. Failure: the first failed check, worded for the token's holder. An unknown key
+ * has its own error code, because the key set may be stale. */
 #include "api/auth/account_token.h"
 
 #include <stdio.h>
@@ -29,7 +29,7 @@ static void write_claims(struct tt_buf *buf, const struct tt_token_key *key,
 {
     struct tt_json_writer w;
     char subject[600];
-    (void)snprintf(subject, sizeof subject, "system:serviceaccount:%.*s:%.*s", /* names fit */
+    (void)snprintf(subject, sizeof subject, "system:serviceaccount:%.*s:%.*s", /* names always fit */
                    TT_STR_ARG(token->ns), TT_STR_ARG(token->account.name));
     tt_json_begin(&w, buf);
     tt_json_object(&w, NULL);
@@ -82,7 +82,7 @@ static struct tt_token_object object_of(yyjson_mut_val *claim, const char *membe
                                     tt_json_mut_get_text(object, "uid")};
 }
 
-/* One text or a list of them. */
+/* The claim is a string or an array of strings. */
 static bool read_audiences(yyjson_mut_val *claim, struct tt_account_token *token)
 {
     if (yyjson_mut_is_str(claim)) {
@@ -101,7 +101,7 @@ static bool read_audiences(yyjson_mut_val *claim, struct tt_account_token *token
     return token->audience_count > 0;
 }
 
-/* The subject says nothing but what the private claims say: both must agree. */
+/* Checks that the "sub" claim agrees with the private claims. */
 static bool is_subject(struct tt_str subject, const struct tt_account_token *token)
 {
     struct tt_str prefix = TT_STR("system:serviceaccount:");

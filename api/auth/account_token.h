@@ -1,10 +1,12 @@
-/* The tokens of ServiceAccounts: what they say, in the claims that Kubernetes' clients and those
- * who trust our issuer read.
+/* Signs and verifies ServiceAccount tokens, using the claims that Kubernetes clients and relying
+ * parties expect.
  *
- * A token is bound by uid to its ServiceAccount and, when asked for, to a Pod, a Secret or a Node:
- * it is dead once that object is gone, whatever bears the name since (api/admission/token.h).
- * Ownership: texts lie in the arena given, or borrow from the caller's. Thread: any.
- * Errors: TT_EUNAUTHORIZED says what is wrong with a token, never its text. */
+ * A token is bound by uid to its ServiceAccount and, on request, to a Pod, Secret or Node. It
+ * becomes invalid when that object is deleted, even if the name is reused (api/admission/token.h).
+ *
+ * Ownership: strings live in the given arena or are borrowed from the caller.
+ * Thread: any.
+ * Errors: TT_EUNAUTHORIZED describes the problem and never includes the token. */
 #ifndef API_AUTH_ACCOUNT_TOKEN_H
 #define API_AUTH_ACCOUNT_TOKEN_H
 
@@ -14,31 +16,31 @@ enum {
     TT_TOKEN_LIFE_S_MIN = 600,
     TT_TOKEN_LIFE_S_DEFAULT = 3600,
     TT_TOKEN_AUDIENCES_MAX = 16,
-    TT_TOKEN_SKEW_S = 60, /* servers' clocks may differ by so much */
+    TT_TOKEN_SKEW_S = 60, /* tolerated clock skew between servers */
 };
 
-/* An object that a token is bound to; both "" when it is not. */
+/* An object that a token is bound to. Both members are "" if there is no binding. */
 struct tt_token_object {
-    struct tt_str name; /* in the token's namespace, but for a Node */
-    struct tt_str uid;  /* which of all that bore the name */
+    struct tt_str name; /* in the token's namespace, except for a Node */
+    struct tt_str uid;
 };
 struct tt_account_token {
-    struct tt_str key_id;                            /* of the key it was signed with; read only */
-    struct tt_str issuer;                            /* of the key that signed it */
-    struct tt_str audiences[TT_TOKEN_AUDIENCES_MAX]; /* whom it is for */
+    struct tt_str key_id;                            /* signing key; set only when reading */
+    struct tt_str issuer;                            /* issuer of the signing key */
+    struct tt_str audiences[TT_TOKEN_AUDIENCES_MAX];
     size_t audience_count;                           /* at least 1 */
-    struct tt_str id;                                /* unique; for the record */
+    struct tt_str id;                                /* unique, for auditing */
     struct tt_str ns;                                /* of the ServiceAccount */
     struct tt_token_object account;                  /* the ServiceAccount */
-    struct tt_token_object pod, secret, node; /* bound to; of a pod's token node only tells */
+    struct tt_token_object pod, secret, node; /* bindings; node is informational if pod is set */
     uint64_t issued_s, expires_s;             /* Unix time */
 };
 
-/* Appends the signed token; issuer is that of the key. */
+/* Appends the signed token to `buf`. The issuer is taken from the key. */
 int tt_account_token_sign(const struct tt_token_key *key, const struct tt_account_token *token,
                           struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
-/* Signature, issuer, times and form. TT_ENOTFOUND: signed by a key that is not in the set, which
- * may be older than the token. */
+/* Parses a token and verifies its signature, issuer, validity period and form. Returns TT_ENOTFOUND
+ * if its key is not in `keys`, which may be older than the token. */
 int tt_account_token_read(struct tt_arena *arena, const struct tt_token_keys *keys,
                           struct tt_str text, uint64_t wall_ms, struct tt_account_token *ret_token,
                           struct tt_err *err) TT_MUST_USE;

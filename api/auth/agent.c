@@ -1,10 +1,10 @@
-/* What a node may do is decided by what is stored about its pods.
+/* A node's permissions are derived from its stored pods.
  *
- * Happy path: every Node may be read; an own one and a lease are compared by name alone; a pod is
- * fetched and its spec.nodeName compared; a Secret or ConfigMap is looked for in the pods of its
- * namespace that are bound to the node. Pods that do not contain both names as bytes are skipped
- * unparsed, so that a node of a large namespace costs a memory scan. Failure: anything unreadable
- * gives no right. */
+ * Happy path: every Node is readable. The agent's own Node and Lease are matched by name. A pod is
+ * fetched and its spec.nodeName compared. For a Secret or ConfigMap, the node's pods in that
+ * namespace are searched for a reference. Pods whose bytes do not contain both names are skipped
+ * without parsing, so a large namespace costs only a memory scan. Failure: an unreadable object
+ * grants nothing. */
 #include "api/auth/agent.h"
 
 #include "api/auth/pod_node.h"
@@ -15,16 +15,16 @@
 
 enum {
     ARENA_CHUNK_SIZE = 64 << 10,
-    ARENA_SIZE_MAX = 32 << 20, /* one pod of 1 MiB, parsed */
+    ARENA_SIZE_MAX = 32 << 20, /* fits a parsed pod of 1 MiB */
 };
 
-/* The object a request names: by path, or by a field selector on the name. */
+/* Returns the object name from the path, or from a field selector on the name. */
 static struct tt_str named(const struct tt_auth_request *request)
 {
     return request->name.len > 0 ? request->name : request->selector_name;
 }
 
-/* NULL when it is not there, or not readable as it is. */
+/* Returns NULL if the object does not exist or is not plain JSON. */
 static const struct tt_item *stored_item(struct tt_version *version,
                                          const struct tt_object_ref *ref)
 {
@@ -37,7 +37,7 @@ static const struct tt_item *stored_item(struct tt_version *version,
     return item && item->value.codec == TT_CODEC_JSON ? item : NULL;
 }
 
-/* Likewise. */
+/* Returns the parsed object, or NULL if it does not exist or is not plain JSON. */
 static yyjson_val *stored(struct tt_arena *arena, struct tt_version *version,
                           const struct tt_object_ref *ref)
 {
@@ -61,7 +61,7 @@ static bool node_allowed(struct tt_str node, const struct tt_auth_request *reque
     case TT_VERB_GET:
     case TT_VERB_LIST:
     case TT_VERB_WATCH:
-        return plain_or_status; /* pods of the others are reached by their addresses */
+        return plain_or_status; /* needed to route to pods on other nodes */
     case TT_VERB_UPDATE:
     case TT_VERB_PATCH:
         return plain_or_status && tt_str_eq(named(request), node);
@@ -125,7 +125,7 @@ static bool needed_allowed(struct tt_str node, const struct tt_auth_request *req
     return tt_auth_node_needs(version, node, request->resource, request->ns, named(request));
 }
 
-/* An Event that this node reported before. */
+/* Reports whether the stored Event was reported by this node. */
 static bool reported_by(struct tt_version *version, const struct tt_auth_request *request,
                         struct tt_str node)
 {
@@ -135,7 +135,8 @@ static bool reported_by(struct tt_version *version, const struct tt_auth_request
     return event != NULL && tt_str_eq(tt_json_get_str(event, "source.host"), node);
 }
 
-/* Whatever is written must be about the node or its pods; what is changed must be its own. */
+/* Any written Event must be about the node or its pods. An updated Event must also have been
+ * reported by this node. */
 static bool event_allowed(struct tt_str node, const struct tt_auth_request *request,
                           struct tt_version *version, struct tt_auth_grant *grant)
 {
@@ -147,7 +148,7 @@ static bool event_allowed(struct tt_str node, const struct tt_auth_request *requ
     return !changes || reported_by(version, request, node);
 }
 
-/* Of which account, and for what: decided when it is made. */
+/* The ServiceAccount and the binding are checked when the token is created. */
 static bool token_allowed(struct tt_str node, const struct tt_auth_request *request,
                           struct tt_auth_grant *grant)
 {

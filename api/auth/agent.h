@@ -1,13 +1,16 @@
-/* The rights of a node agent: its own node, its own lease, the pods bound to its node, the status
- * of the volumes on it, and of Secrets and ConfigMaps only those that such a pod names.
+/* The node authorizer. A node agent may access its own Node and Lease, the pods bound to its node,
+ * the status of the volumes on it, and only the Secrets and ConfigMaps that those pods reference.
  *
- * Ownership: borrows. Thread: any. Errors: none; false is "no right". */
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: none; false means denied. */
 #ifndef API_AUTH_AGENT_H
 #define API_AUTH_AGENT_H
 
 #include "api/auth/auth.h"
 
-/* The agent's name is that of its node. version may be NULL: rights that depend on objects fall. */
+/* Reports whether the agent of `node` may make the request. If `version` is NULL, permissions that
+ * depend on stored objects are denied. */
 bool auth_agent_allowed(struct tt_str node, const struct tt_auth_request *request,
                         struct tt_version *version, struct tt_auth_grant *ret_grant);
 

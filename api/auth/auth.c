@@ -1,8 +1,8 @@
-/* Deny by default: every rule below adds a right, nothing takes one away.
+/* Denies by default: every rule below adds a permission, and none removes one.
  *
- * Happy path: the subject's kind picks one rule function, which looks only at the request (and, for
- * agents, at stored pods) and says yes. Failure: no rule said yes; the message names the user, the
- * verb and the resource the way Kubernetes' clients print it. */
+ * Happy path: the subject's kind selects one rule function, which depends only on the request (and,
+ * for agents, on stored pods). Failure: no rule allows the request. The message names the user,
+ * verb and resource in the format that Kubernetes clients print. */
 #include "api/auth/auth.h"
 
 #include <stdio.h>
@@ -18,7 +18,7 @@ static const struct tt_str verb_names[TT_VERB_COUNT] = {
     [TT_VERB_DELETE] = {"delete", 6}, [TT_VERB_DELETECOLLECTION] = {"deletecollection", 16},
 };
 
-/* Rules on paths name HTTP methods; ours know GET and POST. */
+/* Non-resource rules use HTTP methods as verbs. These routes use only GET and POST. */
 static struct tt_str method_of(enum tt_verb verb)
 {
     return verb == TT_VERB_GET ? TT_STR("get") : TT_STR("post");
@@ -41,7 +41,7 @@ bool tt_verb_parse(struct tt_str name, enum tt_verb *ret_verb)
     return false;
 }
 
-/* Groups give rights to users only: a certificate of another role cannot bring them along. */
+/* Groups grant permissions only to users. They are ignored in certificates of other roles. */
 static bool is_admin(const struct tt_subject *subject)
 {
     return subject->kind == TT_SUBJECT_USER &&
@@ -58,15 +58,15 @@ static bool is_read(enum tt_verb verb)
     return verb == TT_VERB_GET || verb == TT_VERB_LIST || verb == TT_VERB_WATCH;
 }
 
-/* exec, attach, port-forward and proxy begin with a GET too: only what merely shows something may
- * be read by those who only read. */
+/* exec, attach, port-forward and proxy also start with a GET, so read-only subjects are limited to
+ * subresources without side effects. */
 static bool shows_only(struct tt_str subresource)
 {
     return subresource.len == 0 || tt_str_eq_c(subresource, "status") ||
            tt_str_eq_c(subresource, "scale") || tt_str_eq_c(subresource, "log");
 }
 
-/* Reviews of oneself tell the caller what he already could find out by trying. */
+/* A self review reveals only what the caller could find out by trying. */
 static bool is_self_review(const struct tt_auth_request *request)
 {
     if (request->verb != TT_VERB_CREATE) {
@@ -97,7 +97,7 @@ static bool rules_allow(const struct tt_subject *subject, const struct tt_auth_r
     if (request->access != TT_ACCESS_RESOURCE) {
         asked = (struct tt_rbac_request){.verb = method_of(request->verb), .path = request->path};
     } else if (request->name.len == 0 && is_list(request->verb)) {
-        asked.name = request->selector_name; /* a list of one name reads no other object */
+        asked.name = request->selector_name; /* a list for one name reads no other object */
     }
     return rbac != NULL && tt_rbac_allows(rbac, subject, &asked, &grant->rows);
 }
@@ -126,7 +126,7 @@ static bool resource_allowed(const struct tt_subject *subject,
     }
 }
 
-/* Paths that are not for everybody. */
+/* Authorizes a restricted non-resource path. */
 static bool path_allowed(const struct tt_subject *subject, const struct tt_auth_request *request,
                          const struct tt_auth_basis *basis, struct tt_auth_grant *grant)
 {
@@ -180,12 +180,12 @@ static int forbid(const struct tt_subject *subject, const struct tt_auth_request
     const char *slash = request->subresource.len > 0 ? "/" : "";
     char scope[96] = "at the cluster scope";
     if (request->ns.len > 0) {
-        (void)snprintf(scope, sizeof scope, "in the namespace \"%.*s\"", /* cut is fine: a text */
+        (void)snprintf(scope, sizeof scope, "in the namespace \"%.*s\"", /* truncation is harmless */
                        TT_STR_ARG(request->ns));
     }
     char name[264] = "";
     if (request->name.len > 0) {
-        (void)snprintf(name, sizeof name, " \"%.*s\"", TT_STR_ARG(request->name)); /* as above */
+        (void)snprintf(name, sizeof name, " \"%.*s\"", TT_STR_ARG(request->name)); /* truncation is harmless */
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%.*s%s%.*s%s is forbidden: User \"%.*s\" cannot %s resource \"%.*s%s%.*s\" in "

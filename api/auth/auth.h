@@ -1,14 +1,18 @@
-/* What a caller may do: deny by default, one decision function for every route.
+/* Authorization: denies by default, with one decision function for every route.
  *
- * Users, with whatever they showed who they are, may do what roles and bindings say (rbac.h), and
- * the group tutti:admins everything, whatever those say: nobody can lock it out. Servers and agents
- * have rules of their own (an agent: its node, its lease, its pods and what those name; a site: its
- * own Site and what is delivered to it). Anybody
- * authenticated: discovery, reviews of himself. Anonymous: health, joining. An agent's rights
- * depend on stored objects: they are read from the version that is passed, so that a write can be
- * decided on the very version it is admitted against. Ownership: views borrow from the request,
- * grants from the index. Thread: any. Errors: TT_EFORBIDDEN or TT_EUNAUTHORIZED with the message
- * Kubernetes clients expect. */
+ * - Users, however they authenticated, get what roles and bindings grant (rbac.h).
+ * - The group tutti:admins may do everything regardless of RBAC, so it cannot be locked out.
+ * - Servers, agents and sites have fixed rules. An agent may access its Node, Lease, pods and the
+ *   objects they reference; a site, its own Site and its Deliveries.
+ * - Any authenticated caller may use discovery and self reviews.
+ * - Anonymous callers may use health checks and join.
+ *
+ * An agent's permissions depend on stored objects. They are read from the given version, so that a
+ * write is authorized and admitted against the same version.
+ *
+ * Ownership: views borrow from the request, grants from the RBAC index.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN or TT_EUNAUTHORIZED, with the message that Kubernetes clients expect. */
 #ifndef API_AUTH_AUTH_H
 #define API_AUTH_AUTH_H
 
@@ -26,58 +30,60 @@ enum tt_verb {
     TT_VERB_COUNT
 };
 const char *tt_verb_name(enum tt_verb verb);
-/* False for a name that is no verb. */
+/* Parses a verb name. Returns false if it is unknown. */
 bool tt_verb_parse(struct tt_str name, enum tt_verb *ret_verb);
 
-/* How much a non-resource route is open; resource routes are TT_ACCESS_RESOURCE. */
+/* The access level of a non-resource route. Resource routes use TT_ACCESS_RESOURCE. */
 enum tt_access {
     TT_ACCESS_RESOURCE,      /* decided by verb, resource and name */
-    TT_ACCESS_PUBLIC,        /* no certificate needed: health, joining */
-    TT_ACCESS_AUTHENTICATED, /* discovery, OpenAPI, renewal of one's certificate */
-    TT_ACCESS_OPERATIONS,    /* metrics, cluster status, revocations: servers, and by rule */
-    TT_ACCESS_MEMBERS,       /* who the members are: likewise; for servers even before it is known
-                                who is revoked (ADR 0050) */
-    TT_ACCESS_REVOKED,       /* who is revoked: those of operations, and agents */
-    TT_ACCESS_ADMIN          /* tokens, members, backup, revoking: by rule */
+    TT_ACCESS_PUBLIC,        /* no certificate needed: health, join */
+    TT_ACCESS_AUTHENTICATED, /* discovery, OpenAPI, certificate renewal */
+    TT_ACCESS_OPERATIONS,    /* metrics, cluster status, revocations: servers and RBAC */
+    TT_ACCESS_MEMBERS,       /* member list: servers and RBAC; servers even before revocations are loaded (ADR 0050) */
+    TT_ACCESS_REVOKED,       /* revocation list: as OPERATIONS, plus agents */
+    TT_ACCESS_ADMIN          /* tokens, members, backup, revoking: RBAC only */
 };
 struct tt_auth_request {
-    enum tt_access access;       /* of the route; RESOURCE: group and the rest count */
-    enum tt_verb verb;           /* of other routes too: for the message */
-    struct tt_str path;          /* of non-resource routes, for the message */
+    enum tt_access access;       /* group and later members apply only to RESOURCE */
+    enum tt_verb verb;           /* also set for non-resource routes, for messages */
+    struct tt_str path;          /* of a non-resource route */
     struct tt_str group;         /* "" for the core group */
     struct tt_str resource;      /* plural: "pods" */
-    struct tt_str subresource;   /* "status", "log" …; "" for the object itself */
+    struct tt_str subresource;   /* such as "status"; "" for the main resource */
     struct tt_str ns;            /* "" for cluster-scoped kinds and all namespaces */
     struct tt_str name;          /* "" for collections */
-    struct tt_str selector_name; /* value of fieldSelector metadata.name=, else "" */
-    struct tt_str selector_node; /* value of fieldSelector spec.nodeName=, else "" */
+    struct tt_str selector_name; /* metadata.name in the fieldSelector, or "" */
+    struct tt_str selector_node; /* spec.nodeName in the fieldSelector, or "" */
 };
-/* What must hold for the body of an allowed write; admission enforces it. */
+/* Constraints on the body of an authorized write, which admission enforces. */
 struct tt_auth_grant {
-    struct tt_str only_name;   /* not "": the object must have this name */
-    struct tt_str token_node;  /* not "": a token must be bound to a pod of this node */
-    struct tt_str event_node;  /* not "": an Event about this node or a pod bound to it */
-    struct tt_rbac_grant rows; /* what allowed it; binding NULL: no stored rule */
+    struct tt_str only_name;   /* if set, the required object name */
+    struct tt_str token_node;  /* if set, a token must be bound to a pod on this node */
+    struct tt_str event_node;  /* if set, an Event must be about this node or its pods */
+    struct tt_rbac_grant rows; /* granting rows; binding is NULL for a fixed rule */
 };
-/* Do roles and bindings say what the subject may do? Not of administrators, servers, agents. */
+/* Reports whether RBAC determines the subject's permissions, which is not the case for
+ * administrators, servers and agents. */
 bool tt_auth_by_rules(const struct tt_subject *subject);
-/* What the rights are read from; either may be NULL and then gives none. */
+/* The sources of permissions. Either may be NULL, and then grants nothing. */
 struct tt_auth_basis {
-    struct tt_version *version; /* agents: stored pods */
-    const struct tt_rbac *rbac; /* users: compiled roles */
+    struct tt_version *version; /* stored pods, for agents */
+    const struct tt_rbac *rbac; /* compiled roles, for users */
 };
-/* The same for a question whose verb or resource may be none of ours, as reviews ask them. Rows of
- * the grant are those that allow it. */
+/* Reports whether the subject may make `request`, whose verb or resource may be unknown to this
+ * server, as in an access review. Sets *ret_rows to the rows that grant it. tt_authorize is the
+ * equivalent for a routed request. */
 bool tt_auth_may(const struct tt_subject *subject, const struct tt_rbac_request *question,
                  const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows);
 int tt_authorise(const struct tt_subject *subject, const struct tt_auth_request *request,
                  const struct tt_auth_basis *basis, struct tt_auth_grant *ret_grant,
                  struct tt_err *err) TT_MUST_USE;
 
-/* True when the stored pod is bound to the node. */
+/* Reports whether the stored pod is bound to the node. */
 bool tt_auth_pod_on_node(struct tt_version *version, struct tt_str ns, struct tt_str name,
                          struct tt_str node);
-/* True when a pod of the namespace that is bound to the node names the Secret or ConfigMap. */
+/* Reports whether a pod in the namespace that is bound to the node references the Secret or
+ * ConfigMap. */
 bool tt_auth_node_needs(struct tt_version *version, struct tt_str node, struct tt_str resource,
                         struct tt_str ns, struct tt_str name);
 

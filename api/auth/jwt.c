@@ -1,7 +1,8 @@
-/* HEADER.CLAIMS.SIGNATURE, each in base64url.
+/* A token is HEADER.CLAIMS.SIGNATURE, each part in base64url.
  *
- * Happy path: three parts, decoded; header and signature are of the one form we sign. Failure: one
- * message for all that is malformed, since nobody but its maker can do anything about it. */
+ * Happy path: decode the three parts, and require the one header and signature format that this
+ * module produces. Failure: all malformed tokens share one message prefix, because only their
+ * issuer can fix them. */
 #include "api/auth/jwt.h"
 
 #include <stdio.h>
@@ -13,7 +14,7 @@ static int malformed(struct tt_err *err, const char *why)
     return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token is malformed: %s", why);
 }
 
-/* One part as bytes in the arena. */
+/* Decodes one part into the arena. */
 static int decode(struct tt_arena *arena, struct tt_str part, struct tt_str *ret_bytes,
                   struct tt_err *err)
 {

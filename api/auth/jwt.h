@@ -1,10 +1,11 @@
-/* JSON Web Tokens in their compact form, signed by ES256 and nothing else (RFC 7515, 7519).
+/* JSON Web Tokens in compact serialization, signed with ES256 only (RFC 7515, 7519).
  *
- * What a token says about itself is believed only after its signature: the header gives the id of
- * a key, and the key alone decides how it is checked. A header that names another algorithm, or
- * demands what we do not know ("crit"), is no token of ours.
- * Ownership: parsed parts lie in the arena or borrow from the text. Thread: any.
- * Errors: TT_EUNAUTHORIZED for whatever is no such token; the text is never repeated. */
+ * Claims are trusted only after the signature is verified. The header supplies a key ID, and the
+ * key alone determines the algorithm. A header with another algorithm or with "crit" is rejected.
+ *
+ * Ownership: parsed parts live in the arena or are borrowed from the text.
+ * Thread: any.
+ * Errors: TT_EUNAUTHORIZED for an invalid token. Messages never include the token. */
 #ifndef API_AUTH_JWT_H
 #define API_AUTH_JWT_H
 
@@ -14,17 +15,17 @@
 enum { TT_JWT_SIZE_MAX = 16 << 10 };
 
 struct tt_jwt {
-    struct tt_str signed_text;            /* header and claims as they are signed; borrowed */
-    struct tt_str key_id;                 /* that the header names */
-    struct tt_str claims;                 /* JSON, not yet believed */
+    struct tt_str signed_text;            /* borrowed; the encoded header and claims */
+    struct tt_str key_id;                 /* from the header */
+    struct tt_str claims;                 /* JSON; not verified yet */
     uint8_t signature[TT_SIGNATURE_SIZE]; /* over signed_text */
 };
 int tt_jwt_parse(struct tt_arena *arena, struct tt_str text, struct tt_jwt *ret_jwt,
                  struct tt_err *err) TT_MUST_USE;
-/* The claims of a token that this key has signed: an object. */
+/* Verifies the token's signature with `key` and returns its claims as a JSON object. */
 int tt_jwt_open(struct tt_arena *arena, const struct tt_jwt *jwt, const struct tt_signing_key *key,
                 yyjson_mut_val **ret_claims, struct tt_err *err) TT_MUST_USE;
-/* Appends the token of these claims. TT_ETOOLARGE beyond TT_JWT_SIZE_MAX. */
+/* Signs `claims` and appends the token to `buf`. Returns TT_ETOOLARGE beyond TT_JWT_SIZE_MAX. */
 int tt_jwt_sign(const struct tt_signing_key *key, struct tt_str claims, struct tt_buf *buf,
                 struct tt_err *err) TT_MUST_USE;
 

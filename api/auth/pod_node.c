@@ -1,9 +1,9 @@
-/* The note is the name's offset in the text. Names of nodes need no escapes. */
+/* The note is the name's offset in the text. Node names never contain escapes. */
 #include "api/auth/pod_node.h"
 
 #include "lib/json/find.h"
 
-enum { NOT_LOOKED = 0, NO_NODE = 1 }; /* no name begins there: a text begins with {" */
+enum { NOT_LOOKED = 0, NO_NODE = 1 }; /* not valid offsets: a text starts with {" */
 
 static struct tt_str name_at(struct tt_str text, size_t at)
 {
@@ -12,7 +12,8 @@ static struct tt_str name_at(struct tt_str text, size_t at)
     return tt_str(text.ptr + at, (size_t)(end - (text.ptr + at)));
 }
 
-/* Where the text is as it was up to the name's end, a search would find the same. 0: it is not. */
+/* Returns the previous offset if the text is unchanged up to the end of the name, in which case a
+ * search would find the same one. Otherwise returns 0. */
 static size_t kept_at(struct tt_str text, const struct tt_item *before)
 {
     unsigned note = before != NULL ? tt_item_note(before) : NOT_LOOKED;
@@ -20,7 +21,7 @@ static size_t kept_at(struct tt_str text, const struct tt_item *before)
         return 0;
     }
     struct tt_str was = before->value.bytes;
-    size_t end = note + name_at(was, note).len + 1; /* with its quote */
+    size_t end = note + name_at(was, note).len + 1; /* including the closing quote */
     return tt_str_eq(tt_str_head(text, end), tt_str_head(was, end)) ? note : 0;
 }
 
@@ -38,7 +39,7 @@ struct tt_str tt_pod_node(const struct tt_item *item, struct tt_str text,
     struct tt_str node =
         at > 0 ? name_at(text, at) : tt_json_find_str(text, TT_STR("spec"), TT_STR("nodeName"));
     at = node.len > 0 ? (size_t)(node.ptr - text.ptr) : NO_NODE;
-    if (at <= TT_ITEM_NOTE_MAX) { /* further behind, everybody looks */
+    if (at <= TT_ITEM_NOTE_MAX) { /* larger offsets are not cached */
         tt_item_set_note(item, (unsigned)at);
     }
     return node;

@@ -1,15 +1,18 @@
-/* To which node is a stored pod bound? Authorisation, each thread that serves watches and several
- * controllers ask this of every change of a pod: the first to look leaves a note with the item
- * where the name is.
+/* Finds the node that a stored pod is bound to. The authorizer, every watch thread and several
+ * controllers need this for each pod change, so the first lookup caches the name's offset in the
+ * item's note.
  *
- * Ownership: the name borrows from the text. Thread: any. Errors: "" when there is none. */
+ * Ownership: the name is borrowed from the text.
+ * Thread: any.
+ * Errors: none; returns "" if there is no node. */
 #ifndef API_AUTH_POD_NODE_H
 #define API_AUTH_POD_NODE_H
 
 #include "store/version.h"
 
-/* item: its spec.nodeName; of any kind. text: of that item; opened, if it is sealed. before: what
- * the item took the place of, or NULL: most changes leave the name where it was. */
+/* Returns spec.nodeName of `item`, which may be of any kind. `text` is the item's JSON, decrypted
+ * if necessary. `before` is the item that it replaced, or NULL; it speeds up the lookup, because
+ * most changes do not move the name. */
 struct tt_str tt_pod_node(const struct tt_item *item, struct tt_str text,
                           const struct tt_item *before);
 

@@ -1,15 +1,15 @@
-/* Deciding by an index.
+/* Evaluates requests against an index.
  *
- * Happy path: each subject (the user, its groups) has a run of cluster-wide bindings and one of the
- * namespace; most have none, which a bit says at once. For the first that has some the request's
- * strings become numbers, and for each role bound there the rules that name the resource are looked
- * at. Nothing is allocated. A string that stands in no rule
- * has no number: only rules with "*" can fit it. */
+ * Happy path: the user and each of their groups have one run of cluster-wide bindings and one for
+ * the namespace. Most have none, which a bit filter detects immediately. At the first run found,
+ * the request's strings are converted to IDs. Then, for each bound role, the rules that name the
+ * resource are checked. Nothing is allocated. A string that occurs in no rule has no ID and can
+ * match only "*". */
 #include "api/auth/rbac_index.h"
 
 #include <stdio.h>
 
-enum { RESOURCE_SIZE = 640 }; /* "resource/subresource"; of a path longer ones are no resources */
+enum { RESOURCE_SIZE = 640 }; /* fits any "resource/subresource" from a valid path */
 
 uint64_t rbac_mix(uint64_t key)
 {
@@ -89,16 +89,16 @@ uint64_t tt_rbac_revision(const struct tt_rbac *rbac)
     return rbac->revision;
 }
 
-/* A request in numbers. */
+/* A request with its strings converted to IDs. */
 struct question {
     const struct tt_rbac_request *request; /* borrowed */
-    uint64_t verb_bits;                    /* of the verb, and RBAC_VERB_ANY */
-    uint32_t rare_verb;      /* an id without a bit; 0: it has one, or is in no rule */
-    uint32_t group;          /* id */
-    uint32_t resources[3];   /* what a rule may say: itself, any with this subresource, "*" */
-    uint32_t resource_count; /* of resources */
-    uint32_t name;           /* id; looked up when a rule names objects */
-    bool name_known;         /* name is set */
+    uint64_t verb_bits;                    /* the verb's bit and RBAC_VERB_ANY */
+    uint32_t rare_verb;      /* ID of a verb without a bit; otherwise 0 */
+    uint32_t group;          /* ID */
+    uint32_t resources[3];   /* IDs that match: exact, wildcard with subresource, "*" */
+    uint32_t resource_count;
+    uint32_t name;           /* ID; looked up lazily */
+    bool name_known;         /* name has been looked up */
 };
 
 static bool run_has(const struct tt_rbac *rbac, struct rbac_run run, uint32_t id)
@@ -244,7 +244,7 @@ static struct question question_of(const struct tt_rbac *rbac,
 
 /* ---- subjects ---- */
 
-/* The bindings of one name in one namespace (empty: cluster-wide); NULL: none. */
+/* Returns the bindings of a subject in a namespace (empty for cluster-wide), or NULL. */
 static const struct rbac_pair *span_of(const struct tt_rbac *rbac, enum rbac_space space,
                                        struct tt_str name, struct tt_str ns)
 {
@@ -261,7 +261,7 @@ static bool is_marked(const struct tt_rbac *rbac, uint64_t mark)
     return (*rbac_mark_word(&rbac->marks, mark) >> (mark & 63) & 1) != 0;
 }
 
-/* The subject's bindings run by run, until `at` says that it is enough. */
+/* Calls `visit` for each run of the subject's bindings, until it returns true. */
 static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
                      bool (*at)(void *ctx, const struct rbac_binding *run, uint32_t count),
                      void *ctx)
@@ -289,8 +289,8 @@ static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subjec
 struct deciding {
     const struct tt_rbac *rbac;            /* borrowed */
     const struct tt_rbac_request *request; /* borrowed */
-    struct question question;              /* the same for each role; made for the first */
-    struct tt_rbac_grant grant;            /* once allowed */
+    struct question question;              /* built lazily; shared by all roles */
+    struct tt_rbac_grant grant;            /* set when allowed */
 };
 
 static bool decide_run(void *ctx, const struct rbac_binding *run, uint32_t count)
@@ -321,11 +321,12 @@ bool tt_rbac_allows(const struct tt_rbac *rbac, const struct tt_subject *subject
 
 struct telling {
     const struct tt_rbac *rbac;                                  /* borrowed */
-    bool (*found)(void *ctx, const struct tt_rbac_grant *grant); /* false: enough */
-    void *ctx;                                                   /* of found */
+    bool (*found)(void *ctx, const struct tt_rbac_grant *grant); /* returns false to stop */
+    void *ctx;
 };
 
-/* The parts of a role, each as a grant by the binding (NULL: none); false: found had enough. */
+/* Reports each part of a role as a grant through `binding`, which may be NULL. Returns false if the
+ * callback stopped the iteration. */
 static bool tell_parts(const struct telling *telling, const struct tt_item *binding, uint32_t index)
 {
     const struct rbac_role *roles = telling->rbac->roles.items;
@@ -355,7 +356,7 @@ void tt_rbac_each(const struct tt_rbac *rbac, const struct tt_subject *subject, 
                   bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx)
 {
     struct telling telling = {rbac, found, ctx};
-    (void)each_run(rbac, subject, ns, tell_run, &telling); /* true: found had enough */
+    (void)each_run(rbac, subject, ns, tell_run, &telling); /* true only means stopped early */
 }
 
 bool tt_rbac_parts(const struct tt_rbac *rbac, struct tt_str role_key,
@@ -365,7 +366,7 @@ bool tt_rbac_parts(const struct tt_rbac *rbac, struct tt_str role_key,
     const struct telling telling = {rbac, found, ctx};
     for (uint32_t i = 0; i < rbac->roles.count; i++) {
         if (tt_str_eq(roles[i].item->key, role_key)) {
-            (void)tell_parts(&telling, NULL, i); /* false: found had enough */
+            (void)tell_parts(&telling, NULL, i); /* false only means stopped early */
             return true;
         }
     }

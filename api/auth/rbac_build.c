@@ -1,10 +1,10 @@
-/* From stored rows to an index.
+/* Builds an index from stored rows.
  *
- * Happy path: ClusterRoles and Roles become rules, aggregated ClusterRoles lists of others,
- * bindings one entry for each subject; entries are sorted by subject and namespace, so that a
- * lookup finds a run of them. Failure: a row that cannot be read, a binding whose role is not there
- * and a selector that cannot be understood give no right. Memory: as much as the rows' text,
- * whatever it says. */
+ * Happy path: ClusterRoles and Roles become rules, aggregated ClusterRoles become lists of roles,
+ * and bindings become one entry per subject. Entries are sorted by subject and namespace, so that a
+ * lookup finds a contiguous run. Failure: an unreadable row, a binding to a missing role and an
+ * invalid selector grant nothing. Memory use is linear in the size of the rows, whatever their
+ * content. */
 #include <stdlib.h>
 
 #include "api/auth/rbac_index.h"
@@ -14,21 +14,21 @@
 #include "model/object/selector.h"
 
 enum { CHUNK_SIZE = 16 << 10, SLOTS_FIRST = 256 };
-#define ARENA_MAX (SIZE_MAX / 2) /* what the store holds fits into memory */
+#define ARENA_MAX (SIZE_MAX / 2) /* the store's content fits in memory */
 
 struct builder {
-    struct tt_rbac *rbac;          /* that is made */
+    struct tt_rbac *rbac;          /* under construction */
     struct tt_version *version;    /* borrowed */
-    struct tt_arena *scratch;      /* owned: one row at a time */
+    struct tt_arena *scratch;      /* owned; reset for each row */
     struct tt_arena *kept;         /* owned: labels and selectors of ClusterRoles */
-    struct rbac_strings role_keys; /* key → role index + 1, in space 0 */
-    struct rbac_array labels;      /* yyjson_val *, by role; NULL: none */
+    struct rbac_strings role_keys; /* maps a key to role index + 1, in space 0 */
+    struct rbac_array labels;      /* yyjson_val * per role; NULL if none */
     struct rbac_array aggregated;  /* struct aggregated */
-    struct rbac_array marks;       /* uint64_t, one for each entry of bindings */
+    struct rbac_array marks;       /* uint64_t per entry of bindings */
 };
 struct aggregated {
-    uint32_t role;         /* in roles */
-    yyjson_val *selectors; /* in kept */
+    uint32_t role;         /* index in roles */
+    yyjson_val *selectors; /* allocated in kept */
 };
 
 /* ---- arrays and tables ---- */
@@ -76,7 +76,7 @@ static void strings_grow(struct rbac_strings *strings)
     tt_free(old.slots);
 }
 
-/* The text's id, a new one when it has none. */
+/* Returns the ID of `text`, assigning a new one if necessary. */
 static uint32_t intern(struct rbac_strings *strings, struct tt_arena *arena, enum rbac_space space,
                        struct tt_str text)
 {
@@ -103,7 +103,7 @@ static struct rbac_pair *pair_slot(const struct rbac_pairs *pairs, uint64_t key)
     return &pairs->slots[at];
 }
 
-/* The key's pair; a new one has value 0. */
+/* Returns the pair for `key`, inserting one with value 0 if necessary. */
 static struct rbac_pair *pair_at(struct rbac_pairs *pairs, uint64_t key)
 {
     TT_ASSERT(key != 0);
@@ -134,7 +134,7 @@ static int cmp_id(const void *a, const void *b)
     return *x < *y ? -1 : *x > *y;
 }
 
-/* The ids of an array's strings; "*" and, of names, "" are told apart instead. */
+/* Interns an array of strings as a sorted run. A "*" (for names, "") sets *ret_special instead. */
 static struct rbac_run run_of(struct builder *b, enum rbac_space space, yyjson_val *texts,
                               bool *ret_special)
 {
@@ -167,7 +167,7 @@ static void take_verbs(struct builder *b, yyjson_val *verbs, struct rbac_rule *r
     const uint32_t *ids = (const uint32_t *)b->rbac->ids.items + run.at;
     rule->verbs = any ? RBAC_VERB_ANY : 0;
     rule->rare = (struct rbac_run){run.at + run.count, 0};
-    for (uint32_t i = run.count; i > 0; i--) { /* rising: those without a bit are at the end */
+    for (uint32_t i = run.count; i > 0; i--) { /* sorted, so verbs without a bit come last */
         if (ids[i - 1] <= RBAC_VERB_BIT_MAX) {
             rule->verbs |= UINT64_C(1) << (ids[i - 1] - 1);
         } else {
@@ -204,7 +204,7 @@ static void take_rule(struct builder *b, uint32_t role, yyjson_val *from)
     }
 }
 
-/* NULL: it cannot be read. */
+/* Returns NULL if the row is unreadable. */
 static yyjson_val *read_row(struct tt_arena *arena, const struct tt_item *item)
 {
     yyjson_doc *doc = NULL;
@@ -267,7 +267,7 @@ static const struct aggregated *aggregated_of(const struct builder *b, uint32_t 
     return NULL;
 }
 
-/* Marks what the selectors choose among the ClusterRoles, which come first. */
+/* Marks the ClusterRoles that match the selectors. ClusterRoles come first in `roles`. */
 static void select_roles(struct builder *b, yyjson_val *selectors, uint8_t *marks)
 {
     yyjson_val *const *labels = b->labels.items;
@@ -287,8 +287,8 @@ static void select_roles(struct builder *b, yyjson_val *selectors, uint8_t *mark
     }
 }
 
-/* An aggregated role may choose aggregated ones: what those are made of counts. Marks: 0 not
- * chosen, 1 chosen, 2 looked into. */
+/* Expands an aggregated role transitively, since it may select other aggregated roles. Marks: 0 not
+ * selected, 1 selected, 2 expanded. */
 static void aggregate(struct builder *b, const struct aggregated *from)
 {
     struct tt_rbac *rbac = b->rbac;
@@ -318,7 +318,7 @@ static void aggregate(struct builder *b, const struct aggregated *from)
 
 /* ---- bindings ---- */
 
-/* False: it is nobody. The name lives as long as the row that is read. */
+/* Returns false for an invalid subject. The name lives as long as the parsed row. */
 static bool subject_of(struct builder *b, yyjson_val *subject, struct tt_str binding_ns,
                        enum rbac_space *ret_space, struct tt_str *ret_name)
 {
@@ -403,7 +403,7 @@ static void index_bindings(struct tt_rbac *rbac)
     }
 }
 
-/* 32 bits or more for each binding: of 30 names that are not bound one is looked up in vain. */
+/* Allocates at least 32 bits per binding, for a false positive rate of about 1 in 30. */
 static void mark_bindings(struct tt_rbac *rbac, const struct rbac_array *from)
 {
     struct rbac_marks *marks = &rbac->marks;
@@ -418,7 +418,7 @@ static void mark_bindings(struct tt_rbac *rbac, const struct rbac_array *from)
     }
 }
 
-/* ---- the whole ---- */
+/* ---- construction ---- */
 
 static void each_row(struct builder *b, const char *resource,
                      void (*take)(struct builder *b, const struct tt_item *item))
@@ -434,7 +434,7 @@ static void each_row(struct builder *b, const char *resource,
     tt_key_prefix_end(tt_buf_view(&from), &to);
     struct tt_scan *scan = NULL;
     r = tt_scan_new(b->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL);
-    TT_ASSERT(r == TT_OK); /* the version's own revision is always there */
+    TT_ASSERT(r == TT_OK); /* a version's own revision is never compacted */
     const struct tt_item *item;
     while ((item = tt_scan_next(scan))) {
         tt_arena_reset(b->scratch);
@@ -456,7 +456,7 @@ static struct tt_rbac *rbac_alloc(struct tt_version *version)
     rbac->roles.element_size = sizeof(struct rbac_role);
     rbac->bindings.element_size = sizeof(struct rbac_binding);
     rbac->held.element_size = sizeof(const struct tt_item *);
-    (void)push(&rbac->links); /* 0 ends a chain */
+    (void)push(&rbac->links); /* index 0 terminates a chain */
     strings_grow(&rbac->strings);
     return rbac;
 }

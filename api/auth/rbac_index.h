@@ -1,11 +1,15 @@
-/* The inside of an index of roles and bindings: numbers in place of strings, flat arrays, two hash
- * tables. rbac_build.c fills it, rbac.c reads it.
+/* Internals of the RBAC index: interned strings, flat arrays and two hash tables. rbac_build.c
+ * builds it and rbac.c reads it.
  *
- *   strings   text → id, a space of ids for each use
+ *   strings   text → ID, with one ID space per use
  *   spans     (subject, namespace) → bindings
- *   chains    (role, resource) → rules of the role that name the resource
- * Its size is linear in the text of the rows: nothing is multiplied out.
- * Ownership: struct tt_rbac owns all of it. Thread: the builder's, then any. Errors: none. */
+ *   chains    (role, resource) → the role's rules that name the resource
+ *
+ * Its size is linear in the size of the rows, because rules are not expanded.
+ *
+ * Ownership: struct tt_rbac owns everything.
+ * Thread: the builder's during construction, then any.
+ * Errors: none. */
 #ifndef API_AUTH_RBAC_INDEX_H
 #define API_AUTH_RBAC_INDEX_H
 
@@ -23,104 +27,105 @@ enum rbac_space {
     RBAC_GROUP,
     RBAC_SPACE_COUNT
 };
-/* Id 0 is never given: it stands for "in no rule". */
+/* An interned string. ID 0 is never assigned and means "occurs in no rule". */
 struct rbac_string {
     struct tt_str text;    /* in the arena */
     uint64_t hash;         /* of text and space */
-    uint32_t id;           /* from 1 in its space; 0: the slot is empty */
-    enum rbac_space space; /* of the id */
+    uint32_t id;           /* starts at 1 in each space; 0 for an empty slot */
+    enum rbac_space space;
 };
 struct rbac_strings {
-    struct rbac_string *slots;        /* owned; open addressing, a power of two */
-    size_t slot_count;                /* of slots */
-    size_t count;                     /* used */
-    uint32_t given[RBAC_SPACE_COUNT]; /* the last id of each space */
+    struct rbac_string *slots;        /* owned; open addressing, power-of-two size */
+    size_t slot_count;
+    size_t count;                     /* slots in use */
+    uint32_t given[RBAC_SPACE_COUNT]; /* last ID assigned in each space */
 };
-/* From 64 bits to a number; 0 is never a key. */
+/* An entry of a hash table with 64-bit keys. The key is never 0. */
 struct rbac_pair {
-    uint64_t key;   /* of two ids */
-    uint32_t value; /* an index; 0 of a new one */
-    uint32_t count; /* spans only */
+    uint64_t key;   /* two IDs; see rbac_key */
+    uint32_t value; /* an index; 0 in a new entry */
+    uint32_t count; /* used by spans only */
 };
 struct rbac_pairs {
-    struct rbac_pair *slots; /* owned; open addressing, a power of two */
-    size_t slot_count;       /* of slots */
-    size_t count;            /* used */
+    struct rbac_pair *slots; /* owned; open addressing, power-of-two size */
+    size_t slot_count;
+    size_t count;            /* slots in use */
 };
 static inline uint64_t rbac_key(uint32_t high, uint32_t low)
 {
     return (uint64_t)high << 32 | low;
 }
 
-/* A run of ids in struct tt_rbac.ids. */
+/* A range of tt_rbac.ids. */
 struct rbac_run {
-    uint32_t at, count; /* first index, ids */
+    uint32_t at, count;
 };
 #define RBAC_VERB_ANY     (UINT64_C(1) << 63)
-#define RBAC_VERB_BIT_MAX 63 /* verbs with ids up to it have a bit, later ones are listed */
+#define RBAC_VERB_BIT_MAX 63 /* verb IDs up to this have a bit; others are listed */
 struct rbac_rule {
-    uint64_t verbs;         /* bit id-1, and RBAC_VERB_ANY */
+    uint64_t verbs;         /* bit (ID - 1) per verb, plus RBAC_VERB_ANY */
     struct rbac_run rare;   /* verbs without a bit */
-    struct rbac_run groups; /* API groups, rising; without "*" */
-    struct rbac_run names;  /* rising; empty: any name */
-    bool any_group;         /* "*" is among the groups */
-    bool names_empty;       /* "" is among the names: it fits requests without one */
+    struct rbac_run groups; /* API groups, sorted; without "*" */
+    struct rbac_run names;  /* sorted; empty matches any name */
+    bool any_group;         /* the groups include "*" */
+    bool names_empty;       /* the names include "": matches unnamed requests */
 };
-/* One resource of one rule; the chain of a (role, resource). */
+/* One resource of one rule, as a node in the chain for a (role, resource). */
 struct rbac_link {
-    uint32_t rule; /* in rules */
-    uint32_t next; /* in links; 0: the last */
+    uint32_t rule; /* index in rules */
+    uint32_t next; /* index in links; 0 ends the chain */
 };
 struct rbac_url {
     struct tt_str path; /* may end with '*' */
-    uint32_t rule;      /* whose verbs count */
+    uint32_t rule;      /* rule that supplies the verbs */
 };
 struct rbac_role {
-    const struct tt_item *item; /* a reference */
-    struct rbac_run parts;      /* roles that make it up; itself, when it is not aggregated */
-    uint32_t url_at, url_count; /* in urls */
+    const struct tt_item *item; /* retained */
+    struct rbac_run parts;      /* constituent roles; itself if not aggregated */
+    uint32_t url_at, url_count; /* range in urls */
 };
 struct rbac_binding {
-    uint64_t key;               /* subject and namespace (0: the cluster) */
-    const struct tt_item *item; /* counted once in bindings_held */
-    uint32_t role;              /* in roles */
+    uint64_t key;               /* subject and namespace (0 for cluster-wide) */
+    const struct tt_item *item; /* retained once, in tt_rbac.held */
+    uint32_t role;              /* index in roles */
 };
-/* Who may be bound where: a bit that is not set says "not" in one look at a small memory, and
- * almost all that is asked ends there. */
+/* A bit filter over bound (subject, namespace) pairs. A clear bit rules out a binding with one
+ * access to a small array, which ends almost all lookups. */
 struct rbac_marks {
     uint64_t *words;   /* owned */
     size_t word_count; /* a power of two */
 };
-/* A growing array; elements are addressed by index. */
+/* A growable array whose elements are addressed by index. */
 struct rbac_array {
     void *items;         /* owned */
-    size_t count, room;  /* elements */
+    size_t count, room;  /* in elements */
     size_t element_size; /* bytes */
 };
 
 struct tt_rbac {
     atomic_uint refs;            /* freed at 0 */
-    uint64_t revision;           /* of the version it was made of */
-    struct tt_arena *arena;      /* owned: texts */
+    uint64_t revision;           /* of the source version */
+    struct tt_arena *arena;      /* owned; holds the strings */
     struct rbac_strings strings; /* every text that a rule or subject names */
     struct rbac_pairs spans;     /* (subject, namespace) → first binding, count */
-    struct rbac_marks marks;     /* of what is in spans */
-    uint32_t every_resource;     /* id of "*"; 0: in no rule */
+    struct rbac_marks marks;     /* filter over the keys of spans */
+    uint32_t every_resource;     /* ID of "*"; 0 if it occurs in no rule */
     struct rbac_pairs chains;    /* (role + 1, resource) → first link */
-    struct rbac_array ids, rules, links, urls, roles, bindings, held; /* held: binding rows, refs */
+    struct rbac_array ids, rules, links, urls, roles, bindings, held; /* held retains the binding rows */
 };
 
-/* Users and groups share no ids: a group's is odd. */
+/* Returns a subject ID that is odd for groups and even for users, so that they never collide. */
 static inline uint32_t rbac_subject_id(uint32_t id, bool is_group)
 {
     return id * 2 + (is_group ? 1 : 0);
 }
 uint32_t rbac_string_find(const struct rbac_strings *strings, enum rbac_space space,
-                          struct tt_str text); /* 0: in no rule */
+                          struct tt_str text); /* 0 if it occurs in no rule */
 const struct rbac_pair *rbac_pair_find(const struct rbac_pairs *pairs, uint64_t key); /* or NULL */
 uint64_t rbac_hash(enum rbac_space space, struct tt_str text);
 uint64_t rbac_mix(uint64_t key);
-/* What stands in the marks for a binding: both are rbac_hash, ns of the cluster is 0. */
+/* Returns the filter hash of a binding. Both arguments are rbac_hash values; `ns` is 0 for
+ * cluster-wide. */
 static inline uint64_t rbac_mark(uint64_t subject, uint64_t ns)
 {
     return rbac_mix(subject + ns * 3);

@@ -1,6 +1,6 @@
-/* Happy path: request → canonical text → its digest with time and scope → what the secret makes of
- * that → compared in constant time. A header that is there twice could be signed in one form and
- * used in another, so it is refused. */
+/* Happy path: build the canonical request, hash it with the time and scope, sign the result with
+ * the key derived from the secret, and compare in constant time. A duplicated header is rejected,
+ * because one value could be signed and the other used. */
 #include "api/auth/signature.h"
 
 #include <openssl/crypto.h>
@@ -12,7 +12,7 @@
 
 enum {
     DIGEST_SIZE = 32,
-    CANONICAL_SIZE_MAX = 64 << 10, /* headers; the body goes in as its digest */
+    CANONICAL_SIZE_MAX = 64 << 10, /* headers; the body contributes only its digest */
     SECRET_SIZE_MAX = 256,
     DATE_SIZE = 8,  /* "20260102" */
     TIME_SIZE = 16, /* "20260102T030405Z" */
@@ -20,7 +20,7 @@ enum {
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define SCOPE_END "/states/aws4_request"
 
-/* ---- the header ---- */
+/* ---- Authorization header ---- */
 
 static bool take(struct tt_str field, const char *name, struct tt_str *ret)
 {
@@ -59,14 +59,14 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
     return TT_OK;
 }
 
-/* ---- what is signed ---- */
+/* ---- canonical request ---- */
 
 struct tt_str tt_signature_header(const struct tt_http_request *request, struct tt_str name)
 {
     struct tt_str found = TT_STR_NONE;
     bool is_known = false;
     if (tt_str_eq_c(name, "host")) {
-        return request->authority; /* of HTTP/2 it has another name */
+        return request->authority; /* HTTP/2 calls it :authority */
     }
     for (const struct tt_http_repeated *at = request->headers; at != NULL; at = at->next) {
         if (!tt_str_eq(at->header.name, name)) {
@@ -81,7 +81,7 @@ struct tt_str tt_signature_header(const struct tt_http_request *request, struct 
     return found;
 }
 
-/* Runs of spaces count as one. */
+/* Collapses runs of spaces. */
 static void write_value(struct tt_buf *buf, struct tt_str value)
 {
     struct tt_str text = tt_str_trim(value);
@@ -115,7 +115,7 @@ static int write_canonical(struct tt_buf *buf, const struct tt_signature *signat
             return TT_FAIL(err, TT_EUNAUTHORIZED, "signed, but not there or there twice: %.*s",
                            TT_STR_ARG(tt_str_head(name, 80)));
         }
-        found += found < 3 && tt_str_eq_c(name, needed[found]); /* they come in order */
+        found += found < 3 && tt_str_eq_c(name, needed[found]); /* the list is sorted */
         tt_buf_str(buf, name);
         tt_buf_char(buf, ':');
         write_value(buf, value);
@@ -131,7 +131,7 @@ static int write_canonical(struct tt_buf *buf, const struct tt_signature *signat
     return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_EUNAUTHORIZED, "too much is signed");
 }
 
-/* ---- who signed ---- */
+/* ---- verification ---- */
 
 static void sign(const uint8_t *key, size_t key_size, struct tt_str text, uint8_t out[DIGEST_SIZE])
 {
@@ -142,7 +142,7 @@ static void sign(const uint8_t *key, size_t key_size, struct tt_str text, uint8_
     TT_ASSERT(done != NULL && size == DIGEST_SIZE);
 }
 
-/* The secret signs the first part of the scope, what comes of it the next. */
+/* Derives the signing key by chaining an HMAC over each part of the scope. */
 static void sign_scope(struct tt_str secret, struct tt_str scope, uint8_t out[DIGEST_SIZE])
 {
     uint8_t key[SECRET_SIZE_MAX + 4] = "AWS4";
@@ -157,7 +157,7 @@ static void sign_scope(struct tt_str secret, struct tt_str scope, uint8_t out[DI
     OPENSSL_cleanse(key, sizeof key);
 }
 
-/* "20260102T030405Z" */
+/* Parses a time such as "20260102T030405Z". */
 static bool parse_time(struct tt_str text, uint64_t *ret_ms)
 {
     char spaced[32];

@@ -1,30 +1,34 @@
-/* Requests signed with an access key, as clients of Amazon's services do it: Signature Version 4.
+/* Verifies requests signed with an access key, using AWS Signature Version 4.
  *
- * What is signed covers the sender's key, the time, the service asked, the named headers and the
- * whole body. Source: AWS, "Create a signed AWS API request".
- * Ownership: views borrow from the request. Thread: any. Errors: TT_EUNAUTHORIZED says what is
- * wrong, never a secret. */
+ * The signature covers the sender's key, the time, the service, the listed headers and the whole
+ * body. Source: AWS, "Create a signed AWS API request".
+ *
+ * Ownership: views borrow from the request.
+ * Thread: any.
+ * Errors: TT_EUNAUTHORIZED describes the problem and never includes a secret. */
 #ifndef API_AUTH_SIGNATURE_H
 #define API_AUTH_SIGNATURE_H
 
 #include "lib/http/server.h"
 
-enum { TT_SIGNATURE_SKEW_S = 300 }; /* older and younger requests do not count */
+enum { TT_SIGNATURE_SKEW_S = 300 }; /* maximum difference from the server's clock */
 
-/* What an Authorization header says. */
+/* A parsed Authorization header. */
 struct tt_signature {
-    struct tt_str key_id;  /* whose secret signed it */
+    struct tt_str key_id;  /* access key ID */
     struct tt_str scope;   /* "20260102/us-east-1/states/aws4_request" */
-    struct tt_str headers; /* names of what is signed, with ';' between them */
+    struct tt_str headers; /* names of the signed headers, separated by ';' */
     struct tt_str digest;  /* in hexadecimal */
 };
 int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_signature,
                        struct tt_err *err) TT_MUST_USE;
-/* Did this secret sign the request, not long ago? Host, time and what is asked for must be signed.
- * The request's server keeps headers. TT_ENOTFOUND: another secret did. */
+/* Verifies that the request was signed recently with `secret`. The host, x-amz-date and
+ * x-amz-target headers must be signed, and the HTTP server must retain request headers. Returns
+ * TT_ENOTFOUND if the signature does not match. */
 int tt_signature_check(const struct tt_signature *signature, const struct tt_http_request *request,
                        struct tt_str secret, uint64_t wall_ms, struct tt_err *err) TT_MUST_USE;
-/* A header that came exactly once; TT_STR_NONE: otherwise. name: lower case. */
+/* Returns the value of the header `name` (lower case), or TT_STR_NONE unless it occurs exactly
+ * once. */
 struct tt_str tt_signature_header(const struct tt_http_request *request, struct tt_str name);
 
 #endif

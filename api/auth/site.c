@@ -1,8 +1,8 @@
-/* A site is another cluster, with people of its own: it reads what is meant for it, and tells how
- * that goes. It sees no other site, and writes nothing but status.
+/* A site is another cluster with its own administrators. It may read the objects addressed to it
+ * and report their status. It cannot see other sites or write anything but status.
  *
- * Happy path: the kind's row in model/object/strategy.c says which rule counts; the rule compares the
- * site's name with the object's, or with that of its namespace. */
+ * Happy path: the kind's entry in model/object/strategy.c selects the rule, which compares the
+ * site's name with the name or namespace of the object. */
 #include "api/auth/site.h"
 
 #include "model/object/strategy.h"
@@ -13,14 +13,14 @@ static bool is_own_namespace(struct tt_str site, struct tt_str ns)
     return tt_str_starts(ns, prefix) && tt_str_eq(tt_str_skip(ns, prefix.len), site);
 }
 
-/* Its link: home's questions come by it, and its answers go back. */
+/* The link subresource carries the hub's requests and the site's responses. */
 static bool is_link(const struct tt_auth_request *request)
 {
     return tt_str_eq_c(request->subresource, "link") &&
            (request->verb == TT_VERB_GET || request->verb == TT_VERB_CREATE);
 }
 
-/* Reads the objects, and reads and writes their status. */
+/* Allows reading the objects, and reading and writing their status. */
 static bool is_read_or_told(const struct tt_auth_request *request)
 {
     bool is_status = tt_str_eq_c(request->subresource, "status");

@@ -1,12 +1,15 @@
-/* Rules for other clusters; internal to this folder.
+/* Authorization rules for sites (other clusters). Internal to this directory.
  *
- * Ownership: borrows. Thread: any. Errors: none; what no rule allows is refused. */
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: none; anything that no rule allows is denied. */
 #ifndef API_AUTH_SITE_H
 #define API_AUTH_SITE_H
 
 #include "api/auth/auth.h"
 
-/* By names alone: no stored object can widen it. */
+/* Reports whether the site may make the request. Depends only on names, so no stored object can
+ * widen a site's permissions. */
 bool auth_site_allowed(struct tt_str site, const struct tt_auth_request *request);
 
 #endif

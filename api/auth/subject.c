@@ -1,4 +1,4 @@
-/* From a certificate to a subject; names as Kubernetes writes them. */
+/* Maps certificates to subjects, using the user and group names of Kubernetes. */
 #include "api/auth/subject.h"
 
 static const struct tt_str anonymous_groups[] = {{"system:unauthenticated", 22}};
@@ -6,7 +6,7 @@ static const struct tt_str agent_groups[] = {{"system:nodes", 12}, {"system:auth
 static const struct tt_str site_groups[] = {{"system:sites", 12}, {"system:authenticated", 20}};
 static const struct tt_str server_groups[] = {{"system:servers", 14}, {"system:authenticated", 20}};
 
-/* "system:node:n1"; TT_STR_NONE when the arena is full. */
+/* Returns a name such as "system:node:n1", or TT_STR_NONE if the arena is full. */
 static struct tt_str prefixed(struct tt_arena *arena, const char *prefix, const char *name)
 {
     char *text = tt_arena_printf(arena, "%s%s", prefix, name);

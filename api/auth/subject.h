@@ -1,7 +1,8 @@
-/* Who calls, however that was shown: by a certificate, a token, an impersonation.
+/* The authenticated identity of a caller, established by a certificate, a token or impersonation.
  *
- * Ownership: views borrow from the request and from what showed the identity. Thread: any.
- * Errors: none but a full arena. */
+ * Ownership: views borrow from the request and from its credential.
+ * Thread: any.
+ * Errors: only a full arena. */
 #ifndef API_AUTH_SUBJECT_H
 #define API_AUTH_SUBJECT_H
 
@@ -12,41 +13,42 @@
 #define TT_GROUP_READERS "tutti:readers"
 
 enum tt_subject_kind {
-    TT_SUBJECT_ANONYMOUS, /* showed nothing */
-    TT_SUBJECT_USER,      /* a person, a program, a ServiceAccount: may what is granted to it */
+    TT_SUBJECT_ANONYMOUS, /* presented no credential */
+    TT_SUBJECT_USER,      /* a person, client or ServiceAccount; subject to RBAC */
     TT_SUBJECT_SERVER,
     TT_SUBJECT_AGENT,
-    TT_SUBJECT_SITE, /* another cluster, which gets its work from this one */
+    TT_SUBJECT_SITE, /* another cluster that gets workloads from this one */
     TT_SUBJECT_KIND_COUNT
 };
-/* What else is known about a user: Kubernetes' userInfo.extra. */
+/* One entry of Kubernetes' userInfo.extra. */
 struct tt_subject_extra {
     struct tt_str key;           /* lower case */
-    const struct tt_str *values; /* value_count of them */
+    const struct tt_str *values;
     uint32_t value_count;        /* at least 1 */
 };
-/* Whoever fills one sets every member; views must live as long as the request. */
+/* Authenticators must set every member, and the views must live as long as the request. */
 struct tt_subject {
-    enum tt_subject_kind kind;            /* picks the rules */
+    enum tt_subject_kind kind;            /* selects the authorization rules */
     struct tt_str user;                   /* "alice", "system:node:n1", "system:anonymous" */
-    struct tt_str uid;                    /* never used twice; "" when there is none */
-    const struct tt_str *groups;          /* with system:authenticated or system:unauthenticated */
-    uint32_t group_count;                 /* of groups */
-    const struct tt_subject_extra *extra; /* NULL with extra_count 0 */
-    uint32_t extra_count;                 /* of extra */
-    struct tt_str node;                   /* an agent's node; "" for all others */
-    struct tt_str site;                   /* a site's name; "" for all others */
-    struct tt_str actor;                  /* of transactions, and what limits count on; "" when
-                                             anonymous. Of a certificate its SPIFFE URI */
-    struct tt_str impersonator;           /* actor of who really calls; "" when it is himself */
-    uint64_t expires_ms;                  /* Unix time: the identity holds no longer */
+    struct tt_str uid;                    /* never reused; "" if none */
+    const struct tt_str *groups;          /* includes system:authenticated or system:unauthenticated */
+    uint32_t group_count;
+    const struct tt_subject_extra *extra; /* NULL if extra_count is 0 */
+    uint32_t extra_count;
+    struct tt_str node;                   /* an agent's node; otherwise "" */
+    struct tt_str site;                   /* a site's name; otherwise "" */
+    struct tt_str actor;                  /* Identity recorded in transactions and used for limits: the SPIFFE URI of a certificate; "" if anonymous. */
+    struct tt_str impersonator;           /* actor of the real caller; "" without impersonation */
+    uint64_t expires_ms;                  /* Unix time at which the credential expires */
 };
-/* Of a verified certificate; NULL: anonymous. False when the arena is full. */
+/* Builds the subject of a verified certificate, or the anonymous subject if `peer` is NULL. Returns
+ * false if the arena is full. */
 bool tt_subject_from_peer(struct tt_arena *arena, const struct tt_peer_identity *peer,
                           struct tt_subject *ret_subject) TT_MUST_USE;
-/* Of names alone, as reviews and impersonation give them: system:node:… of the group system:nodes
- * is an agent, system:server:… of system:servers a server, system:site:… of system:sites a site,
- * system:anonymous nobody. groups is complete and kept. */
+/* Builds a subject from names, as given in reviews and impersonation. system:node:NAME in the group
+ * system:nodes is an agent, system:server:NAME in system:servers is a server, system:site:NAME in
+ * system:sites is a site, and system:anonymous is anonymous. `groups` must be complete, and is
+ * retained. */
 void tt_subject_from_names(struct tt_str user, const struct tt_str *groups, uint32_t group_count,
                            struct tt_subject *ret_subject);
 bool tt_subject_in_group(const struct tt_subject *subject, struct tt_str group);

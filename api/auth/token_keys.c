@@ -1,7 +1,7 @@
-/* {"keys":[{"pem":…,"issuer":…,"created":ms,"retired":ms}, …]}, the newest first.
+/* Format: {"keys":[{"pem":...,"issuer":...,"created":ms,"retired":ms}, ...]}, newest first.
  *
- * The text exists in the clear only on its way to and from the seal. Failure: a set that cannot be
- * read is corrupt as a whole: half a set would make good tokens bad. */
+ * The plaintext exists only during encryption and decryption. Failure: any parse error makes the
+ * whole set corrupt, because a partial set would reject valid tokens. */
 #include "api/auth/token_keys.h"
 
 #include "base/json.h"
@@ -11,13 +11,13 @@
 enum { ARENA_CHUNK = 16 << 10, ARENA_MAX = 1 << 20 };
 
 struct tt_token_keys {
-    size_t count;                                /* of keys; at least 1 */
+    size_t count;                                /* at least 1 */
     struct tt_token_key keys[TT_TOKEN_KEYS_MAX]; /* newest first */
 };
 
-/* ---- making ---- */
+/* ---- creation ---- */
 
-/* Something that others can put "/.well-known/…" behind. */
+/* Checks that clients can append a "/.well-known/" path to the issuer. */
 static int check_issuer(struct tt_str issuer, struct tt_err *err)
 {
     bool fits = tt_str_starts(issuer, TT_STR("https://")) && issuer.len > 8 &&
@@ -120,7 +120,7 @@ void tt_token_keys_free(struct tt_token_keys *keys)
     tt_free(keys);
 }
 
-/* ---- the row ---- */
+/* ---- serialization ---- */
 
 int tt_token_keys_write(const struct tt_token_keys *keys, struct tt_buf *buf, struct tt_err *err)
 {
@@ -233,7 +233,7 @@ void tt_token_keys_jwks(const struct tt_token_keys *keys, uint64_t wall_ms, stru
         tt_json_c(&w, "alg", "ES256");
         (void)tt_base64url_encode(x, sizeof x, text); /* fixed size */
         tt_json_c(&w, "x", text);
-        (void)tt_base64url_encode(y, sizeof y, text); /* likewise */
+        (void)tt_base64url_encode(y, sizeof y, text); /* fixed size */
         tt_json_c(&w, "y", text);
         tt_json_object_end(&w);
     }

@@ -1,11 +1,14 @@
-/* The keys that sign ServiceAccounts' tokens: one set for the whole cluster, a sealed row of the
- * store, so that every server signs with the same key and a restored cluster knows its tokens.
+/* The keys that sign ServiceAccount tokens. The cluster has one set, stored in an encrypted row, so
+ * that every server signs with the same key and a restored cluster accepts its tokens.
  *
- *   rotate: a new key signs from now on; the old ones verify until their last tokens have ended
- *   distrust: the same, and the old ones are dropped: every token they signed is dead at once
- * Each key has the issuer it signs for: changing that is a rotation, too.
- * Ownership: the caller owns a set; what it returns is borrowed. Thread: immutable once made.
- * Errors: TT_ECORRUPT for a text that is no set; none holds key material. */
+ *   rotate     a new key signs; old keys verify until their last tokens have expired
+ *   distrust   a new key signs; old keys are dropped, which invalidates their tokens
+ *
+ * Each key has its own issuer, so changing the issuer is also a rotation.
+ *
+ * Ownership: the caller owns a set; keys are borrowed from it.
+ * Thread: any; a set is immutable.
+ * Errors: TT_ECORRUPT for a malformed set. Messages never include key material. */
 #ifndef API_AUTH_TOKEN_KEYS_H
 #define API_AUTH_TOKEN_KEYS_H
 
@@ -16,42 +19,43 @@
 enum {
     TT_TOKEN_KEYS_MAX = 16,
     TT_TOKEN_ISSUER_SIZE = 256,
-    TT_TOKEN_LIFE_S_MAX = 365 * 24 * 3600, /* of any token: how long an old key is needed */
+    TT_TOKEN_LIFE_S_MAX = 365 * 24 * 3600, /* maximum token lifetime; retention of old keys */
 };
 
 struct tt_token_key {
     struct tt_signing_key *key;        /* owned by the set */
-    char issuer[TT_TOKEN_ISSUER_SIZE]; /* whom its tokens name as their issuer */
+    char issuer[TT_TOKEN_ISSUER_SIZE]; /* "iss" claim of its tokens */
     uint64_t created_ms;               /* Unix time */
-    uint64_t retired_ms;               /* Unix time since when it signs no more; 0: it signs */
+    uint64_t retired_ms;               /* Unix time when it stopped signing; 0 if active */
 };
 struct tt_token_keys;
 
-/* A set with one new key. issuer: an https URL. */
+/* Creates a set with one new key. `issuer` is an https URL. */
 int tt_token_keys_new(struct tt_str issuer, uint64_t wall_ms, struct tt_token_keys **ret_keys,
                       struct tt_err *err) TT_MUST_USE;
-/* A copy with a new key that signs; issuer "": as before. Keys whose tokens have all ended are left
- * out, and with distrust all others. TT_ECONFLICT when TT_TOKEN_KEYS_MAX are still needed. */
+/* Creates a copy of `keys` with a new signing key. An empty `issuer` keeps the current one. Drops
+ * keys whose tokens have all expired, or all old keys if `distrust` is set. Returns TT_ECONFLICT if
+ * TT_TOKEN_KEYS_MAX keys are still needed. */
 int tt_token_keys_rotate(const struct tt_token_keys *keys, struct tt_str issuer, bool distrust,
                          uint64_t wall_ms, struct tt_token_keys **ret_keys,
                          struct tt_err *err) TT_MUST_USE;
-void tt_token_keys_free(struct tt_token_keys *keys); /* NULL is fine */
+void tt_token_keys_free(struct tt_token_keys *keys); /* accepts NULL */
 TT_DEFINE_AUTO(tt_token_keys)
 
-/* The text to seal, with the private keys. buf: wipe it. */
+/* Serializes the set, including the private keys, for encryption. The caller must wipe `buf`. */
 int tt_token_keys_write(const struct tt_token_keys *keys, struct tt_buf *buf,
                         struct tt_err *err) TT_MUST_USE;
 int tt_token_keys_parse(struct tt_str text, struct tt_token_keys **ret_keys,
                         struct tt_err *err) TT_MUST_USE;
 
 size_t tt_token_keys_count(const struct tt_token_keys *keys);
-/* 0 is the newest, the one that signs. */
+/* Returns the key at `index`. Index 0 is the newest key, which signs. */
 const struct tt_token_key *tt_token_keys_at(const struct tt_token_keys *keys, size_t index);
-/* NULL: none of this id. */
+/* Returns the key with this ID, or NULL. */
 const struct tt_token_key *tt_token_keys_find(const struct tt_token_keys *keys, struct tt_str id);
-/* Is it still needed at this time? */
+/* Reports whether tokens signed by the key can still be valid at `wall_ms`. */
 bool tt_token_key_is_live(const struct tt_token_key *key, uint64_t wall_ms);
-/* Appends the public halves as a JWK Set (RFC 7517). */
+/* Appends the public keys as a JWK Set (RFC 7517). */
 void tt_token_keys_jwks(const struct tt_token_keys *keys, uint64_t wall_ms, struct tt_buf *buf);
 
 #endif

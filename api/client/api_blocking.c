@@ -1,19 +1,19 @@
-/* The blocking wrapper: a loop on a thread of its own, one call at a time. The caller posts the
- * call to the loop and waits on a semaphore; the answer is copied on the loop's thread before it is
- * posted. */
+/* A blocking wrapper that runs an event loop on its own thread, one call at a time. The caller
+ * posts the call to the loop and waits on a semaphore. The response is copied on the loop's thread
+ * before the semaphore is posted. */
 #include "api/client/api_client.h"
 
 enum { MAILBOX_MAX = 16, RESULT_MAX = 256 << 20 };
 
 struct tt_api_blocking {
-    struct tt_loop *loop;         /* owned; has the only other thread */
-    struct tt_api_client *client; /* on the loop; freed by its own closing */
-    uv_sem_t finished;            /* posted once for each call */
-    struct tt_msg start_msg;      /* one in flight at most */
-    struct tt_api_call *call;     /* the caller's, who waits */
-    struct tt_api_result *result; /* the caller's, who waits */
-    struct tt_err *err;           /* the caller's, or NULL */
-    int code;                     /* of the call: 0 or TT_E…; valid once finished is posted */
+    struct tt_loop *loop;         /* owned; runs the only other thread */
+    struct tt_api_client *client; /* runs on the loop; frees itself when closed */
+    uv_sem_t finished;            /* posted once per call */
+    struct tt_msg start_msg;      /* at most one in flight */
+    struct tt_api_call *call;     /* borrowed from the waiting caller */
+    struct tt_api_result *result; /* borrowed from the waiting caller */
+    struct tt_err *err;           /* borrowed; may be NULL */
+    int code;                     /* 0 or TT_E*; valid once finished is posted */
 };
 
 static void on_done(struct tt_api_call *call, const struct tt_err *err)
@@ -69,7 +69,7 @@ int tt_api_blocking_new(const struct tt_api_client_config *config,
     TT_ASSERT(r == 0);
     r = tt_loop_start(blocking->loop, err);
     if (r < 0) {
-        on_stop(blocking); /* the loop never ran: freeing it runs the closings */
+        on_stop(blocking); /* the loop never ran; freeing it runs the close callbacks */
         tt_loop_free(blocking->loop);
         uv_sem_destroy(&blocking->finished);
         tt_free(blocking);
@@ -102,7 +102,7 @@ int tt_api_blocking_run(struct tt_api_blocking *blocking, struct tt_api_call *ca
     blocking->code = 0;
     blocking->start_msg.run = on_start;
     int r = tt_loop_post(blocking->loop, &blocking->start_msg);
-    TT_ASSERT(r == 0); /* one call at a time: the mailbox is never full */
+    TT_ASSERT(r == 0); /* one call at a time, so the mailbox is never full */
     uv_sem_wait(&blocking->finished);
     return blocking->code;
 }

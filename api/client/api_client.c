@@ -1,11 +1,16 @@
-/* A call and its tries.
+/* Runs a call as a series of attempts.
  *
- *   start → trying ⇄ sleeping (back-off) → done
- * A try goes to the endpoint in use. What the failure says decides: nothing reached the server →
- * the next endpoint at once, and after a full round a pause that doubles; the outcome is unknown →
- * the same, but only for reads and keyed writes; TLS refused → the other endpoints, but no second
- * round; 429 and 503 → a pause (what Retry-After says, at least the back-off), unless the call is
- * made once. Everything else, and the deadline, ends the call. One timer wakes all sleepers. */
+ *   start → trying ⇄ sleeping (backoff) → done
+ *
+ * An attempt goes to the current endpoint, and the kind of failure determines the next step:
+ *
+ * - The server was not reached: try the next endpoint immediately, with exponential backoff after
+ *   each full round.
+ * - The outcome is unknown: retry the same way, but only reads and writes with a request key.
+ * - TLS failed: try the other endpoints, but no second round.
+ * - 429 or 503: wait for Retry-After or the backoff, whichever is longer, unless is_once is set.
+ *
+ * Any other result, or the deadline, ends the call. One timer wakes all sleeping calls. */
 #include "api/client/api_client.h"
 
 #include <stdio.h>
@@ -18,7 +23,7 @@
 #include "lib/tls/context.h"
 
 enum {
-    WARNING_MAX = 4096, /* bytes of one warning's text; longer ones are left out */
+    WARNING_MAX = 4096, /* bytes per warning; longer ones are dropped */
     TIMEOUT_MS = 30000,
     BACKOFF_MS_MIN = 50,
     BACKOFF_MS_MAX = 2000,
@@ -28,29 +33,29 @@ enum {
 };
 
 struct tt_api_client {
-    struct tt_loop *loop;                          /* kept */
-    struct tt_tls_context *tls;                    /* a reference */
-    struct tt_http_client *http[TT_ENDPOINTS_MAX]; /* owned; in the order of the kubeconfig */
-    uint32_t endpoint_count;                       /* in http */
-    uint32_t endpoint;                             /* in use: the last that answered */
+    struct tt_loop *loop;                          /* borrowed */
+    struct tt_tls_context *tls;                    /* retained */
+    struct tt_http_client *http[TT_ENDPOINTS_MAX]; /* owned; in kubeconfig order */
+    uint32_t endpoint_count;
+    uint32_t endpoint;                             /* current: the last one that responded */
     char *user_agent;                              /* owned */
-    char *path;                                    /* owned; before that of calls; NULL: none */
-    uint64_t timeout_ms;                           /* of calls that name none */
-    uint64_t backoff_ms_max;                       /* pauses double up to it */
-    struct tt_list trying;                         /* by call.link: a try is running */
-    struct tt_list sleeping;                       /* by call.link: until wake_ms */
-    struct tt_timer timer;                         /* the next sleeper */
-    uint64_t timer_ms;                             /* when it fires; UINT64_MAX: not set */
-    uint32_t open_count;                           /* HTTP clients and timer, not yet closed */
-    bool is_closing;                               /* no new calls, no more tries */
-    bool is_shutting;          /* the calls are gone, the rest is being closed */
-    void (*closed)(void *ctx); /* of close; may be NULL */
-    void *closed_ctx;          /* of closed */
+    char *path;                                    /* owned; prefix of request paths; may be NULL */
+    uint64_t timeout_ms;                           /* default for calls */
+    uint64_t backoff_ms_max;                       /* upper limit of the backoff */
+    struct tt_list trying;                         /* calls with an attempt in progress */
+    struct tt_list sleeping;                       /* calls waiting for wake_ms */
+    struct tt_timer timer;                         /* wakes the next sleeping call */
+    uint64_t timer_ms;                             /* when it fires; UINT64_MAX if not set */
+    uint32_t open_count;                           /* HTTP clients and timer not yet closed */
+    bool is_closing;                               /* no new calls or attempts */
+    bool is_shutting;          /* all calls have ended; closing the handles */
+    void (*closed)(void *ctx); /* close callback; may be NULL */
+    void *closed_ctx;
 };
 
 /* ---- TLS material from memory ---- */
 
-/* The context reads files: give it anonymous ones, so that no key touches a disk. */
+/* The TLS context loads files, so pass it anonymous in-memory files that keep keys off the disk. */
 static int memory_file(const char *text, char path[32], struct tt_err *err)
 {
     int fd = memfd_create("tutti-tls", MFD_CLOEXEC);
@@ -199,7 +204,7 @@ static void finish(struct tt_api_call *call, const struct tt_err *err)
     struct tt_api_client *client = call->client;
     tt_list_remove(&call->link);
     call->client = NULL;
-    struct tt_buf answer = call->http.answer; /* done may start the call anew */
+    struct tt_buf answer = call->http.answer; /* done may restart the call */
     struct tt_buf error_body = call->error_body;
     call->http.answer = (struct tt_buf){0};
     call->error_body = (struct tt_buf){0};
@@ -220,7 +225,8 @@ static void arm(struct tt_api_client *client, uint64_t at_ms)
     }
 }
 
-/* Tries again at at_ms, or ends with call->err at the deadline. */
+/* Schedules the next attempt for at_ms. If the deadline comes first, the call ends with
+ * call->err. */
 static void sleep_until(struct tt_api_call *call, uint64_t at_ms)
 {
     struct tt_api_client *client = call->client;
@@ -239,7 +245,7 @@ static void next_endpoint(struct tt_api_call *call)
     }
 }
 
-/* call->err says what went wrong with this try. */
+/* Schedules a retry. call->err must hold the error of the failed attempt. */
 static void try_again(struct tt_api_call *call)
 {
     struct tt_api_client *client = call->client;
@@ -261,8 +267,8 @@ static bool is_repeatable(const struct tt_api_call *call)
                               strcmp(call->method, "HEAD") == 0);
 }
 
-/* May a try that failed so be followed by another one? Nothing reached the server, or it may have
- * and that does no harm. */
+/* Reports whether a failed attempt may be retried: it did not reach the server, or repeating it is
+ * harmless. */
 static bool may_try_again(const struct tt_api_call *call, const struct tt_err *err)
 {
     switch (err->code) {
@@ -290,7 +296,7 @@ static void on_transport_error(struct tt_api_call *call, const struct tt_err *er
         call->refusal = *err;
     }
     if (call->refusal.code != TT_OK && call->tries_in_round + 1 >= client->endpoint_count) {
-        call->err = call->refusal; /* all were asked: a second round would not end better */
+        call->err = call->refusal; /* every endpoint was tried; another round would fail too */
         again = false;
     }
     next_endpoint(call);
@@ -325,14 +331,14 @@ static void on_http_done(struct tt_http_call *http, const struct tt_err *err)
         if (http->status == 503) {
             next_endpoint(call);
         }
-        call->retry_after_ms = tt_u64_max(call->retry_after_ms, 1); /* never at once */
+        call->retry_after_ms = tt_u64_max(call->retry_after_ms, 1); /* never retry immediately */
         try_again(call);
         return;
     }
     finish(call, &call->err);
 }
 
-/* `299 - "text"` with \" and \\ inside, as RFC 7234 section 5.5 has it. */
+/* Parses `299 - "text"` with \" and \\ escapes (RFC 7234, section 5.5). */
 static void tell_warning(struct tt_api_call *call, struct tt_str value)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -344,7 +350,7 @@ static void tell_warning(struct tt_api_call *call, struct tt_str value)
     }
     for (size_t i = 0; i < rest.len && rest.ptr[i] != '"'; i++) {
         i += rest.ptr[i] == '\\' && i + 1 < rest.len ? 1 : 0;
-        tt_buf_char(&text, (unsigned char)rest.ptr[i] < ' ' ? ' ' : rest.ptr[i]); /* no escapes */
+        tt_buf_char(&text, (unsigned char)rest.ptr[i] < ' ' ? ' ' : rest.ptr[i]); /* strip control characters */
     }
     if (tt_buf_ok(&text) && text.len > 0) {
         call->warning(call, tt_buf_view(&text));
@@ -444,7 +450,7 @@ static void try_now(struct tt_api_call *call)
     if (tt_http_call_start(client->http[call->endpoint], &call->http, &err) < 0) {
         call->err = err;
         next_endpoint(call);
-        try_again(call); /* later, so never inside the user's start */
+        try_again(call); /* deferred, so done never runs inside start */
     }
 }
 
@@ -532,7 +538,7 @@ void tt_api_call_pause(struct tt_api_call *call, bool paused)
     tt_http_call_pause(&call->http, paused);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void part_closed(struct tt_api_client *client)
 {

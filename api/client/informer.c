@@ -1,14 +1,14 @@
-/* States: LISTING (pages until the last) → WATCHING → (ended: watching again; refused: LISTING)
- *         and PAUSED between tries; CLOSING waits for the running call.
+/* States: LISTING (all pages) → WATCHING → WATCHING again if the watch ended, or LISTING if it was
+ * rejected. PAUSED is the backoff between attempts, and CLOSING waits for the running call.
  *
- * A list marks what it sees with its generation; what an earlier generation left is reported as
- * deleted. Objects of a page and events are parsed one at a time, each in an arena of its own. A
- * watch line is at most LINE_MAX bytes.
+ * A list marks the objects it returns with its generation, and objects left with an earlier
+ * generation are reported as deleted. Pages and events are parsed one at a time, each in its own
+ * arena. A watch line is at most LINE_BYTES_MAX bytes.
  *
- * Failure modes: nobody answers → the same watch again. A server answers and will not go on from
- * our revision, for whatever reason (410, a revision it does not have, a line that is no event) →
- * list again: what we hold may be of a state that is no more. Before each further try is a pause,
- * which doubles until a watch brings something. */
+ * Failure: if no server responds, the same watch is retried. If a server cannot continue from the
+ * cached revision for any reason (410, an unknown revision, a malformed event), the informer
+ * relists, because the cache may reflect a state that no longer exists. The backoff before each
+ * retry doubles until a watch delivers an event. */
 #include "api/client/informer.h"
 
 #include "base/intmath.h"
@@ -33,35 +33,35 @@ static const char json_padding[JSON_PADDING];
 enum state { LISTING, WATCHING, PAUSED, CLOSING };
 
 struct item {
-    uint64_t generation;       /* of the list that saw it, or the current one for events */
-    uint64_t resource_version; /* of the copy; seen again: no change */
-    int64_t object_generation; /* of the copy, which says it itself; 0: it does not */
-    uint32_t namespace_len;    /* bytes; 0: cluster object */
+    uint64_t generation;       /* list generation in which it was last seen */
+    uint64_t resource_version; /* an equal value means no change */
+    int64_t object_generation; /* metadata.generation; 0 if absent */
+    uint32_t namespace_len;    /* bytes; 0 if cluster-scoped */
     uint32_t name_len;         /* bytes; never 0 */
-    uint32_t uid_len;          /* bytes; 0: had none */
-    size_t json_len;           /* bytes, without padding; 0 unless keep_json */
+    uint32_t uid_len;          /* bytes; 0 if absent */
+    size_t json_len;           /* bytes without padding; 0 unless keep_json */
     char bytes[];              /* namespace, name, uid, json, padding */
 };
 
 struct tt_informer {
-    struct tt_informer_config config; /* namespace and selectors of it are not used after new */
-    char *namespace;                  /* owned; "": all */
-    char *selectors;                  /* "fieldSelector=…&labelSelector=…", encoded; "" */
+    struct tt_informer_config config; /* its namespace and selectors are invalid after creation */
+    char *namespace;                  /* owned; "" for all namespaces */
+    char *selectors;                  /* encoded query parameters; may be "" */
     struct tt_map *items;             /* "namespace/name" → struct item, owned */
-    struct tt_api_call call;          /* the page or the watch: one at a time */
+    struct tt_api_call call;          /* the current list page or watch */
     struct tt_buf path;               /* of the running call */
-    struct tt_buf line;               /* the watch's unfinished line */
-    struct tt_buf page_next;          /* continue token; empty: no more pages */
-    struct tt_timer timer;            /* back-off */
-    enum state state;                 /* PAUSED: timer runs */
-    bool is_running;                  /* the call is */
-    bool is_broken;                   /* the watch sent an error, or what is no event */
-    bool is_synced;                   /* one list was complete; stays true */
-    uint64_t generation;              /* of the newest list, from 1 */
-    uint64_t resource_version;        /* to watch from; 0: list first */
-    uint64_t backoff_ms;              /* of the next pause */
-    void (*closed)(void *ctx);        /* of close; may be NULL */
-    void *closed_ctx;                 /* of closed */
+    struct tt_buf line;               /* incomplete line of the watch */
+    struct tt_buf page_next;          /* continue token; empty after the last page */
+    struct tt_timer timer;            /* backoff */
+    enum state state;                 /* the timer runs while PAUSED */
+    bool is_running;                  /* the call is in progress */
+    bool is_broken;                   /* the watch sent an error or a malformed event */
+    bool is_synced;                   /* set after the first complete list */
+    uint64_t generation;              /* of the newest list; starts at 1 */
+    uint64_t resource_version;        /* where to watch from; 0 to list first */
+    uint64_t backoff_ms;              /* before the next retry */
+    void (*closed)(void *ctx);        /* close callback; may be NULL */
+    void *closed_ctx;
 };
 
 static void start_list(struct tt_informer *informer);
@@ -106,7 +106,7 @@ static struct item *item_new(const struct tt_informer_object *object, bool keep_
     return item;
 }
 
-/* Namespace and name, which cannot contain a slash. */
+/* Joins the namespace and name, neither of which can contain a slash. */
 static void make_key(struct tt_buf *key, struct tt_str namespace, struct tt_str name)
 {
     tt_buf_init(key, 1024);
@@ -115,7 +115,7 @@ static void make_key(struct tt_buf *key, struct tt_str namespace, struct tt_str 
     tt_buf_str(key, name);
 }
 
-/* False: not an object with a name and a resourceVersion. */
+/* Returns false if the value lacks a name or a resourceVersion. */
 static bool read_object(yyjson_val *value, struct tt_informer_object *ret_object)
 {
     struct tt_str version = tt_json_get_str(value, "metadata.resourceVersion");
@@ -179,7 +179,7 @@ static void drop(struct tt_informer *informer, const struct tt_informer_object *
     }
 }
 
-/* What the list just ended did not see is gone. */
+/* Deletes the objects that were missing from the list that just completed. */
 static void drop_unseen(struct tt_informer *informer)
 {
     size_t cursor = 0;
@@ -198,13 +198,13 @@ static void drop_unseen(struct tt_informer *informer)
         object.namespace.ptr = copy;
         object.name.ptr = copy + object.namespace.len;
         object.uid.ptr = object.name.ptr + object.name.len;
-        (void)tt_map_remove(informer->items, key); /* it is there: we iterate over it */
+        (void)tt_map_remove(informer->items, key); /* exists, because it is the current entry */
         tell_changed(informer, TT_INFORMER_DELETED, &object);
         tt_free(copy);
     }
 }
 
-/* ---- back-off ---- */
+/* ---- backoff ---- */
 
 static void pause_then_retry(struct tt_informer *informer)
 {
@@ -275,7 +275,8 @@ static void start_call(struct tt_informer *informer, struct tt_str query,
     }
 }
 
-/* The call is over: true when the informer is closing and nothing else may happen. */
+/* Marks the call as finished. Returns true if the informer is closing, in which case the caller
+ * must return. */
 static bool call_is_over(struct tt_informer *informer)
 {
     informer->is_running = false;
@@ -292,7 +293,8 @@ static void list_again(struct tt_informer *informer)
     tt_buf_reset(&informer->page_next);
 }
 
-/* A page may be larger than lib/json's cap for one object, but no deeper than a list of objects. */
+/* A page may exceed lib/json's size limit for one object, but must not be nested deeper than a list
+ * of objects. */
 static bool depth_is_sane(struct tt_str text)
 {
     enum { DEPTH_MAX = TT_JSON_DEPTH_MAX + 2 };
@@ -316,7 +318,7 @@ static bool depth_is_sane(struct tt_str text)
     return true;
 }
 
-/* Takes one page in; the list's resourceVersion into *ret_version. */
+/* Processes one page and sets *ret_version to the list's resourceVersion. */
 static int take_page(struct tt_informer *informer, struct tt_str text, uint64_t *ret_version,
                      struct tt_err *err)
 {
@@ -328,7 +330,7 @@ static int take_page(struct tt_informer *informer, struct tt_str text, uint64_t 
         return TT_FAIL(err, TT_EPROTO, "the list is nested too deeply");
     }
     doc = yyjson_read_opts((char *)(uintptr_t)text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc,
-                           NULL); /* does not write to the text without the in-situ flag */
+                           NULL); /* the text is not modified without the in-situ flag */
     yyjson_val *root = yyjson_doc_get_root(doc);
     yyjson_val *items = yyjson_obj_get(root, "items");
     if (!tt_str_to_u64(tt_json_get_str(root, "metadata.resourceVersion"), ret_version)) {
@@ -358,7 +360,7 @@ static int take_page(struct tt_informer *informer, struct tt_str text, uint64_t 
     tt_buf_str(&informer->page_next, tt_json_get_str(root, "metadata.continue"));
     if (r == 0 && !tt_buf_ok(&informer->page_next)) {
         r = TT_FAIL(err, TT_EPROTO,
-                    "the list's continue token is too long"); /* not the last page */
+                    "the list's continue token is too long"); /* must not be mistaken for the last page */
     }
     return r;
 }
@@ -373,7 +375,7 @@ static void on_page(struct tt_api_call *call, const struct tt_err *call_err)
         return;
     }
     if (call_err) {
-        list_again(informer); /* also when a continue token expired */
+        list_again(informer); /* also if the continue token expired */
         fail(informer, call_err);
         return;
     }
@@ -382,7 +384,7 @@ static void on_page(struct tt_api_call *call, const struct tt_err *call_err)
         fail(informer, &err);
         return;
     }
-    if (informer->state == CLOSING) { /* closed inside a callback: is_running was false then */
+    if (informer->state == CLOSING) { /* closed in a callback, while is_running was false */
         return;
     }
     if (informer->page_next.len > 0) {
@@ -432,7 +434,8 @@ static int take_error_event(yyjson_val *object, struct tt_err *err)
     return TT_FAIL(err, TT_EPROTO, "watch: %.*s", TT_STR_ARG(message));
 }
 
-/* The line is as our servers write it, without blanks, and followed by JSON_PADDING bytes. */
+/* Processes one event. The line must be compact JSON, as tutti servers write it, followed by
+ * JSON_PADDING bytes. */
 static int take_event(struct tt_informer *informer, struct tt_str line, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
@@ -460,7 +463,7 @@ static int take_event(struct tt_informer *informer, struct tt_str line, struct t
         return TT_FAIL(err, TT_EPROTO, "malformed watch event");
     }
     object.json = tt_json_find_value(line, TT_STR("object"));
-    if (!tt_str_starts(object.json, TT_STR("{"))) { /* others may write blanks before it */
+    if (!tt_str_starts(object.json, TT_STR("{"))) { /* other servers may write whitespace before it */
         return TT_FAIL(err, TT_EPROTO, "the watch event is not written as a tutti server does");
     }
     if (tt_str_eq_c(type, "DELETED")) {
@@ -517,7 +520,7 @@ static void on_watch_end(struct tt_api_call *call, const struct tt_err *err)
     if (err && !informer->is_broken && err->code != TT_EEXPIRED) {
         fail(informer, err);
     } else {
-        pause_then_retry(informer); /* ended as watches do, or trouble was told */
+        pause_then_retry(informer); /* a normal end, or the error was already reported */
     }
 }
 
@@ -536,7 +539,7 @@ static void start_watch(struct tt_informer *informer)
     tt_buf_fini(&query);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void add_selector(struct tt_buf *buf, const char *name, struct tt_str selector)
 {

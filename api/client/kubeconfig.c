@@ -1,7 +1,7 @@
-/* Reading: libfyaml builds a document (aliases are not resolved, so none can multiply), then only
- * plain look-ups by key. Choosing: the context named, its cluster and user by name. Material:
- * inline base64 or a file, always kept as PEM text. Failure modes: unreadable or oversized files,
- * YAML errors (told with their line), names that lead nowhere, base64 that is none. */
+/* libfyaml builds the document without resolving aliases, which prevents expansion attacks; the
+ * rest is lookups by key. The context, its cluster and its user are selected by name. Credentials
+ * come from inline base64 or a file, and are kept as PEM text. Failure: unreadable or oversized
+ * files, YAML errors (with their line), dangling names and invalid base64. */
 #include "api/client/kubeconfig.h"
 
 #include <libfyaml.h>
@@ -36,7 +36,7 @@ static struct tt_str get_text(struct fy_node *map, const char *key)
     return scalar(get(map, key));
 }
 
-/* The item of a list of {name: …, <key>: {…}} with that name: its <key>. */
+/* Finds the item called `name` in a list of {name, <key>} mappings, and returns its <key>. */
 static struct fy_node *named(struct fy_node *list, struct tt_str name, const char *key)
 {
     if (!list || !fy_node_is_sequence(list)) {
@@ -52,10 +52,10 @@ static struct fy_node *named(struct fy_node *list, struct tt_str name, const cha
     return NULL;
 }
 
-/* "host", "host:port", "[v6]" or "[v6]:port" into its parts, without brackets. */
+/* Splits "host", "host:port", "[v6]" or "[v6]:port", removing the brackets. */
 static bool split_authority(struct tt_str text, struct tt_str *ret_host, struct tt_str *ret_port)
 {
-    size_t close = 0; /* behind the bracket of [v6] */
+    size_t close = 0; /* offset after the bracket of [v6] */
     if (text.len > 0 && text.ptr[0] == '[') {
         ptrdiff_t bracket = tt_str_find(text, ']');
         if (bracket < 0) {
@@ -101,7 +101,7 @@ int tt_endpoint_parse(struct tt_str url, struct tt_endpoint *ret_endpoint, struc
     return 0;
 }
 
-/* Cuts it off the URL, without a slash at its end; "" for none. */
+/* Removes the path from the URL and returns it without a trailing slash, or "" if there is none. */
 static struct tt_str cut_path(struct tt_str *url)
 {
     size_t scheme = tt_str_starts(*url, TT_STR("https://")) ? strlen("https://") : 0;
@@ -208,7 +208,7 @@ static int read_pem_file(struct tt_str path, const char *base_dir, char **ret_pe
     return 0;
 }
 
-/* `<key>-data` (base64) or the file `<key>`; neither leaves NULL. */
+/* Reads `<key>-data` (base64) or the file `<key>`. Leaves *ret_pem NULL if neither is set. */
 static int read_material(struct fy_node *map, const char *key, const char *base_dir, char **ret_pem,
                          struct tt_err *err)
 {
@@ -259,7 +259,7 @@ static int read_chosen(struct fy_node *root, const char *base_dir, struct tt_str
     return r;
 }
 
-/* The first message that libfyaml collected. */
+/* Reports the first error that libfyaml collected. */
 static int fail_yaml(struct fy_diag *diag, struct tt_err *err)
 {
     void *cursor = NULL;
@@ -321,7 +321,7 @@ int tt_kubeconfig_parse(struct tt_str text, const char *base_dir, const char *co
     return 0;
 }
 
-/* path, else the first entry of $KUBECONFIG, else ~/.kube/config. */
+/* Returns `path`, or the first entry of $KUBECONFIG, or ~/.kube/config. */
 static char *choose_path(const char *path)
 {
     if (path) {

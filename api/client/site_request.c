@@ -1,6 +1,6 @@
 #include "api/client/site_request.h"
 
-/* Printable ASCII; least: ' ', or '!' where a space would end it. */
+/* Reports whether the text is printable ASCII. `min_char` is ' ', or '!' to exclude spaces. */
 static bool is_plain(struct tt_str text, char least)
 {
     for (size_t i = 0; i < text.len; i++) {

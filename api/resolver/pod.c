@@ -9,12 +9,12 @@ enum { HTTP_PORT = 80, ENDPOINTS_MAX = 1000 };
 struct search {
     struct tt_version *version; /* borrowed */
     struct tt_arena *arena;     /* borrowed */
-    struct tt_str ns;           /* of all of it */
+    struct tt_str ns;
     struct tt_str name;         /* of the Pod or Service */
-    struct tt_str port;         /* a number or a name; "": the only one */
-    struct tt_str pod;          /* found; "": none yet */
-    uint16_t number;            /* of the port in the pod; 0: none yet */
-    uint64_t seen;              /* endpoints that would do */
+    struct tt_str port;         /* number or name; "" for the only port */
+    struct tt_str pod;          /* result; "" until found */
+    uint16_t number;            /* port in the pod; 0 until found */
+    uint64_t seen;              /* eligible endpoints so far */
 };
 
 static int read_object(struct search *search, const char *resource, struct tt_str name,
@@ -37,7 +37,7 @@ static int read_object(struct search *search, const char *resource, struct tt_st
 
 /* ---- pods ---- */
 
-/* By name, or (name "") the first one that there is. */
+/* Returns the port called `name`, or the first port if `name` is "". */
 static int64_t port_of_pod(yyjson_val *pod, struct tt_str name)
 {
     size_t i, j, containers, ports;
@@ -76,7 +76,7 @@ static int find_in_pod(struct search *search, struct tt_err *err)
 
 /* ---- services ---- */
 
-/* What EndpointSlices call the port. */
+/* Replaces search->port with the name that EndpointSlices use for it. */
 static int name_port(struct search *search, yyjson_val *service, struct tt_err *err)
 {
     yyjson_val *ports = tt_json_get(service, "spec.ports"), *port;
@@ -99,7 +99,7 @@ static int name_port(struct search *search, yyjson_val *service, struct tt_err *
                    TT_STR_ARG(search->name), TT_STR_ARG(search->port));
 }
 
-/* Each that would do is taken with the same chance. */
+/* Selects uniformly among eligible endpoints, by reservoir sampling. */
 static void see_endpoint(struct search *search, yyjson_val *endpoint, int64_t port)
 {
     struct tt_str kind = tt_json_get_str(endpoint, "targetRef.kind");
@@ -154,7 +154,7 @@ static int see_slices(struct search *search, struct tt_err *err)
     const struct tt_item *item;
     while (r == TT_OK && search->seen < ENDPOINTS_MAX && (item = tt_scan_next(scan))) {
         yyjson_doc *doc = NULL;
-        if (tt_str_find_str(item->value.bytes, search->name) >= 0) { /* most are of others */
+        if (tt_str_find_str(item->value.bytes, search->name) >= 0) { /* most belong to other Services */
             r = tt_json_read(search->arena, item->value.bytes, &doc, err);
             see_slice(search, r ? NULL : yyjson_doc_get_root(doc));
         }

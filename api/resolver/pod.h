@@ -1,24 +1,28 @@
-/* A port of one pod, and where that pod's agent is: the servers need no way into the pods' network.
+/* Resolves a Pod or Service port to one pod and its agent, so that servers need no route into the
+ * pod network.
  *
- * Of a Service any ready pod is taken; what its EndpointSlices name beside pods is never reached,
- * or who may write them could have any address asked. Ownership: texts live in the arena. Thread:
- * any. Errors: TT_ENOTFOUND, TT_EBADREQUEST, TT_EUNAVAILABLE: nobody serves. */
+ * For a Service, a random ready pod is chosen. Endpoints that are not pods are ignored; otherwise a
+ * user who can write EndpointSlices could direct requests to any address.
+ *
+ * Ownership: strings live in the arena.
+ * Thread: any.
+ * Errors: TT_ENOTFOUND; TT_EBADREQUEST; TT_EUNAVAILABLE if there is no ready endpoint. */
 #ifndef API_RESOLVER_POD_H
 #define API_RESOLVER_POD_H
 
 #include "api/resolver/agent.h"
 
 struct tt_pod_port_query {
-    struct tt_version *version; /* borrowed; what is looked up in */
+    struct tt_version *version; /* borrowed */
     struct tt_arena *arena;     /* borrowed */
-    bool is_service;            /* else name is a pod's */
+    bool is_service;            /* false for a Pod */
     struct tt_str ns, name;     /* of the Service or Pod */
-    struct tt_str port;         /* its number or name; "": the only one */
+    struct tt_str port;         /* number or name; "" for the only port */
 };
 struct tt_pod_port {
-    struct tt_str pod;           /* its name, in the namespace of the query */
+    struct tt_str pod;           /* name, in the query's namespace */
     uint16_t port;               /* of the pod */
-    struct tt_agent_place place; /* of the pod's node */
+    struct tt_agent_place place; /* the agent of the pod's node */
 };
 int tt_pod_port_find(const struct tt_pod_port_query *query, struct tt_pod_port *ret_port,
                      struct tt_err *err) TT_MUST_USE;

@@ -1,13 +1,13 @@
-/* The objects every cluster has: its first Namespaces, the shipped roles and their bindings
- * (api/auth/roles.h), the class of storage that claims get, the priorities of the system. Whoever
- * leads proposes those that are missing; the compares make a second try harmless.
+/* Creates the objects that every cluster has: the system Namespaces, the default roles and bindings
+ * (api/auth/roles.h), the default StorageClass and the system PriorityClasses. The leader proposes
+ * the missing ones, and compares make a retry harmless.
  *
- * A new cluster also notes the feature level of the program that founded it. As soon as every
- * member is there to say that it understands that level, the cluster has it: there is no older
- * program to go back to. One that was founded before is raised on purpose only (raise.h).
+ * A new cluster also records the feature level of the executable that created it. It is raised to
+ * that level as soon as every member reports support, because there is no older version to roll
+ * back to. An existing cluster is raised only on request (finalize_upgrade.h).
  *
- * A later version may ship roles with more rules: a role that is there gets those that it lacks, as
- * Kubernetes' do, and keeps what people added. */
+ * A later release may add rules to a default role. As in Kubernetes, an existing role gains the
+ * missing rules and keeps those that users added. */
 #include <stdio.h>
 #include <string.h>
 
@@ -22,18 +22,18 @@
 
 static const char *const namespaces[] = {"default", "kube-system", "kube-public",
                                          "kube-node-lease"};
-/* An annotation with which people keep a shipped role as it is. */
+/* Setting this annotation to "false" stops updates of a default role. */
 #define KEEP_ROLE "rbac.authorization.kubernetes.io/autoupdate"
 enum { NAMESPACE_COUNT = sizeof namespaces / sizeof namespaces[0], ROWS_MAX = 64 };
 
 struct bootstrap {
     const struct tt_api *api;             /* borrowed */
     const struct tt_kinds *kinds;         /* borrowed */
-    struct tt_version *version;           /* borrowed: what is there */
-    struct tt_arena *arena;               /* keys and texts of the ops */
-    struct tt_compare compares[ROWS_MAX]; /* each row is absent, or as it was read */
-    struct tt_txn_op ops[ROWS_MAX];       /* the put of the same index */
-    size_t count;                         /* of both: what is absent or has grown */
+    struct tt_version *version;           /* borrowed; current state */
+    struct tt_arena *arena;               /* holds the keys and values of ops */
+    struct tt_compare compares[ROWS_MAX]; /* each row is absent, or unchanged since it was read */
+    struct tt_txn_op ops[ROWS_MAX];       /* parallel to compares */
+    size_t count;                         /* objects to create or update */
 };
 
 static int make(struct bootstrap *b, const struct tt_kind *kind, const char *json,
@@ -54,7 +54,7 @@ static int make(struct bootstrap *b, const struct tt_kind *kind, const char *jso
     return tt_admit_create(&admission, ret_object, &params, err);
 }
 
-/* The object becomes the row of the key, which is at this revision (0: absent). */
+/* Adds a put of the object, conditional on the row being at `mod_revision` (0 means absent). */
 static int put(struct bootstrap *b, struct tt_str row, uint64_t mod_revision,
                const struct tt_object *object, struct tt_err *err)
 {
@@ -79,7 +79,8 @@ static int put(struct bootstrap *b, struct tt_str row, uint64_t mod_revision,
     return TT_OK;
 }
 
-/* ret_item: of that name; NULL: there is none. key: appended to. */
+/* Looks up an object by name and appends its key to `key`. Sets *ret_item to NULL if it is
+ * absent. */
 static int find(const struct bootstrap *b, const struct tt_kind *kind, const char *name,
                 struct tt_buf *key, const struct tt_item **ret_item, struct tt_err *err)
 {
@@ -89,7 +90,7 @@ static int find(const struct bootstrap *b, const struct tt_kind *kind, const cha
     return r;
 }
 
-/* Adds the object unless there is one of its name. */
+/* Adds the object unless one with that name exists. */
 static int add(struct bootstrap *b, const struct tt_kind *kind, const char *name, const char *json,
                struct tt_err *err)
 {
@@ -106,7 +107,8 @@ static int add(struct bootstrap *b, const struct tt_kind *kind, const char *name
     return r ? TT_WRAP(err, r, "create %.*s %s", TT_STR_ARG(kind->singular), name) : TT_OK;
 }
 
-/* The put of a cluster's first key; without a key when there is one, or no seal for it. */
+/* Builds the put of the cluster's first token key. The op has no key if one exists or there is no
+ * sealer. */
 static int first_token_keys(const struct tt_api *api, const struct tt_version *version,
                             struct tt_arena *arena, struct tt_txn_op *ret_op, struct tt_err *err)
 {
@@ -177,7 +179,7 @@ static bool has_all(yyjson_mut_val *array, yyjson_mut_val *wanted)
     return true;
 }
 
-/* The shipped rules first, in their order: that is how is_grown finds them. */
+/* Puts the default rules first and in order, which has_default_rules relies on. */
 static int join_rules(const struct tt_object *stored, yyjson_mut_val *old, yyjson_mut_val *rules,
                       struct tt_err *err)
 {
@@ -197,7 +199,7 @@ static int join_rules(const struct tt_object *stored, yyjson_mut_val *old, yyjso
                : TT_FAIL(err, TT_ETOOLARGE, "the arena is full");
 }
 
-/* Every second somebody asks: without parsing. Rules are stored as they were shipped. */
+/* Runs every second, so it searches the text without parsing. Default rules are stored verbatim. */
 static bool is_grown(struct tt_str stored, const char *json)
 {
     const char *rules = strstr(json, "\"rules\":[");
@@ -209,7 +211,7 @@ static bool is_grown(struct tt_str stored, const char *json)
     return tt_str_find_str(stored, tt_str(rules, (size_t)(end - rules))) >= 0;
 }
 
-/* Of a role that is there: the rules that it lacks. */
+/* Adds the missing default rules to an existing role. */
 static int grow(struct bootstrap *b, const struct tt_kind *kind, const struct tt_default_role *role,
                 struct tt_err *err)
 {
@@ -267,7 +269,7 @@ static int add_storage_class(struct bootstrap *b, struct tt_err *err)
 static int add_priority_classes(struct bootstrap *b, struct tt_err *err)
 {
     static const struct {
-        const char *name, *value, *why; /* the last for people */
+        const char *name, *value, *why;
     } classes[] = {
         {"system-cluster-critical", "2000000000",
          "Used for system critical pods that must run in "
@@ -291,9 +293,9 @@ static int add_priority_classes(struct bootstrap *b, struct tt_err *err)
     return r;
 }
 
-/* A number: the feature level that the cluster was founded for. */
+/* Holds the feature level that the cluster was created with, as a number. */
 #define FOUNDED_ROW "t/cluster/founded-level"
-/* Nobody can delete it: a cluster without it is new, whatever else was written already. */
+/* This Namespace cannot be deleted, so a cluster without it is new, whatever else it contains. */
 #define DEFAULT_NAMESPACE_ROW "o/core/namespaces//default"
 
 static void add_founded_level(struct bootstrap *b)
@@ -309,7 +311,8 @@ static void add_founded_level(struct bootstrap *b)
     }
 }
 
-/* NULL: the cluster has its level, or waits for a member that is away. */
+/* Returns the command that raises a new cluster to its initial level, or NULL if it has that level
+ * or a member is unreachable. */
 static struct tt_bytes *raise_when_due(const struct tt_api *api, const struct tt_version *version)
 {
     uint32_t level = tt_version_feature_level(version), common = 0;

@@ -1,9 +1,9 @@
-/* /tutti/v1/cluster: status, membership, backup.
+/* Serves /tutti/v1/cluster: status, membership changes and backup.
  *
- * Happy path: status is a copy the cluster hands out; a change is one operation that is answered
- * when it is committed; a backup streams a snapshot of a linearizable version, in pieces, as fast
- * as the client takes them. Failure: a change tells its own reason; a backup that cannot go on is
- * cut, and its missing end tells the reader. */
+ * Happy path: the status is a copy provided by the cluster. A change is one operation, whose
+ * response is sent once it is committed. A backup streams a snapshot of a linearizable version in
+ * chunks, at the client's pace. Failure: a change reports its own error. A failed backup is
+ * aborted, which the reader detects by the missing end marker. */
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
@@ -125,11 +125,12 @@ static int handle_status(struct api_request *rq, struct tt_err *err)
 
 /* ---- changes ---- */
 
-/* Outlives a client that goes away: allocated, freed when done. */
+/* A membership change. It is heap-allocated because it outlives a disconnected client, and is freed
+ * when it completes. */
 struct change {
     struct tt_change_op op;       /* ctx is this struct */
-    struct api_request *rq;       /* NULL once the client went away */
-    struct tt_api_worker *worker; /* of rq; done runs on its loop */
+    struct api_request *rq;       /* NULL after the client disconnects */
+    struct tt_api_worker *worker; /* done runs on this worker's loop */
 };
 
 static void change_cleanup(struct api_request *rq)
@@ -178,7 +179,7 @@ static bool copy_field(struct tt_str text, char *out, size_t out_size)
     return true;
 }
 
-/* Members may be named by id or by name: the other one is filled in. */
+/* Resolves a member given by ID or by name, and fills in the other. */
 static int find_member(struct api_request *rq, struct change *change, struct tt_err *err)
 {
     struct tt_member *member = &change->op.member;
@@ -204,8 +205,8 @@ static int find_member(struct api_request *rq, struct change *change, struct tt_
                            : TT_FAIL(err, TT_ENOTFOUND, "no member is called %s", member->name);
 }
 
-/* Whoever is no member any more must not speak for one: its certificates end with the same entry of
- * the log that removes it. */
+/* Revokes a member's certificates in the log entry that removes it, so that it cannot act as a
+ * member afterwards. */
 static int revoke_with_it(struct api_request *rq, struct change *change, struct tt_err *err)
 {
     char id[TT_REVOCATION_ID_SIZE];
@@ -215,7 +216,7 @@ static int revoke_with_it(struct api_request *rq, struct change *change, struct 
 
 static int check_new_member(const struct tt_member *member, struct tt_err *err)
 {
-    if (member->id != 0) { /* it tells when the member was added */
+    if (member->id != 0) { /* the ID encodes when the member was added */
         return TT_FAIL(err, TT_EBADREQUEST, "the cluster gives the id of a new member");
     }
     return member->name[0] != '\0' && member->peer_address[0] != '\0'
@@ -315,10 +316,9 @@ static int handle_snapshot(struct api_request *rq, struct tt_err *err)
 /* ---- backup ---- */
 
 struct backup_op {
-    struct tt_snapshot_writer *writer; /* owned; pins the version to its end, as freeing rows would
-                                          hold up the worker; NULL after cleanup */
-    struct tt_buf piece;               /* written, not yet taken */
-    bool ended;                        /* piece is the last */
+    struct tt_snapshot_writer *writer; /* Owned; NULL after cleanup. Pins the version until the end, because freeing rows would stall the worker. */
+    struct tt_buf piece;               /* encoded but not yet accepted by the stream */
+    bool ended;                        /* chunk is the last one */
 };
 
 static void backup_cleanup(struct api_request *rq)

@@ -1,9 +1,9 @@
-/* Discovery, OpenAPI and /version: documents that follow from the registry, cached by each worker
- * for the registry's generation.
+/* Serves discovery, OpenAPI and /version. The documents are derived from the registry, and each
+ * worker caches them per registry generation.
  *
- * Happy path: the aggregated documents and the last few OpenAPI documents are kept as shared bytes
- * and sent without a copy; OpenAPI has an ETag, so that a client asks for each once. Failure: an
- * unknown group or version is a 404. */
+ * Happy path: the aggregated documents and the most recent OpenAPI documents are kept as shared
+ * bytes and sent without copying. OpenAPI documents have an ETag, so that a client downloads each
+ * only once. Failure: 404 for an unknown group or version. */
 #include "model/render/discovery.h"
 
 #include "api/routes/features.h"
@@ -14,19 +14,19 @@
 enum { DISCOVERY_SIZE_MAX = 4 << 20, OPENAPI_CACHE_MAX = 4 };
 
 struct document {
-    struct tt_bytes *bytes; /* NULL: not built */
+    struct tt_bytes *bytes; /* NULL if not built */
     uint64_t generation;    /* of the kinds it was built from */
 };
 struct openapi_entry {
     char path[128];           /* "apis/apps/v1" */
-    struct document document; /* of that path */
-    uint64_t used;            /* rising: the least recently used goes */
+    struct document document;
+    uint64_t used;            /* time of last use, for LRU eviction */
 };
-/* What a worker keeps. */
+/* Per-worker cache. */
 struct documents {
     struct document aggregated[4];                   /* /api, /apis: v2 and v2beta1 */
-    struct openapi_entry openapi[OPENAPI_CACHE_MAX]; /* built when asked for */
-    uint64_t openapi_uses;                           /* so far: what `used` is taken from */
+    struct openapi_entry openapi[OPENAPI_CACHE_MAX]; /* built on demand */
+    uint64_t openapi_uses;                           /* counter that supplies `used` */
 };
 
 static struct documents *documents_of(const struct api_request *rq)
@@ -39,7 +39,7 @@ static void release_bytes(const void *owner)
     tt_bytes_unref((struct tt_bytes *)(uintptr_t)owner);
 }
 
-/* Ends the request with shared bytes. */
+/* Responds with shared bytes, without copying them. */
 static void respond_shared(struct api_request *rq, const char *content_type, struct tt_bytes *bytes,
                            struct tt_str etag)
 {
@@ -111,7 +111,7 @@ static struct tt_bytes *aggregated(struct api_request *rq, bool core, const char
     return document->bytes;
 }
 
-/* The aggregated form, for who prefers it. */
+/* Responds with the aggregated discovery document. */
 static int respond_aggregated(struct api_request *rq, bool core, const char *version,
                               struct tt_err *err)
 {
@@ -193,7 +193,7 @@ static struct tt_bytes *openapi_document(struct api_request *rq, struct tt_str p
     struct documents *documents = documents_of(rq);
     uint64_t generation = tt_kinds_generation(rq->kinds);
     struct openapi_entry *entry = openapi_slot(documents, path, generation);
-    TT_ASSERT(entry != NULL); /* there is always an oldest one */
+    TT_ASSERT(entry != NULL); /* there is always an LRU entry */
     entry->used = ++documents->openapi_uses;
     if (!entry->document.bytes && path.len < sizeof entry->path) {
         TT_AUTO_BUF struct tt_buf buf;
@@ -262,7 +262,7 @@ static int handle_version(struct api_request *rq, struct tt_err *err)
     tt_buf_reset(buf);
     tt_json_begin(&w, buf);
     tt_json_object(&w, NULL);
-    tt_json_c(&w, "major", "1"); /* the Kubernetes API level clients choose their behaviour by */
+    tt_json_c(&w, "major", "1"); /* the Kubernetes API level that clients adapt to */
     tt_json_c(&w, "minor", "32");
     char *version = tt_arena_printf(rq->arena, "v1.32.0+tutti.%s", rq->worker->api->config.version);
     tt_json_c(&w, "gitVersion", version ? version : "v1.32.0");
@@ -276,7 +276,7 @@ static int handle_version(struct api_request *rq, struct tt_err *err)
     return respond_buf(rq, buf, err);
 }
 
-/* ---- the feature ---- */
+/* ---- feature ---- */
 
 static int open_documents(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {

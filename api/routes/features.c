@@ -1,4 +1,4 @@
-/* The one list of what the API serves: a new feature is a line here and one in features.h. */
+/* Lists every feature of the API. A new feature needs one line here and one in features.h. */
 #include "api/routes/features.h"
 
 const struct api_feature *const tt_api_features[] = {

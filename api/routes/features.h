@@ -1,18 +1,20 @@
-/* What this folder serves. One file is one feature (review.c has a second one); they share
- * write.h.
+/* Declares the features that this directory implements, one per file. Features that write objects
+ * share objects/write.h.
  *
- * Ownership: constants. Thread: see api/serve/feature.h. Errors: as named. */
+ * Ownership: features are constants.
+ * Thread: see api/serve/feature.h.
+ * Errors: documented per function. */
 #ifndef API_ROUTES_FEATURES_H
 #define API_ROUTES_FEATURES_H
 
 #include "api/serve/api.h"
 #include "api/serve/feature.h"
 
-/* Where Terraform's states are; they may be larger than other bodies. */
+/* Path prefix of Terraform states, which may be larger than other request bodies. */
 #define TT_API_TERRAFORM_PATH "/tutti/v1/terraform/state/"
 enum { TT_API_TERRAFORM_SIZE_MAX = 16 << 20 };
 
-/* All of them, for tt_api_config; ends with NULL. */
+/* NULL-terminated list of all features, for tt_api_config. */
 extern const struct api_feature *const tt_api_features[];
 
 extern const struct api_feature api_cluster_feature, api_raise_feature, api_create_feature,
@@ -23,9 +25,9 @@ extern const struct api_feature api_cluster_feature, api_raise_feature, api_crea
     api_terraform_feature, api_token_keys_feature, api_token_request_feature, api_update_feature,
     api_watch_feature;
 
-/* The objects every cluster has: Namespaces default, kube-system, kube-public, kube-node-lease, and
- * the shipped roles with their bindings. One transaction that creates those that are absent in
- * `version`; *ret_command is NULL when all are there. */
+/* Builds one transaction that creates the built-in objects missing from `version`: the Namespaces
+ * default, kube-system, kube-public and kube-node-lease, and the default roles and bindings. Sets
+ * *ret_command to NULL if there is nothing to do. */
 int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *version,
                              struct tt_bytes **ret_command, struct tt_err *err) TT_MUST_USE;
 

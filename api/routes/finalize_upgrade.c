@@ -1,8 +1,9 @@
-/* /tutti/v1/cluster/raise: from now on the cluster may write what only its present release reads.
+/* Serves /tutti/v1/cluster/raise, which finalizes an upgrade: afterwards the cluster may write data
+ * that older releases cannot read.
  *
- * Happy path: the leader has heard from every member which level its program understands; the
- * lowest of them is committed. Failure: a member that is away or silent could not read what is
- * written then, so nothing is raised without it. */
+ * Happy path: every member has reported its supported level to the leader, and the lowest one is
+ * committed. Failure: the level is not raised while a member is unreachable, because that member
+ * might be unable to read the new data. */
 #include "api/routes/finalize_upgrade.h"
 
 #include <inttypes.h>
@@ -36,8 +37,8 @@ int api_raise_level(const struct tt_cluster_status *status, uint32_t *ret_level,
 }
 
 struct raise {
-    uint32_t before; /* level that the cluster had */
-    uint32_t after;  /* level that it is to have */
+    uint32_t before; /* current level */
+    uint32_t after;  /* target level */
 };
 
 static void answer(struct api_request *rq, const struct raise *raise)

@@ -1,14 +1,16 @@
-/* Which feature level a cluster can be raised to.
+/* Determines the feature level that a cluster can be raised to. The function is pure.
  *
- * Pure. Ownership: nothing is kept. Thread: any. Errors: what is in the way. */
+ * Ownership: retains nothing.
+ * Thread: any.
+ * Errors: the message describes what blocks the upgrade. */
 #ifndef API_ROUTES_FINALIZE_UPGRADE_H
 #define API_ROUTES_FINALIZE_UPGRADE_H
 
 #include "store/proposer.h"
 
-/* The newest level that every member understands, at least the present one. Fails with what is
- * missing: TT_ENOTLEADER when this server does not lead, TT_EUNAVAILABLE for a member that is not
- * heard now, since it may come back with any program. */
+/* Returns the highest level that every member supports, which is at least the current one. Fails
+ * with TT_ENOTLEADER if this server is not the leader, and with TT_EUNAVAILABLE if a member is
+ * unreachable, because it might return with any release. */
 int api_raise_level(const struct tt_cluster_status *status, uint32_t *ret_level,
                     struct tt_err *err) TT_MUST_USE;
 

@@ -1,7 +1,8 @@
-/* /healthz, /livez: this thread answers. /readyz: the member is in order and knows a leader.
- * /metrics: the counters of all workers, gathered by one message that visits them in turn.
+/* Serves health checks and metrics. /healthz and /livez succeed if this thread responds. /readyz
+ * succeeds if the member is healthy and knows a leader. /metrics sums the counters of all workers,
+ * using one message that visits each in turn.
  *
- * Failure: a gathering whose client went away still runs to its end and frees itself. */
+ * Failure: if the client disconnects, the collection still completes and frees itself. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -14,7 +15,7 @@ static bool is_ready(const struct tt_cluster_status *status)
            status->leader_id != 0;
 }
 
-/* This server among the members; NULL when it is none. */
+/* Returns this server's member entry, or NULL if it is not a member. */
 static const struct tt_member *find_self(const struct tt_cluster_status *status)
 {
     for (uint32_t i = 0; i < status->member_count; i++) {
@@ -66,7 +67,7 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
         tt_buf_printf(buf, "[%s]raft: %s, leader %s\n", led ? "+" : "-",
                       tt_server_state_name(status->state), status->leader_id ? "known" : "unknown");
     }
-    if (is_disk_short(status)) { /* it is of use all the same: reads, deletes, its vote */
+    if (is_disk_short(status)) { /* still ready: it can read, delete and vote */
         tt_buf_printf(buf,
                       "[!]disk: only %" PRIu64 " MiB are free, new objects have no room here\n",
                       status->disk_free >> 20);
@@ -79,13 +80,13 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
 
 /* ---- metrics ---- */
 
-/* Visits every worker's thread, adding its counters; ends where it began. */
+/* Visits each worker's thread to add its counters, then returns to the origin. */
 struct gathering {
-    struct tt_msg msg;            /* from worker to worker */
-    struct tt_api_worker *origin; /* of rq; answers and frees */
-    struct api_request *rq;       /* NULL once the client went away */
-    struct api_metrics sum;       /* of the workers visited so far */
-    uint32_t next; /* index of the worker that is visited; UINT32_MAX: on its way back */
+    struct tt_msg msg;            /* passed from worker to worker */
+    struct tt_api_worker *origin; /* the request's worker; responds and frees */
+    struct api_request *rq;       /* NULL after the client disconnects */
+    struct api_metrics sum;       /* over the workers visited so far */
+    uint32_t next; /* worker to visit; UINT32_MAX when returning */
 };
 
 static void write_gauge(struct tt_buf *buf, const char *name, const char *help, uint64_t value)
@@ -102,7 +103,7 @@ static uint64_t resident_bytes(void)
         if (fscanf(file, "%*u %llu", &pages) != 1) {
             pages = 0;
         }
-        (void)fclose(file); /* only read */
+        (void)fclose(file); /* read-only file */
     }
     return pages * (uint64_t)sysconf(_SC_PAGESIZE);
 }
@@ -183,7 +184,7 @@ static void forward(struct gathering *gathering)
     gathering->next = UINT32_MAX;
     gathering->msg = (struct tt_msg){.run = visit};
     if (tt_mailbox_post_answer(tt_loop_mailbox(gathering->origin->loop), &gathering->msg)) {
-        tt_free(gathering); /* the origin has stopped: nobody waits */
+        tt_free(gathering); /* the origin has stopped, so no request is waiting */
     }
 }
 

@@ -1,7 +1,7 @@
-/* GET executions/NAME/history: the events that are kept, with what went in and out, page by page as
- * lists are: ?limit=, ?continue= with what metadata.continue said, ?reverse=true for the newest
- * ones first. …/machine: the StateMachine, or its version, as it was when the execution began
- * (model/execution). */
+/* Serves GET executions/NAME/history: the retained events with their input and output, paginated
+ * like a list (?limit=, ?continue= from metadata.continue, and ?reverse=true for newest first).
+ * Also serves executions/NAME/machine: the StateMachine or version as it was when the execution
+ * started (model/execution). */
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "model/execution/journal.h"
@@ -9,13 +9,13 @@
 
 #include <inttypes.h>
 
-enum { PAGE_SIZE_MAX = 1 << 20 /* bytes, and one event */ };
+enum { PAGE_SIZE_MAX = 1 << 20 /* bytes; may be exceeded by one event */ };
 
-/* All rows of an execution, in order. */
+/* All history rows of an execution, in order. */
 struct rows {
     struct tt_scan *scan;         /* owned; the items are borrowed from it */
     const struct tt_item **items; /* in the request's arena */
-    size_t count;                 /* of items */
+    size_t count;
 };
 
 static int find_rows(struct api_request *rq, struct tt_version *version, yyjson_val *execution,
@@ -44,16 +44,16 @@ static int find_rows(struct api_request *rq, struct tt_version *version, yyjson_
     return r;
 }
 
-/* The id of the event that a row begins with: the end of its key. */
+/* Returns the ID of a row's first event, which is the suffix of its key. */
 static uint64_t first_event(const struct tt_item *item)
 {
     enum { DIGITS = 12 };
     uint64_t id = 0;
-    (void)tt_str_to_u64(tt_str_skip(item->key, item->key.len - DIGITS), &id); /* else it is 0 */
+    (void)tt_str_to_u64(tt_str_skip(item->key, item->key.len - DIGITS), &id); /* stays 0 on failure */
     return id;
 }
 
-/* The row that has the event, or would have it. */
+/* Returns the index of the row that contains the event, or would contain it. */
 static size_t row_of(const struct rows *rows, uint64_t id)
 {
     size_t at = rows->count - 1;
@@ -75,13 +75,13 @@ static int write_rows(struct api_request *rq, struct tt_version *version, yyjson
         r = tt_journal_tell(&rq->worker->text, rows.items[at]->value.bytes, execution, page,
                             rq->worker->scratch, err);
         tt_arena_reset(rq->worker->scratch);
-        at = page->is_reverse ? at - 1 : at + 1; /* in front of the first is beyond the last */
+        at = page->is_reverse ? at - 1 : at + 1; /* decrementing 0 wraps, which ends the loop */
     }
     tt_scan_free(rows.scan);
     return r;
 }
 
-/* What a GET is about; TT_ENOTFOUND. */
+/* Reads the execution that the request names. Returns TT_ENOTFOUND if it does not exist. */
 static int read_execution(struct api_request *rq, struct tt_version *version, yyjson_val **ret,
                           struct tt_err *err)
 {
@@ -125,8 +125,8 @@ static int answer_history(struct api_request *rq, struct tt_version *version, st
     return r;
 }
 
-/* The StateMachine as it is, if it is what the execution began with, or the row that was kept of
- * it; NULL: nobody needs it any more. */
+/* Returns the StateMachine if its spec is unchanged since the execution started, or else its
+ * snapshot row. Returns NULL if the snapshot has been deleted. */
 static const struct tt_item *find_machine(struct api_request *rq, struct tt_version *version,
                                           yyjson_val *execution)
 {

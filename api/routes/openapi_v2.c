@@ -1,12 +1,13 @@
-/* GET /openapi/v2: the definitions of all kinds as JSON, or, in the protobuf form that is all
- * kubectl reads of it, the least of a document.
+/* Serves GET /openapi/v2: the definitions of all kinds as JSON, or a minimal document in protobuf,
+ * the only form that kubectl reads.
  *
- * kubectl asks OpenAPI v3 for everything but one thing: before it sends the items of a v1 List it
- * looks here whether the server validates fields itself (a patch operation with the parameter
- * fieldValidation), and gives up when it cannot. So each kind has one path with one operation.
- * Happy path: nested length-delimited messages, written inside out through two scratch buffers.
- * Failure: a document that is too large is refused.
- * Source of the field numbers: OpenAPIv2.proto of github.com/google/gnostic-models. */
+ * kubectl uses OpenAPI v3 except in one case. Before sending the items of a v1 List, it checks here
+ * whether the server validates fields (a patch operation with the parameter fieldValidation), and
+ * fails if it cannot. Each kind therefore has one path with one operation.
+ *
+ * Happy path: nested length-delimited messages are written innermost first, using two scratch
+ * buffers. Failure: an oversized document is an error. Source of the field numbers: OpenAPIv2.proto
+ * of github.com/google/gnostic-models. */
 #include <stdio.h>
 
 #include "api/routes/features.h"
@@ -24,7 +25,7 @@ enum {
     /* Operation */
     OPERATION_PARAMETERS = 8,
     OPERATION_EXTENSION = 13,
-    /* ParametersItem.parameter, Parameter.non_body_parameter, NonBodyParameter.query… */
+    /* ParametersItem.parameter, Parameter.non_body_parameter, NonBodyParameter.query... */
     PARAMETER = 1,
     NON_BODY = 2,
     QUERY_SUB_SCHEMA = 3,
@@ -34,7 +35,7 @@ enum {
     MESSAGE_SIZE_MAX = 1 << 20,
 };
 #define MEDIA_TYPE "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
-/* '@' is no token character of RFC 2045: Go's parser refuses the type it asked for. */
+/* '@' is not a token character in RFC 2045, so Go's parser rejects the type that it requested. */
 #define CONTENT_TYPE "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 static void put_varint(struct tt_buf *buf, uint64_t value)
@@ -53,7 +54,7 @@ static void put_bytes(struct tt_buf *buf, unsigned field, struct tt_str bytes)
     tt_buf_str(buf, bytes);
 }
 
-/* Makes buf's content the one field of an enclosing message, again in buf. */
+/* Wraps the content of `buf`, in place, as the only field of an enclosing message. */
 static void wrap(struct tt_buf *buf, unsigned field, struct tt_buf *scratch)
 {
     tt_buf_reset(scratch);
@@ -87,7 +88,7 @@ static void put_extension(struct tt_buf *operation, const struct tt_kind *kind, 
 }
 
 struct scratch {
-    struct tt_buf operation, buf, other; /* operation: the path item; the others: parts of it */
+    struct tt_buf operation, buf, other; /* the path item, and two buffers for its parts */
 };
 
 static void put_kind(struct tt_buf *paths, const struct tt_kind *kind, struct scratch *s)
@@ -102,7 +103,7 @@ static void put_kind(struct tt_buf *paths, const struct tt_kind *kind, struct sc
         snprintf(name, sizeof name, "/%s/%.*s/%.*s/{name}", kind->group.len > 0 ? "apis" : "api",
                  TT_STR_ARG(kind->api_version), TT_STR_ARG(kind->plural));
     if (size < 0 || (size_t)size >= sizeof name) {
-        return; /* such a kind could not be registered */
+        return; /* such a kind cannot be registered */
     }
     tt_buf_reset(&s->buf);
     put_bytes(&s->buf, NAMED_NAME, tt_str(name, (size_t)size));

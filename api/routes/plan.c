@@ -1,11 +1,13 @@
-/* POST /tutti/v1/plan: what applying objects would do (model/stack/plan.h), or what a stack would do
- * now.
+/* Serves POST /tutti/v1/plan: computes what applying objects would do (model/stack/plan.h), or what
+ * a stack would do now.
  *
- * Anybody may ask, and is told what he could see and do himself: an object that he may not read and
- * write is refused in the plan as it would be when it is applied. Nothing is stored. What stands
- * for things elsewhere is asked for there (api/admission/preview.h) before the plan is answered.
- * Failure: 400 for a body that is no wish, 403 for a stack that he may not read, 404 for one
- * that is not there. */
+ * Any authenticated user may request a plan, which reflects their own permissions: an object that
+ * they may not read and write is rejected in the plan as it would be on apply. Nothing is stored.
+ * Objects that represent external resources are previewed (api/admission/preview.h) before the
+ * response is sent.
+ *
+ * Failure: 400 for an invalid body, 403 for a stack that the user may not read, and 404 for a
+ * missing stack. */
 #include "api/routes/features.h"
 
 #include "api/admission/plugin.h"
@@ -19,14 +21,14 @@ enum { PLAN_MEMORY_MAX = 64 << 20 };
 
 struct planning {
     struct api_request *rq;        /* borrowed */
-    struct tt_admission admission; /* asked once per object */
-    struct tt_forecast *forecast;  /* borrowed; the plan lies in its arena */
+    struct tt_admission admission; /* reused for each object */
+    struct tt_forecast *forecast;  /* borrowed; its arena holds the plan */
 };
-/* A plan that others are asked about: in the forecast's arena, too. */
+/* A plan that is waiting for previews. Also allocated in the preview's arena. */
 struct pending {
-    struct api_request *rq; /* NULL once the client went away */
-    yyjson_mut_doc *doc;    /* of the plan */
-    yyjson_mut_val *plan;   /* as it is so far */
+    struct api_request *rq; /* NULL after the client disconnects */
+    yyjson_mut_doc *doc;    /* document that holds plan */
+    yyjson_mut_val *plan;   /* before the previews are merged */
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
@@ -47,7 +49,7 @@ static int ask(struct planning *planning, const struct tt_object_ref *ref, const
                                              .subresource = TT_STR(""),
                                              .ns = ref->ns,
                                              .name = is_create ? TT_STR("") : ref->name};
-    planning->admission.compare_count = 0; /* nothing is written that would rely on them */
+    planning->admission.compare_count = 0; /* no write depends on the compares */
     return tt_admission_may(&planning->admission, &question)
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN, "you need the right to %s %.*s%s%.*s", verb,
@@ -60,8 +62,8 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
     return ask(ctx, ref, "get", err);
 }
 
-/* Roles give rights away, and stacks make objects: what their writer needs for that. What stays as
- * it is is told to those who may create or update it. */
+/* Authorizes a planned write, including the extra permissions that roles and stacks require. An
+ * unchanged object is shown to users who may create or update it. */
 static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
 {
     struct planning *planning = ctx;
@@ -104,13 +106,13 @@ static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_er
     return r;
 }
 
-/* A field that is misspelt would be answered with "nothing to do". */
+/* Rejects unknown fields, because a misspelled one would produce an empty plan. */
 static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
 {
     static const struct {
-        const char *name; /* of the field */
-        yyjson_type type; /* of its value */
-        const char *what; /* that type, for people */
+        const char *name;
+        yyjson_type type;
+        const char *what; /* the type, for messages */
     } fields[] = {{"namespace", YYJSON_TYPE_STR, "a text"},
                   {"objects", YYJSON_TYPE_ARR, "a list of objects"},
                   {"stacks", YYJSON_TYPE_ARR, "a list of names"},
@@ -160,9 +162,9 @@ static int respond(struct api_request *rq, yyjson_mut_val *plan, struct tt_err *
     return TT_OK;
 }
 
-/* ---- what others say ---- */
+/* ---- previews ---- */
 
-/* The line says what they say, and the summary counts it so. */
+/* Overrides a plan line with a preview's result, and updates the summary counts. */
 static bool amend(const struct pending *pending, yyjson_mut_val *line, struct tt_str action,
                   struct tt_str why)
 {
@@ -229,7 +231,7 @@ static void cleanup(struct api_request *rq)
     }
 }
 
-/* Takes the forecast, on failure as well. */
+/* Submits the preview. Takes ownership of it, even on failure. */
 static int ask_others(struct api_request *rq, struct tt_forecast *forecast, yyjson_mut_doc *doc,
                       yyjson_mut_val *plan, struct tt_err *err)
 {
@@ -257,9 +259,9 @@ static int ask_others(struct api_request *rq, struct tt_forecast *forecast, yyjs
     return TT_OK;
 }
 
-/* ---- the plan ---- */
+/* ---- planning ---- */
 
-/* Takes the forecast, on failure as well. */
+/* Computes the plan and responds. Takes ownership of the preview, even on failure. */
 static int answer(struct api_request *rq, struct tt_version *version, struct tt_forecast *forecast,
                   struct tt_err *err)
 {
@@ -315,7 +317,7 @@ static int make_plan(struct api_request *rq, struct tt_version *version, struct 
 static int handle_plan(struct api_request *rq, struct tt_err *err)
 {
     (void)err;
-    rq->by_rules = true; /* whoever asks: what he may decides what he sees */
+    rq->by_rules = true; /* the plan's content depends on the user's permissions */
     api_barrier(rq, make_plan);
     return TT_OK;
 }

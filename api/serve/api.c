@@ -7,8 +7,8 @@
 #include "api/serve/worker.h"
 #include "base/log.h"
 
-/* Bytes queued on one stream: a slow watch or list is read again from the store, not queued for, so
- * that a thousand of them cost 256 MiB at the very worst. */
+/* BACKLOG_MAX limits the bytes queued per stream. A slow watch or list is read from the store again
+ * instead of being queued, so a thousand of them use at most 256 MiB. */
 enum { BACKLOG_MAX = 256 << 10, TUNNELS_MAX = 256 };
 
 static void publish(struct tt_api_worker *worker)
@@ -22,20 +22,22 @@ static void publish(struct tt_api_worker *worker)
     tt_version_unref(version);
 }
 
-/* Most commits concern nobody here; waking a thread for each would cost more than the commit. So
- * the worker says in one flag whether somebody waits, and the writer fires only then.
+/* Publishes whether this worker needs to be woken for new versions. Most commits are irrelevant to
+ * it, and waking a thread costs more than a commit, so the writer fires only while the flag is set.
  *
- *   worker: A flag false → true   B looks at the newest version (on_published, which A's poke runs)
- *   writer: C publishes a version D reads the flag, fires when it is true
- * No publication may be missed by both: either D finds true, or B finds what C published. A and D
- * are read-modify-writes of the one flag, and those have one order. D behind A finds true, for only
- * this thread ever lowers it. D before A: A reads what D wrote (false over false), so D's release
- * and A's acquire put C before B. Nothing but these two is needed: a flag seen late as true costs
- * one needless poke, and requests that come while it is true look at a version behind A as well. */
+ *   worker: A sets the flag         B reads the newest version (on_published, poked by A)
+ *   writer: C publishes a version   D reads the flag, and fires if it is set
+ *
+ * No publication may be missed by both sides: either D sees true, or B sees what C published. A and
+ * D are read-modify-writes of one flag, so they are totally ordered. If D follows A, it sees true,
+ * because only this thread clears the flag. If D precedes A, then A reads D's write (false over
+ * false), so D's release and A's acquire order C before B. Nothing else is needed: a stale true
+ * costs one extra poke, and requests that arrive while the flag is set also read a version after A.
+ */
 static void note_interest(struct tt_api_worker *worker)
 {
     bool interested = worker->listeners > 0 || !tt_list_empty(&worker->waiting);
-    /* Only this thread changes it. */
+    /* Only this thread changes the flag. */
     if (interested == atomic_load_explicit(&worker->interested, memory_order_relaxed)) {
         return;
     }
@@ -47,19 +49,19 @@ static void note_interest(struct tt_api_worker *worker)
 
 static void on_tick(uv_timer_t *handle);
 
-/* Most of a tick is for requests. Without any a rare one is enough: who was revoked is refused with
- * the next. */
+/* Slows the tick while there are no requests, since most of its work is for them. A revoked client
+ * is still rejected at the next tick. */
 static void set_rest(struct tt_api_worker *worker, bool rests)
 {
     uint64_t every_ms = rests ? API_TICK_AT_REST_MS : API_TICK_MS;
     if (rests != worker->rests) {
         worker->rests = rests;
-        (void)uv_timer_start(&worker->tick, on_tick, every_ms, every_ms); /* fails when closed */
+        (void)uv_timer_start(&worker->tick, on_tick, every_ms, every_ms); /* fails only when closed */
     }
 }
 
-/* What a large object needed goes to whichever thread has the next one, and nothing of a Secret
- * waits here for the next request. */
+/* Releases the memory of large objects for other threads, and wipes any Secret data before the next
+ * request. */
 static void clear_scratch(struct tt_api_worker *worker)
 {
     tt_arena_reset(worker->scratch);
@@ -99,7 +101,7 @@ static void on_tick(uv_timer_t *handle)
     struct tt_version *version = tt_store_version(worker->api->config.store);
     api_features_tick(worker, version);
     api_waiting_resume(worker, version, true);
-    api_rules_follow(worker->api); /* when the pool was full */
+    api_rules_follow(worker->api); /* retries if the pool was full */
     api_rules_resume(worker);
     api_revocations_refresh(worker, version);
     api_guards_tick(worker, version);
@@ -109,15 +111,16 @@ static void on_tick(uv_timer_t *handle)
     set_rest(worker, worker->requests_open == 0);
 }
 
-/* Writer's thread, behind the publication: only wakes those who care (D of note_interest). A plain
- * load would not do: it could overtake the publication. */
+/* Runs on the writer's thread after a publication, and wakes only the interested workers (step D in
+ * update_interest). A plain load would not suffice, because it could be reordered before the
+ * publication. */
 static void wake_workers(struct tt_store_listener *listener, uint64_t revision)
 {
     (void)revision;
     struct tt_api *api = TT_CONTAINER_OF(listener, struct tt_api, listener);
     api_rules_follow(api);
     for (uint32_t i = 0; i < api->worker_count; i++) {
-        bool found = false; /* false is replaced by false, true is left */
+        bool found = false; /* replaces false with false; leaves true */
         if (!atomic_compare_exchange_strong_explicit(&api->workers[i]->interested, &found, false,
                                                      memory_order_acq_rel, memory_order_relaxed)) {
             tt_poke_fire(&api->workers[i]->published);
@@ -162,10 +165,10 @@ static void open_handles(struct tt_api_worker *worker)
     worker->tick.data = worker;
     worker->handles_open = 3;
     (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
-    (void)uv_timer_start(&worker->tick, on_tick, API_TICK_MS, API_TICK_MS); /* likewise */
+    (void)uv_timer_start(&worker->tick, on_tick, API_TICK_MS, API_TICK_MS); /* fails only without a callback */
 }
 
-/* One for our API, and one for the dialect when it has an address. */
+/* Opens the API's HTTP server, and the dialect's if it has an address. */
 static int open_servers(struct tt_api_worker *worker, const struct tt_api_worker_config *config,
                         struct tt_err *err)
 {
@@ -222,7 +225,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     int r = api_features_open(worker, err);
     r = r ? r : open_servers(worker, config, err);
     if (r) {
-        return TT_WRAP(err, r, "start an API worker"); /* start-up fails; the process ends */
+        return TT_WRAP(err, r, "start an API worker"); /* startup fails and the process exits */
     }
     api->workers[api->worker_count++] = worker;
     *ret_worker = worker;
@@ -247,7 +250,7 @@ static void on_http_closed(void *ctx)
         return;
     }
     worker->http_closed = true;
-    api_writes_submit(worker); /* of clients that went away meanwhile */
+    api_writes_submit(worker); /* of clients that have disconnected */
     uv_close((uv_handle_t *)&worker->turn, on_handle_closed);
     uv_close((uv_handle_t *)&worker->tick, on_handle_closed);
     uv_close((uv_handle_t *)&worker->uncork, on_handle_closed);

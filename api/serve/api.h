@@ -1,14 +1,16 @@
-/* The serving core: connections, who calls, what they may, reads, writes, answers. What is served
- * is the list of features it is given (README.md here says how to add one).
+/* The core of the API server: connections, authentication, authorization, reads, writes and
+ * responses. It serves the features that it is given (README.md explains how to add one).
  *
- * One struct tt_api holds what all API threads share (immutable once the workers run); one worker
- * per thread owns an HTTP server, its watches and its requests. Reads come from published store
- * versions (linearizable ones after a read index, shared by all requests of a loop turn); writes
- * are admitted against a version, compared row by row at apply, and admitted again when a compare
- * fails.
- * Ownership: the config's pointers are kept and must outlive the API. Thread: new/free of the API
- * and of workers before the loops start and after they ended; stop on the worker's loop.
- * Errors: of requests: meta/v1 Status to the client. */
+ * One struct tt_api holds the state that all API threads share, and is immutable once the workers
+ * run. Each thread has one worker, which owns an HTTP server, its watches and its requests. Reads
+ * use published store versions; linearizable reads wait for a read index that all requests of a
+ * loop iteration share. Writes are admitted against a version, compared row by row when applied,
+ * and admitted again if a compare fails.
+ *
+ * Ownership: the config's pointers are borrowed and must outlive the API.
+ * Thread: create the API and its workers before the loops start, and free them after the loops end.
+ * Stop a worker on its own loop.
+ * Errors: request errors are sent to the client as a meta/v1 Status. */
 #ifndef API_SERVE_API_H
 #define API_SERVE_API_H
 
@@ -32,50 +34,51 @@ struct tt_api_worker;
 enum { TT_API_WORKERS_MAX = 64 };
 
 struct tt_api_config {
-    struct tt_store *store;                 /* its published versions are read and listened for */
-    struct tt_registry *registry;           /* a snapshot for each request */
-    struct tt_proposer *proposer;           /* the way of all writes but changes of members */
-    struct tt_cluster *cluster;             /* read indexes, status, changes of members */
-    struct tt_forecaster *forecaster;       /* says more of plans; NULL: nobody does */
-    const struct tt_clock *clock;           /* deadlines, ages, time stamps */
-    const struct tt_sealer *sealer;         /* NULL: Secrets cannot be written or read */
-    const struct tt_secret *seal_key;       /* text of the root key, for new servers; or NULL */
+    struct tt_store *store;                 /* source of published versions */
+    struct tt_registry *registry;           /* each request uses a snapshot of it */
+    struct tt_proposer *proposer;           /* for all writes except membership changes */
+    struct tt_cluster *cluster;             /* read indexes, status, membership changes */
+    struct tt_forecaster *forecaster;       /* previews external effects for plans; may be NULL */
+    const struct tt_clock *clock;           /* for deadlines, ages and timestamps */
+    const struct tt_sealer *sealer;         /* if NULL, Secrets cannot be read or written */
+    const struct tt_secret *seal_key;       /* encryption key text, for new servers; may be NULL */
     struct tt_pool *pool;                   /* compiles roles and bindings */
-    struct tt_tls_context *server_tls;      /* of the API's listeners; revocations are set here */
-    struct tt_tls_context *peer_tls;        /* of the peer transport; likewise; may be NULL */
-    struct tt_tls_context *peer_client_tls; /* that it dials with; likewise; may be NULL */
-    struct tt_tls_context *client_tls; /* to reach agents (logs); likewise; NULL: logs answer 503 */
-    struct tt_webhook_caller *webhooks; /* asks those that are registered; NULL: nobody does */
-    const char *ca_cert_path; /* to sign for joining and renewal; NULL: those routes answer 503 */
-    const char *ca_key_path;  /* its private key; NULL likewise */
+    struct tt_tls_context *server_tls;      /* for the API's listeners; receives revocations */
+    struct tt_tls_context *peer_tls;        /* for the peer listener; receives revocations; or NULL */
+    struct tt_tls_context *peer_client_tls; /* for dialling peers; receives revocations; or NULL */
+    struct tt_tls_context *client_tls; /* For connecting to agents; receives revocations. If NULL, log requests get a 503. */
+    struct tt_webhook_caller *webhooks; /* calls registered webhooks; NULL skips them */
+    const char *ca_cert_path; /* signs for joins and renewals; if NULL, they get a 503 */
+    const char *ca_key_path;  /* the CA's private key; NULL as for ca_cert_path */
     const char *version;      /* of this build, for /version and metrics */
     const char *cluster_name; /* the trust domain of identities */
-    const struct api_feature *const *features; /* all that is served; ends with NULL */
-    const struct api_dialect *dialect;         /* of the listeners for signed requests; or NULL */
-    /* Appends what other parts of the program count, for /metrics; on any worker; NULL: nothing. */
+    const struct api_feature *const *features; /* NULL-terminated */
+    const struct api_dialect *dialect;         /* protocol of the signed-request listeners; or NULL */
+    /* Appends the metrics of other components to /metrics. Runs on any worker. May be NULL. */
     void (*write_metrics)(void *ctx, struct tt_buf *buf);
-    void *metrics_ctx; /* of write_metrics */
+    void *metrics_ctx;
 };
 struct tt_api *tt_api_new(const struct tt_api_config *config);
-void tt_api_free(struct tt_api *api); /* after its workers */
+void tt_api_free(struct tt_api *api); /* after freeing its workers */
 TT_DEFINE_AUTO(tt_api)
 
 struct tt_api_worker_config {
-    struct tt_loop *loop;         /* keeps; runs on the thread of the worker */
-    const char *host;             /* numeric address to bind; port as of the HTTP server */
-    uint16_t port;                /* 0 = any free one */
-    const char *signed_host;      /* address of the dialect's listener; NULL: there is none */
-    uint16_t signed_port;         /* its port; never 0 */
-    struct tt_http_limits limits; /* 0 in a member = the default; backlog of a response: 256 KiB */
-    uint32_t tunnels_max; /* connections to agents, for sessions and requests to pods; 0 = 256 */
+    struct tt_loop *loop;         /* borrowed; runs on the worker's thread */
+    const char *host;             /* numeric address to bind */
+    uint16_t port;                /* 0 = any free port */
+    const char *signed_host;      /* address of the dialect's listener; NULL if none */
+    uint16_t signed_port;         /* its port; must not be 0 */
+    struct tt_http_limits limits; /* zero members use defaults; response backlog: 256 KiB */
+    uint32_t tunnels_max; /* agent connections for sessions and proxying; 0 = 256 */
 };
-/* Before the loop runs. */
+/* Creates a worker and its listeners. Call it before the loop runs. */
 int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *config,
                       struct tt_api_worker **ret_worker, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_api_worker_port(const struct tt_api_worker *worker);
-/* On the loop: ends watches (clients resume elsewhere), drains requests, then `closed` runs. */
+/* Stops the worker: ends its watches (clients resume on another server), drains its requests and
+ * then calls `closed`. Call it on the worker's loop. */
 void tt_api_worker_stop(struct tt_api_worker *worker, uint64_t drain_ms, void (*closed)(void *ctx),
                         void *ctx);
-void tt_api_worker_free(struct tt_api_worker *worker); /* after closed and the loop's end */
+void tt_api_worker_free(struct tt_api_worker *worker); /* after `closed` and the end of the loop */
 
 #endif

@@ -1,11 +1,13 @@
-/* Happy path: header → digest → known → its objects are as they were → subject. A digest that is
- * not known: signature, claims, objects, then it is.
+/* Happy path: hash the header's token, find it in the cache, confirm that its objects are
+ * unchanged, and use its subject. On a cache miss, verify the signature, claims and objects, and
+ * cache the token.
  *
- * "As they were" is one number, the newest revision among the rows the token rests on; while it
- * stays, nothing is parsed. Every API_BEARER_RECHECK_MS they are parsed anyway, because an object
+ * "Unchanged" compares one number, the newest revision among the rows that the token depends on, so
+ * nothing is parsed. The objects are still parsed every API_BEARER_RECHECK_MS, because an object
  * that is being deleted is valid only until its grace period ends.
- * Failure: what this server has may be old, so a token
- * that is not borne out is refused only by a version that is up to date. */
+ *
+ * Failure: the local version may be stale, so a token whose key or objects are missing is rejected
+ * only on an up-to-date version. */
 #include "api/serve/bearer.h"
 
 #include <openssl/evp.h>
@@ -23,14 +25,14 @@ enum {
 };
 
 struct api_bearer {
-    uint32_t refs;                 /* of the map and of requests; freed at 0 */
-    struct tt_list used;           /* in bearers.used; alone once it is forgotten */
-    char digest[DIGEST_SIZE];      /* SHA-256 of the text: its key in the map */
-    struct tt_arena *arena;        /* owned; of the texts below */
-    struct tt_account_token token; /* as read */
-    struct tt_subject subject;     /* views of token */
-    uint64_t stamp;                /* newest revision of what it rests on, when last looked at */
-    uint64_t checked_ms;           /* monotonic: when that was */
+    uint32_t refs;                 /* held by the cache and by requests */
+    struct tt_list used;           /* in bearers.lru; self-linked after eviction */
+    char digest[DIGEST_SIZE];      /* SHA-256 of the token; the cache key */
+    struct tt_arena *arena;        /* owned; holds the strings below */
+    struct tt_account_token token;
+    struct tt_subject subject;     /* borrows from token */
+    uint64_t stamp;                /* newest revision of its dependencies at the last check */
+    uint64_t checked_ms;           /* monotonic time of the last check */
 };
 
 static void bearer_unref(struct api_bearer *bearer)
@@ -64,7 +66,7 @@ void api_bearers_fini(struct api_bearers *bearers)
     tt_token_keys_free(bearers->keys);
 }
 
-/* ---- who it is ---- */
+/* ---- identity ---- */
 
 bool api_token_is_for_us(const struct tt_account_token *token)
 {
@@ -113,7 +115,7 @@ bool api_token_subject(struct tt_arena *arena, const struct tt_account_token *to
     return true;
 }
 
-/* ---- does it count ---- */
+/* ---- validation ---- */
 
 int api_token_read(struct tt_api_worker *worker, struct tt_version *version, struct tt_arena *arena,
                    struct tt_str text, struct tt_account_token *ret_token, struct tt_err *err)
@@ -133,7 +135,7 @@ int api_token_read(struct tt_api_worker *worker, struct tt_version *version, str
     return r ? r : tt_token_check(&source, ret_token, err);
 }
 
-/* Of one that was read before: its time, its key and its objects. */
+/* Revalidates a cached token's expiry, key and objects. */
 static int confirm(struct tt_api_worker *worker, struct tt_version *version,
                    struct api_bearer *bearer, struct tt_err *err)
 {
@@ -169,14 +171,15 @@ static int confirm(struct tt_api_worker *worker, struct tt_version *version,
 
 /* ---- requests ---- */
 
-/* Some clients know nothing but users and passwords. Only their routes take those: a browser that
- * was given one sends it along with what other sites make it ask for. */
+/* Some clients support only basic authentication. It is accepted only on their routes, because a
+ * browser sends saved passwords with cross-site requests. */
 static bool takes_passwords(const struct api_request *rq)
 {
     return api_routing_takes_passwords(&rq->worker->api->routing, rq->http->path);
 }
 
-/* The password in base64(USER:PASSWORD); whose it is, the token says itself. */
+/* Returns the password from base64(USER:PASSWORD). The user is ignored, because the token
+ * identifies it. */
 static struct tt_str password(struct tt_arena *arena, struct tt_str encoded)
 {
     struct tt_str user;
@@ -186,7 +189,8 @@ static struct tt_str password(struct tt_arena *arena, struct tt_str encoded)
     return pair.len > 0 && tt_str_cut(&pair, ':', &user) ? pair : TT_STR("");
 }
 
-/* What follows "Bearer "; false for any other scheme. */
+/* Extracts the token from a Bearer header, or from a Basic header where allowed. Returns false for
+ * any other scheme. */
 static bool token_text(const struct api_request *rq, struct tt_str *ret_text)
 {
     struct tt_str scheme = TT_STR_NONE;
@@ -231,7 +235,7 @@ static int learn(struct api_request *rq, struct tt_version *version, struct tt_s
         forget(bearers, TT_CONTAINER_OF(bearers->used.next, struct api_bearer, used));
     }
     r = tt_map_set(bearers->known, tt_str(bearer->digest, DIGEST_SIZE), bearer, err);
-    TT_ASSERT(r == TT_OK); /* there is room, and it was not known */
+    TT_ASSERT(r == TT_OK); /* the cache has space and no such entry */
     tt_list_push_back(&bearers->used, &bearer->used);
     rq->bearer = bearer;
     return TT_OK;
@@ -266,14 +270,14 @@ static int find(struct api_request *rq, struct tt_version *version, struct tt_st
 int api_bearer_identify(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_str text;
-    api_bearer_release(rq); /* of a first look */
+    api_bearer_release(rq); /* from an earlier attempt */
     if (!token_text(rq, &text)) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "Unauthorized: only bearer tokens are understood");
     }
     TT_AUTO(tt_version) newest = version ? NULL : tt_store_version(rq->worker->api->config.store);
     int r = find(rq, version ? version : newest, text, err);
     if (r == TT_ENOTFOUND && version) {
-        r = err->code = TT_EUNAUTHORIZED; /* what was not found is why */
+        r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */
     }
     return r;
 }

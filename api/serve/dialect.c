@@ -1,4 +1,4 @@
-/* How requests of a dialect become some of ours, and come back. */
+/* Runs a dialect's subrequests and sends its responses. */
 #include "api/serve/dialect.h"
 
 #include "api/serve/worker.h"
@@ -25,7 +25,7 @@ void api_ask(struct api_request *rq, const struct tt_http_request *http)
 
 void api_tell(struct api_request *rq, int http_status, const char *content_type, struct tt_str body)
 {
-    char id[TT_UUID_TEXT_SIZE]; /* clients that sign expect one, and show it with errors */
+    char id[TT_UUID_TEXT_SIZE]; /* AWS clients expect a request ID and show it in errors */
     tt_uuid_v4(id);
     const struct tt_http_header headers[] = {
         {TT_STR("content-type"), tt_str_c(content_type)},

@@ -1,39 +1,44 @@
-/* Another protocol on a listener of its own, whose clients sign their requests.
+/* A dialect is another protocol, served on its own listener to clients that sign their requests.
  *
- * A dialect says each request as one or more requests about objects, and their answers in its own
- * words. So there is one way to everything: rights, admission, retries are the same for all.
+ * It translates each request into one or more resource requests, and translates their responses
+ * back. Authorization, admission and retries therefore work the same for all clients.
  *
- *   signed request → begin → api_ask → … as if it had come so → answer → api_ask … → api_tell
- * Ownership: constants; a request keeps what its dialect needs in rq->told. Thread: the worker's.
- * Errors: those of begin are answered like all others: as a Status, by way of `answer`. */
+ *   signed request → begin → api_subrequest → on_response → ... → api_dialect_respond
+ *
+ * Ownership: dialects are constants. Per-request state is kept in rq->dialect_op.
+ * Thread: the worker's.
+ * Errors: an error from `begin`, like any other, is passed to `on_response` as a Status. */
 #ifndef API_SERVE_DIALECT_H
 #define API_SERVE_DIALECT_H
 
 #include "api/serve/request.h"
 
 struct api_dialect {
-    /* It is known who sent it (rq->subject), and nothing else of it was looked at. */
+    /* Starts a request that is authenticated (rq->subject) but not otherwise examined. */
     int (*begin)(struct api_request *rq, struct tt_err *err);
-    /* The answer to what was asked last, as a client of our API would get it; also of errors before
-     * `begin`. Asks again or tells the client. body is in the arena. */
+    /* Receives the response to the last subrequest as an API client would, or an error from before
+     * `begin`. It must send another subrequest or respond to the client. `body` is in the arena. */
     void (*answer)(struct api_request *rq, int http_status, struct tt_str body);
-    void (*free)(void *state); /* what it kept as its worker's dialect_state */
+    void (*free)(void *state); /* frees the worker's dialect_state */
 };
 
-/* Goes on as this request, whose texts live as long as rq; `answer` hears what comes of it. */
+/* Serves `http` as a subrequest of `rq` and passes the result to `on_response`. The strings of
+ * `http` must live as long as `rq`. */
 void api_ask(struct api_request *rq, const struct tt_http_request *http);
-/* Resumes with the first version behind this revision, or with the present one after wait_ms. */
+/* Resumes with the first version after `revision`, or with the current one after wait_ms. */
 void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
               int (*resume)(struct api_request *rq, struct tt_version *version,
                             struct tt_err *err));
-/* Answers the client, and ends the request. */
+/* Responds to the client and ends the request. */
 void api_tell(struct api_request *rq, int http_status, const char *content_type,
               struct tt_str body);
 
-/* signed.c: who signed the request. As api_bearer_identify. */
+/* Authenticates a signed request (signed.c). `version` and TT_ENOTFOUND are as for
+ * api_bearer_identify. */
 int api_signature_identify(struct api_request *rq, struct tt_version *version,
                            struct tt_err *err) TT_MUST_USE;
-/* Only that its access key counts: before its body is here, and again after it has waited. */
+/* Checks only that the request's access key is valid. Used before the body has arrived, and after
+ * the request has waited. */
 int api_signature_confirm(struct api_request *rq, struct tt_version *version,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -1,15 +1,15 @@
-/* Takes a request from the HTTP server to its handler.
+/* Dispatches a request from the HTTP server to its handler.
  *
- * Happy path: path → verb → query → kind → subject → one authoriser call → handler. A handler
- * answers, or parks the request (barrier, waiting, writing, streaming) and is resumed; api_settle
- * answers whatever error a step returns. Failure: each step names its error; the answer is a
- * Status. When the client goes away the request is unlinked from whatever it waits for. */
+ * Happy path: authenticate, parse the path, query and verb, authorize with one call, resolve the
+ * kind, and run the handler. A handler responds, or parks the request (barrier, waiting, writing,
+ * streaming) and is resumed later. Failure: api_settle responds to the error of any step with a
+ * Status. If the client disconnects, the request is unlinked from whatever it waits for. */
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 
-/* One alternative of an Accept header. False: nothing we can answer with. */
+/* Parses one alternative of an Accept header. Returns false if it is not supported. */
 static bool accept_format(struct tt_str alternative, enum api_format *ret_format)
 {
     struct tt_str type;
@@ -21,7 +21,7 @@ static bool accept_format(struct tt_str alternative, enum api_format *ret_format
     while (alternative.len > 0 && tt_str_cut(&alternative, ';', &param)) {
         struct tt_str value = tt_str_trim(param);
         struct tt_str name;
-        (void)tt_str_cut(&value, '=', &name); /* likewise */
+        (void)tt_str_cut(&value, '=', &name); /* never NULL here */
         if (tt_str_eq_c(name, "as")) {
             as = value;
         } else if (tt_str_eq_c(name, "g")) {
@@ -67,7 +67,7 @@ static int negotiate(struct tt_str accept, enum api_format *ret_format, struct t
                    "only the following media types are accepted: application/json");
 }
 
-/* Kinds that cannot be read are questions (reviews): they are asked without a namespace, too. */
+/* Kinds without the verb get are reviews, which may also be created without a namespace. */
 static bool is_stored(const struct tt_kind *kind)
 {
     return tt_kind_has_verb(kind, TT_STR("get"));
@@ -136,7 +136,8 @@ static int resource_verb(struct api_request *rq, struct tt_err *err)
     return rq->path.name.len > 0 ? api_object_key(rq, rq->path.name, &rq->key, err) : TT_OK;
 }
 
-/* Authorise before the kind is looked up: who has no right learns nothing about what exists. */
+/* Authorizes before looking up the kind, so that an unauthorized user cannot learn which kinds
+ * exist. */
 static int prepare(struct api_request *rq, struct tt_err *err)
 {
     const struct tt_http_request *http = rq->http;
@@ -147,7 +148,7 @@ static int prepare(struct api_request *rq, struct tt_err *err)
     }
     bool resource = r == TT_OK && api_path_is_resource(&rq->path);
     if (resource) {
-        /* A session is an act: where it leads to, who may only look must not get in (path.c). */
+        /* An upgrade starts a session, which read permission must not allow (path.c). */
         bool is_act = rq->path.is_passed_on && http->upgrade.len > 0;
         r = api_path_verb(&rq->path, is_act ? TT_HTTP_POST : http->method, rq->query.watch,
                           &rq->verb, err);
@@ -168,7 +169,7 @@ static int prepare(struct api_request *rq, struct tt_err *err)
     return r;
 }
 
-/* Hands the request to the feature that serves it. */
+/* Passes the request to the feature that serves it. */
 static int dispatch(struct api_request *rq, struct tt_err *err)
 {
     if (rq->path.route) {
@@ -181,7 +182,7 @@ static int dispatch(struct api_request *rq, struct tt_err *err)
                             "the server does not allow this method on the requested resource");
 }
 
-/* What a request sees from now on: a kind may have been defined since it came. */
+/* Takes a new registry snapshot, because a kind may have been defined since the request arrived. */
 static void renew_kinds(struct api_request *rq)
 {
     api_kinds_put(rq->kinds_held);
@@ -191,9 +192,9 @@ static void renew_kinds(struct api_request *rq)
     rq->has_new_kinds = true;
 }
 
-/* What a node may do depends on stored pods, what a user may on stored roles. A refusal from a
- * version that lags would be a lie; a grant would hand out what a Secret is by now on a right that
- * ended before. Both are decided on a version that is up to date. */
+/* Authorizes again on an up-to-date version, because permissions depend on stored pods (agents) or
+ * roles (users). A stale denial would be wrong, and a stale grant could expose a Secret's current
+ * content through a permission that was already revoked. */
 static int dispatch_confirmed(struct api_request *rq, struct tt_version *version,
                               struct tt_err *err)
 {
@@ -204,7 +205,7 @@ static int dispatch_confirmed(struct api_request *rq, struct tt_version *version
     return r ? r : dispatch(rq, err);
 }
 
-/* A kind that this server does not know may have been defined on another one a moment ago. */
+/* An unknown kind may have just been defined through another server. */
 static int dispatch_with_kinds(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err)
 {
@@ -224,7 +225,8 @@ bool api_kinds_defer(struct api_request *rq)
     return true;
 }
 
-/* Reads and writes of objects by users are judged again on the version that they use (rules.c). */
+/* Reports whether the decision needs an up-to-date version. Users' resource requests that were
+ * allowed do not: they are authorized again on the version they use (rbac_cache.c). */
 static bool must_confirm(const struct api_request *rq, int code)
 {
     if (code == TT_EFORBIDDEN) {
@@ -258,8 +260,8 @@ static int begin(struct api_request *rq, struct tt_err *err)
     return r ? r : api_serve(rq, err);
 }
 
-/* Who came in before the revocations were known is looked at once more: cutting the connection
- * takes a moment, and a write must not get through meanwhile. */
+/* Rechecks a client that connected before the revocations were loaded. Closing its connection takes
+ * time, and no write may get through meanwhile. */
 static int begin_caught_up(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_tls_context *tls = rq->worker->api->config.server_tls;
@@ -274,9 +276,9 @@ static int begin_caught_up(struct api_request *rq, struct tt_version *version, s
     return r ? r : begin(rq, err);
 }
 
-/* A server that has just started does not know yet what was committed, so not who is revoked:
- * whoever shows a certificate waits for a read index first. Routes for everybody do not, nor does a
- * server that asks for the members: without the answer there may never be a leader (ADR 0050). */
+/* A server that has just started does not know the committed revocations yet, so authenticated
+ * clients first wait for a read index. Public routes do not wait, nor does a server that requests
+ * the member list, without which there may never be a leader (ADR 0050). */
 static bool must_catch_up(struct api_request *rq)
 {
     struct api_path path;
@@ -308,10 +310,10 @@ void api_on_request(void *ctx, struct tt_http_exchange *ex)
     api_settle(rq, r ? r : begin(rq, &err), &err);
 }
 
-/* A large body is coming. A token says at once who sends it, or at least that we made it: its
- * account may be too new for what is here, which is looked at again when the request is whole. A
- * signature is of the body, too: until that is here, its access key has to be one of ours. Who
- * shows neither stays a stranger. */
+/* Authenticates a request whose large body has not arrived yet. A token is sufficient if this
+ * cluster signed it, because its ServiceAccount may be too new for the local version; it is checked
+ * again when the request is complete. A signature covers the body, so until then only its access
+ * key is checked. A client with neither remains unauthenticated. */
 void api_on_announced(void *ctx, struct tt_http_exchange *ex)
 {
     struct tt_arena *arena = tt_http_arena(ex);

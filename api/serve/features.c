@@ -1,5 +1,5 @@
-/* What a worker's features hear of it: each hook is called for those that have it, in the order of
- * their list. Their states stand in that order, too. */
+/* Calls each hook of a worker's features, in the order of the feature list. Their states are stored
+ * in the same order. */
 #include "api/serve/worker.h"
 
 void *api_state(const struct tt_api_worker *worker, const struct api_feature *feature)
@@ -9,7 +9,7 @@ void *api_state(const struct tt_api_worker *worker, const struct api_feature *fe
     while (i < routing->feature_count && routing->features[i] != feature) {
         i++;
     }
-    TT_ASSERT(i < routing->feature_count); /* only its own handlers and hooks ask */
+    TT_ASSERT(i < routing->feature_count); /* only a registered feature calls this */
     return worker->states[i];
 }
 

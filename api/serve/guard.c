@@ -1,12 +1,11 @@
-/* Streams whose right rests on stored objects. A user's right ends when roles and bindings say so:
- * with each new index all such streams are judged again. An agent watches the Secrets and
- * ConfigMaps that its pods name; the right ends with the last such pod, and so does the stream.
+/* Ends streams whose permission depended on stored objects that have changed. Users' streams are
+ * authorized again with each new RBAC index. An agent may watch the Secrets and ConfigMaps that its
+ * pods reference, until the last such pod is deleted.
  *
- * Happy path of agents: the changes since the last tick are looked through for pods that were
- * deleted; a watch of the same namespace and node is then authorised again, and ended when that is
- * refused, well within a second. (Which node a pod is bound to and what it names does not change
- * while it lives.) Failure: history was cut (a snapshot was installed): every guarded watch is
- * authorised again. */
+ * Happy path for agents: the changes since the last tick are scanned for deleted pods. Watches with
+ * the same namespace and node are authorized again and ended if denied, well within a second. (A
+ * pod's node and references never change.) Failure: if the history was truncated by a snapshot,
+ * every guarded watch is authorized again. */
 #include "api/serve/worker.h"
 
 static void mark(struct api_guards *guards, const struct tt_object_ref *pod, struct tt_str bytes)
@@ -73,7 +72,7 @@ void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
     judge(&guards->ruled, version);
     uint64_t revision = tt_version_revision(version);
     if (revision < guards->revision) {
-        return; /* a snapshot is being installed: decided when it is there */
+        return; /* a snapshot is being installed; decide afterwards */
     }
     if (!tt_list_empty(&guards->requests)) {
         look_through(guards, version);
@@ -88,8 +87,7 @@ void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)
     uint64_t now_ms = api_now_ms(worker);
     uint64_t revision = tt_version_revision(version);
     if (now_ms - bearers->swept_ms < API_BEARER_RECHECK_MS || revision < bearers->swept_revision) {
-        return; /* the second: a snapshot is being installed, and what is not there yet is not gone
-                 */
+        return; /* a lower revision means a snapshot is being installed */
     }
     bearers->swept_ms = now_ms;
     bearers->swept_revision = revision;

@@ -1,10 +1,9 @@
-/* Who calls: from what the connection and the request show to the subject that is judged.
+/* Authenticates a request: derives its subject from the connection and the headers.
  *
- * Happy path: a connection with a client certificate is whom the certificate names, whatever else a
- * request shows; on one without, a request with a token is whose token it is (bearer.c), and all
- * others are anonymous. On the listener of a dialect only signatures count (signed.c). Whom the
- * request wants to be taken for comes later (impersonate.c). Failure: who shows a token that does
- * not count is refused, not anonymous. */
+ * Happy path: a client certificate takes precedence over any header. Without one, a bearer token
+ * identifies the caller (bearer.c), and all other requests are anonymous. A dialect's listener
+ * accepts only signatures (signed.c). Impersonation is applied later (impersonate.c). Failure: an
+ * invalid token is rejected, not treated as anonymous. */
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
 
@@ -25,7 +24,7 @@ int api_identify(struct api_request *rq, struct tt_version *version, struct tt_e
     if (!tt_subject_from_peer(rq->arena, peer, &rq->subject)) {
         return api_no_memory(err);
     }
-    if (shows_token && !version) { /* once */
+    if (shows_token && !version) { /* warn only on the first attempt */
         tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR("authorization"),
                       "the client certificate says who calls: the token was not looked at");
     }

@@ -1,9 +1,12 @@
-/* Impersonate-User, -Group, -Uid, -Extra-KEY: the request is judged as that of somebody else.
+/* Implements Impersonate-User, -Group, -Uid and -Extra-KEY: the request is authorized as another
+ * user.
  *
- * Happy path: the headers become a subject, and a list of claims: who really calls must be allowed
- * to impersonate each user, group, uid and extra value that it names. Claims are judged with every
- * decision about the request (api_authorise), so a right to impersonate that is revoked ends what
- * rests on it like any other. Failure: headers that name no user are refused; nothing is ignored.
+ * Happy path: the headers become a subject and a list of claims. The real caller must be allowed to
+ * impersonate each user, group, uid and extra value. The claims are checked with every
+ * authorization of the request (api_authorize), so revoking the permission to impersonate takes
+ * effect like any other revocation. Failure: headers without a user are rejected, and no header is
+ * ignored.
+ *
  * Source: Kubernetes, "User impersonation". */
 #include "api/serve/worker.h"
 
@@ -11,17 +14,17 @@ enum { CLAIMS_MAX = 64, ROWS_MAX = 16 };
 #define ACCOUNT "system:serviceaccount:"
 
 struct api_claims {
-    struct tt_subject real;                    /* who calls */
-    struct tt_rbac_request items[CLAIMS_MAX];  /* that it must be allowed */
-    size_t count;                              /* of items */
-    struct tt_str account_ns;                  /* of a ServiceAccount; "" for others */
-    struct tt_str groups[CLAIMS_MAX + 3];      /* of the subject */
-    uint32_t group_count;                      /* of groups */
-    struct tt_subject_extra extra[CLAIMS_MAX]; /* of the subject */
-    struct tt_str values[CLAIMS_MAX];          /* of extra, one each */
-    uint32_t extra_count;                      /* of extra */
-    struct tt_compare rows[ROWS_MAX];          /* that allowed the claims when last judged */
-    size_t row_count;                          /* of rows */
+    struct tt_subject real;                    /* the authenticated caller */
+    struct tt_rbac_request items[CLAIMS_MAX];  /* permissions that the caller needs */
+    size_t count;
+    struct tt_str account_ns;                  /* of a ServiceAccount; otherwise "" */
+    struct tt_str groups[CLAIMS_MAX + 3];      /* of the impersonated subject */
+    uint32_t group_count;
+    struct tt_subject_extra extra[CLAIMS_MAX]; /* of the impersonated subject */
+    struct tt_str values[CLAIMS_MAX];          /* one per entry of extra */
+    uint32_t extra_count;
+    struct tt_compare rows[ROWS_MAX];          /* granted the claims at the last check */
+    size_t row_count;
 };
 
 static bool claim(struct api_claims *claims, const char *group, const char *resource,
@@ -39,7 +42,7 @@ static bool claim(struct api_claims *claims, const char *group, const char *reso
     return true;
 }
 
-/* "system:serviceaccount:NS:NAME" is the ServiceAccount, not a user of that name. */
+/* "system:serviceaccount:NS:NAME" is authorized as a ServiceAccount, not as a user. */
 static bool claim_user(struct api_claims *claims, struct tt_str user)
 {
     struct tt_str rest = user;
@@ -70,7 +73,7 @@ static bool claim_extra(struct api_claims *claims, struct tt_str key, struct tt_
     return true;
 }
 
-/* False: too many, not known, or said twice. */
+/* Returns false for an unknown or duplicate header, or if there are too many. */
 static bool take_header(struct api_claims *claims, const struct tt_http_header *header,
                         struct tt_str *user, struct tt_str *uid)
 {
@@ -91,7 +94,7 @@ static bool take_header(struct api_claims *claims, const struct tt_http_header *
            claim_extra(claims, tt_str_skip(header->name, extra.len), header->value);
 }
 
-/* What Kubernetes adds unasked: the groups of every ServiceAccount, and that somebody is known. */
+/* Adds the implicit groups of Kubernetes: those of a ServiceAccount, and system:authenticated. */
 static bool add_groups(struct api_request *rq, struct api_claims *claims, struct tt_str user)
 {
     struct tt_str known = TT_STR("system:authenticated");
@@ -173,7 +176,7 @@ static int refuse(const struct api_claims *claims, const struct tt_rbac_request 
                    TT_STR_ARG(item->ns), item->ns.len > 0 ? "\"" : "");
 }
 
-/* False: there is no room for it. */
+/* Returns false if the row limit is reached. */
 static bool keep_row(struct api_claims *claims, const struct tt_item *item)
 {
     for (size_t i = 0; item && i < claims->row_count; i++) {

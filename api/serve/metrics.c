@@ -1,4 +1,5 @@
-/* Happy path: one increment per request and bucket; the text is written when it is asked for. */
+/* Happy path: each request increments one counter and one bucket. The text is generated on
+ * demand. */
 #include "api/serve/metrics.h"
 
 #include <inttypes.h>
@@ -51,7 +52,8 @@ static const char *verb_text(unsigned verb)
     return verb < TT_VERB_COUNT ? tt_verb_name((enum tt_verb)verb) : "other";
 }
 
-/* Errors of the servers are there before the first one: what appears with a value has no rate. */
+/* Always writes the 5xx series, because a series that first appears with a nonzero value has no
+ * rate. */
 static void write_requests(struct tt_buf *buf, const struct api_metrics *metrics)
 {
     tt_buf_c(buf, "# HELP tutti_api_requests_total Requests answered, by verb and class of status "

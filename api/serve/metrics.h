@@ -1,7 +1,8 @@
-/* Counters of one worker, and their Prometheus text.
+/* The counters of one worker, and their Prometheus text format.
  *
- * Ownership: plain struct in the worker. Thread: the worker's; summed by a message that visits
- * every worker (health.c). Errors: those of the buffer. */
+ * Ownership: a plain struct in the worker.
+ * Thread: the worker's. A message that visits every worker sums them (health.c).
+ * Errors: recorded in the buffer. */
 #ifndef API_SERVE_METRICS_H
 #define API_SERVE_METRICS_H
 
@@ -9,18 +10,18 @@
 
 enum {
     API_METRIC_VERBS = 9,   /* enum tt_verb, then "other" */
-    API_METRIC_CLASSES = 6, /* 1xx … 5xx by hundreds, 0 = client went away */
+    API_METRIC_CLASSES = 6, /* 1xx to 5xx; 0 = the client disconnected */
     API_METRIC_BUCKETS = 12,
 };
 struct api_metrics {
-    uint64_t requests[API_METRIC_VERBS][API_METRIC_CLASSES];            /* ended */
-    uint64_t duration_bucket[API_METRIC_VERBS][API_METRIC_BUCKETS + 1]; /* last: +Inf */
-    uint64_t duration_sum_us[API_METRIC_VERBS]; /* of all requests of the verb */
-    uint64_t conflicts;                         /* admitted again after a failed compare */
+    uint64_t requests[API_METRIC_VERBS][API_METRIC_CLASSES];            /* completed requests */
+    uint64_t duration_bucket[API_METRIC_VERBS][API_METRIC_BUCKETS + 1]; /* the last is +Inf */
+    uint64_t duration_sum_us[API_METRIC_VERBS];
+    uint64_t conflicts;                         /* writes admitted again after a failed compare */
     uint64_t read_index;                        /* read operations submitted */
-    uint64_t watches;                           /* open now */
+    uint64_t watches;                           /* currently open */
     uint64_t events;                            /* watch events sent */
-    uint64_t denied;                            /* authorisation failures */
+    uint64_t denied;                            /* authorization failures */
 };
 void api_metrics_count(struct api_metrics *metrics, unsigned verb, int http_status,
                        uint64_t duration_us);

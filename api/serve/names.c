@@ -1,10 +1,10 @@
-/* Happy path: a request comes in → its identity's hash is known → nothing. Else the row is looked
- * up, once per worker, and written when it is absent.
+/* Happy path: the hash of a request's identity is cached, and nothing happens. Otherwise the row is
+ * looked up, once per worker, and written if it is absent.
  *
- * Failure: a write that fails is tried again by the next request of the same client. Until it is
- * committed the name may still be given away: what has no Node and was never heard of before is not
- * known to be there. Revocations are looked through one by one, since they keep the case they were
- * written in; joining with a token for any name is rare. */
+ * Failure: a failed write is retried on the client's next request. Until it commits, the name can
+ * still be granted, because an identity without a Node or an earlier request is unknown.
+ * Revocations are scanned linearly because they preserve case; joining with a token for any name is
+ * rare. */
 #include "api/serve/names.h"
 
 #include <stdio.h>
@@ -17,7 +17,7 @@
 #define REVOCATIONS TT_STR("revocations")
 enum { ID_SIZE = TT_REVOCATION_ID_SIZE };
 
-/* "<role>.<name in lower case>" */
+/* Formats "<role>.<lower-case name>". */
 static void row_id(enum tt_role role, const char *name, char out[ID_SIZE])
 {
     tt_revocation_id(role, name, out);
@@ -106,7 +106,7 @@ static bool is_revoked(struct tt_version *version, const char *name)
             return true;
         }
     }
-    return r != TT_OK; /* cannot be: the version's own revision is never compacted */
+    return r != TT_OK; /* unreachable: a version's own revision is never compacted */
 }
 
 int api_name_check_free(struct api_request *rq, struct tt_version *version, enum tt_role role,
@@ -128,12 +128,12 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
                  : TT_OK;
 }
 
-/* ---- who is seen ---- */
+/* ---- registration ---- */
 
 static void noted(struct tt_propose_op *op)
 {
     struct tt_api_worker *worker = op->ctx;
-    worker->names->is_out = false; /* the client's next request finds the row, or tries again */
+    worker->names->is_out = false; /* the client's next request finds the row or retries */
     worker->ops_out--;
 }
 
@@ -180,7 +180,7 @@ void api_name_note(struct tt_api_worker *worker, const struct tt_peer_identity *
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     int r = tt_key_row(&key, IDENTITIES, tt_str_c(id), NULL);
-    TT_ASSERT(r == TT_OK); /* names of identities have no character that a key cannot have */
+    TT_ASSERT(r == TT_OK); /* identity names are always valid in keys */
     TT_AUTO(tt_version) version = tt_store_version(worker->api->config.store);
     if (tt_version_get(version, tt_buf_view(&key))) {
         *known = hash;

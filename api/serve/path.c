@@ -1,7 +1,7 @@
-/* Happy path: resource paths (nearly all requests) are recognised by their first segment and cut at
- * '/'; anything else is a route of a feature. A few routes lie among the resources (those of kinds
- * that are not there): they come first. Failure: TT_ENOTFOUND, or TT_EMETHOD when a route has other
- * methods. */
+/* Happy path: resource paths, which are nearly all requests, are recognized by their first segment
+ * and split at '/'. Any other path is a feature's route. A few routes (for kinds that are not
+ * served) overlap resource paths and take precedence. Failure: TT_ENOTFOUND, or TT_EMETHOD if the
+ * route exists for other methods. */
 #include "api/serve/path.h"
 
 #include "api/serve/query.h"
@@ -24,7 +24,7 @@ static int not_allowed(struct tt_err *err)
                    "the server does not allow this method on the requested resource");
 }
 
-/* The trailing slash that some clients send. */
+/* Removes the trailing slash that some clients send. */
 static struct tt_str without_slash(struct tt_str path)
 {
     return path.len > 1 && tt_str_ends(path, TT_STR("/")) ? tt_str_head(path, path.len - 1) : path;
@@ -46,7 +46,7 @@ static bool is_namespace_subresource(struct tt_str segment)
     return tt_str_eq_c(segment, "status") || tt_str_eq_c(segment, "finalize");
 }
 
-/* segments: behind the group and version. */
+/* `segments` are those after the group and version. */
 static int parse_resource(const struct tt_str *segments, size_t count, struct api_path *path,
                           struct tt_err *err)
 {
@@ -96,7 +96,8 @@ static int cut_segments(struct tt_arena *arena, struct tt_str path, struct tt_st
     return TT_OK;
 }
 
-/* /api/VERSION… or /apis/GROUP…: discovery, or what is behind the version. */
+/* Parses a path under /api/VERSION or /apis/GROUP, which is a discovery route or a resource
+ * path. */
 static int parse_group(const struct api_routing *routing, struct tt_arena *arena,
                        enum tt_http_method method, struct tt_str text, struct api_path *path,
                        struct tt_err *err)
@@ -118,10 +119,11 @@ static int parse_group(const struct api_routing *routing, struct tt_arena *arena
                         : find_route(routing, method, text, path, err);
 }
 
-/* /api/v1/namespaces/NS/{pods,services}/NAME/proxy/REST, and the same of a site: cuts REST off. */
+/* Splits REST off /api/v1/namespaces/NS/{pods,services}/NAME/proxy/REST, or off a site's proxy
+ * path. */
 static bool cut_proxy(struct tt_str *text, struct tt_str *ret_rest)
 {
-    enum { OF_POD_AT = 7, OF_SITE_AT = 6 }; /* its segment; the first is empty */
+    enum { OF_POD_AT = 7, OF_SITE_AT = 6 }; /* index of "proxy"; segment 0 is empty */
     bool is_site = tt_str_starts(*text, TT_STR("/apis/site.tutti.dev/v1/sites/"));
     size_t proxy_at = is_site ? OF_SITE_AT : OF_POD_AT;
     struct tt_str rest = *text;
@@ -174,14 +176,15 @@ static enum tt_verb read_verb(const struct api_path *path, bool watch)
     return collection ? TT_VERB_LIST : TT_VERB_GET;
 }
 
-/* The verb of a method that changes something; false for methods that mean nothing here. */
+/* Determines the verb of a mutating method. Returns false if the method is not valid for the
+ * path. */
 static bool write_verb(const struct api_path *path, enum tt_http_method method,
                        enum tt_verb *ret_verb)
 {
     bool collection = path->name.len == 0;
     bool sub = path->subresource.len > 0;
     switch (method) {
-    case TT_HTTP_POST: /* under a name only with subresources such as binding */
+    case TT_HTTP_POST: /* with a name, only for subresources such as binding */
         *ret_verb = TT_VERB_CREATE;
         return collection || sub;
     case TT_HTTP_PUT:
@@ -204,8 +207,8 @@ static bool write_verb(const struct api_path *path, enum tt_http_method method,
     }
 }
 
-/* To be let into a pod is an act, also where clients ask for it with GET (WebSocket): the right to
- * read must not be enough. */
+/* Sessions require the verb create even when opened with GET (WebSocket), so that read permission
+ * is not enough. */
 static bool is_session(const struct api_path *path)
 {
     static const char *const sessions[] = {"exec", "attach", "portforward"};

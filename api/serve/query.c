@@ -1,5 +1,5 @@
-/* Happy path: cut at '&', cut at '=', find the name in a table that says where the value goes and
- * how it is read. Failure: a value that cannot be read names its parameter. */
+/* Happy path: split at '&' and '=', and look up the name in a table that gives the value's type and
+ * destination. Failure: an invalid value is reported with its parameter's name. */
 #include "api/serve/query.h"
 
 #include "lib/http/uri.h"
@@ -10,9 +10,9 @@ enum { QUERY_PARAMS_MAX = 64, NO_MEMBER = UINT16_MAX, NS_PER_MS = 1000000 };
 
 struct param {
     struct tt_str name;   /* as in the URL; static */
-    enum param_type type; /* how it is read, and the type of the member */
+    enum param_type type; /* type of the member */
     uint16_t offset;      /* of the value in struct api_query */
-    uint16_t flag_offset; /* of the bool that says it was given; NO_MEMBER: none */
+    uint16_t flag_offset; /* of its presence flag, or NO_MEMBER */
 };
 #define PARAM(text, kind, member)                                                                  \
     {                                                                                              \
@@ -142,14 +142,14 @@ static int store(const struct param *param, struct tt_str value, struct api_quer
     return TT_OK;
 }
 
-/* What has been read so far. */
+/* Parser state. */
 struct pairs {
-    struct tt_arena *arena;         /* of decoded names and values */
-    uint64_t seen;                  /* a bit for each of params */
-    struct tt_str raw[PARAM_COUNT]; /* its value as it was sent; set when seen */
+    struct tt_arena *arena;         /* holds decoded names and values */
+    uint64_t seen;                  /* one bit per entry of params */
+    struct tt_str raw[PARAM_COUNT]; /* undecoded value; valid if seen */
 };
 
-/* Who reads a request before us (a proxy, an auditor) may take the other one of two: say so. */
+/* Rejects conflicting duplicates, because a proxy or auditor might use the other value. */
 static int check_repeated(const struct pairs *pairs, size_t i, struct tt_str value,
                           struct tt_err *err)
 {

@@ -1,9 +1,10 @@
-/* The query of a request, decoded once: the parameters Kubernetes clients send.
+/* Decodes the query parameters that Kubernetes clients send, once per request. Unknown parameters
+ * are ignored, as in Kubernetes.
  *
- * Ownership: strings live in the arena or borrow from the request. Thread: one.
- * Errors: TT_EBADREQUEST naming the parameter. Parameters not listed here are ignored, as
- * Kubernetes does; one that is given twice with different values is refused, however its name is
- * escaped. */
+ * Ownership: strings live in the arena or borrow from the request.
+ * Thread: one.
+ * Errors: TT_EBADREQUEST naming the parameter. A parameter repeated with different values is
+ * rejected, however its name is escaped. */
 #ifndef API_SERVE_QUERY_H
 #define API_SERVE_QUERY_H
 
@@ -11,42 +12,43 @@
 #include "base/str.h"
 
 struct api_query {
-    struct tt_str label_selector;         /* not parsed yet; "" selects everything */
-    struct tt_str field_selector;         /* likewise */
+    struct tt_str label_selector;         /* unparsed; "" selects everything */
+    struct tt_str field_selector;         /* unparsed; "" selects everything */
     struct tt_str resource_version;       /* "" when absent */
-    struct tt_str resource_version_match; /* "", "Exact" or "NotOlderThan"; lists check it */
-    struct tt_str continue_token;         /* not decoded yet; "": the first page */
-    struct tt_str dry_run;                /* "" or "All"; others are refused by the routes */
-    struct tt_str field_validation;       /* "" is Warn; writes check it */
-    struct tt_str field_manager;          /* of writes; "" when absent */
+    struct tt_str resource_version_match; /* "", "Exact" or "NotOlderThan"; validated by lists */
+    struct tt_str continue_token;         /* undecoded; "" for the first page */
+    struct tt_str dry_run;                /* "" or "All"; validated on dispatch */
+    struct tt_str field_validation;       /* "" means Warn; validated by writes */
+    struct tt_str field_manager;          /* for writes; "" when absent */
     struct tt_str propagation_policy;     /* "", "Orphan", "Foreground" or "Background" */
-    struct tt_str include_object;         /* of tables; "" is Metadata */
-    struct tt_str container;              /* log */
-    struct tt_str since_time;             /* log */
-    struct tt_str hash;                   /* OpenAPI */
-    struct tt_str lock_id;                /* of Terraform's states */
-    uint64_t revision;                    /* number of resource_version; 0 when absent */
-    uint64_t planned_at;                  /* of writes: the revision of a plan; 0: none */
-    uint64_t limit;                       /* 0: none */
-    uint64_t timeout_s;                   /* timeoutSeconds of watches; 0: none */
-    uint64_t timeout_ms;                  /* `timeout` of writes, Go notation; 0: none */
-    uint64_t grace_period_s;              /* valid when has_grace_period */
-    uint64_t tail_lines, since_seconds, limit_bytes; /* log; UINT64_MAX: absent */
-    bool has_grace_period;                           /* gracePeriodSeconds was given */
-    /* Absent is false; bookmarks: of watches; the next three: log; verbose: health. */
+    struct tt_str include_object;         /* for tables; "" means Metadata */
+    struct tt_str container;              /* for logs */
+    struct tt_str since_time;             /* for logs */
+    struct tt_str hash;                   /* for OpenAPI */
+    struct tt_str lock_id;                /* for Terraform states */
+    uint64_t revision;                    /* resource_version as a number; 0 when absent */
+    uint64_t planned_at;                  /* for writes: revision of a saved plan; 0 if none */
+    uint64_t limit;                       /* 0 if unlimited */
+    uint64_t timeout_s;                   /* timeoutSeconds of a watch; 0 if none */
+    uint64_t timeout_ms;                  /* `timeout` of a write, a Go duration; 0 if none */
+    uint64_t grace_period_s;              /* valid if has_grace_period */
+    uint64_t tail_lines, since_seconds, limit_bytes; /* for logs; UINT64_MAX when absent */
+    bool has_grace_period;
+    /* False when absent. bookmarks is for watches; follow, timestamps and previous are for logs;
+     * verbose is for health checks. */
     bool watch, bookmarks, follow, timestamps, previous, verbose;
-    bool omit_status_changes;                          /* of watches */
-    bool newest_first;                                 /* of lists */
-    bool has_send_initial_events, send_initial_events; /* of watches; was given, and its value */
-    bool orphan_dependents;                            /* of deletions */
-    bool force;                                        /* of server-side apply */
-    bool reverse;                                      /* of histories of executions */
+    bool omit_status_changes;                          /* for watches */
+    bool newest_first;                                 /* for lists */
+    bool has_send_initial_events, send_initial_events; /* for watches */
+    bool orphan_dependents;                            /* for deletes */
+    bool force;                                        /* for server-side apply */
+    bool reverse;                                      /* for execution histories */
 };
 int api_query_parse(struct tt_arena *arena, struct tt_str query, struct api_query *ret_query,
                     struct tt_err *err) TT_MUST_USE;
 
-/* %XX and (in queries) '+' decoded into the arena; text without either is borrowed. TT_EBADREQUEST
- * for bad escapes, NUL and invalid UTF-8. */
+/* Decodes %XX escapes, and '+' if `is_query` is set, into the arena. Text without escapes is
+ * borrowed. Returns TT_EBADREQUEST for an invalid escape, a NUL or invalid UTF-8. */
 int api_percent_decode(struct tt_arena *arena, struct tt_str text, bool is_query,
                        struct tt_str *ret_text, struct tt_err *err) TT_MUST_USE;
 

@@ -1,9 +1,7 @@
-/* The kinds that users define are compiled by the same job: what is said here of rules is true of
- * them, too.
- * Building: at most one build is out; it takes versions until the newest has no newer rules, so
- * that a burst of changes costs a build or two. The question whether there is more to do is asked
- * under the lock on both sides: a change is either seen by the running build or begins the next.
- * Failure: the pool is full: the next tick asks again. */
+/* One job builds the RBAC index and compiles custom resource definitions. At most one build runs,
+ * and it loops until the newest version has no further changes, so a burst of changes costs one or
+ * two builds. Both sides check for more work under the lock, so a change is either seen by the
+ * running build or starts the next. Failure: if the pool is full, the next tick retries. */
 #include "api/serve/rbac_cache.h"
 
 #include "api/admission/definitions.h"
@@ -19,7 +17,7 @@ static void replace(struct api_rules *rules, struct tt_rbac *next)
     struct tt_rbac *old = rules->newest;
     rules->newest = next;
     atomic_store_explicit(&rules->revision, tt_rbac_revision(next), memory_order_release);
-    tt_rbac_unref(old); /* workers have their own */
+    tt_rbac_unref(old); /* workers hold their own references */
 }
 
 static void wake_all(struct tt_api *api)
@@ -29,7 +27,7 @@ static void wake_all(struct tt_api *api)
     }
 }
 
-/* On the pool. */
+/* Runs on the pool. */
 static void build(struct tt_work *work)
 {
     struct api_rules *rules = TT_CONTAINER_OF(work, struct api_rules, work);
@@ -45,7 +43,7 @@ static void build(struct tt_work *work)
         }
         (void)pthread_mutex_unlock(&rules->lock);
         struct tt_rbac *next = is_ruled ? NULL : tt_rbac_new(version);
-        if (next == NULL) { /* rights first: more depends on them */
+        if (next == NULL) { /* RBAC goes first, because more depends on it */
             tt_definitions_take(api->config.registry, version);
         }
         tt_version_unref(version);
@@ -116,11 +114,11 @@ void api_rules_fini(struct tt_api *api)
     struct api_rules *rules = &api->rules;
     api_rules_close(api);
     tt_rbac_unref(rules->newest);
-    (void)pthread_cond_destroy(&rules->idle);  /* nobody waits */
+    (void)pthread_cond_destroy(&rules->idle);  /* no waiters remain */
     (void)pthread_mutex_destroy(&rules->lock); /* unlocked */
 }
 
-/* ---- a worker's side ---- */
+/* ---- worker side ---- */
 
 const struct tt_rbac *api_rules_of(struct tt_api_worker *worker)
 {

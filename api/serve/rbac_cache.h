@@ -1,12 +1,13 @@
-/* The index of roles and bindings (api/auth/rbac.h) that a server decides by, and requests that
- * wait for it.
+/* Maintains the server's RBAC index (api/auth/rbac.h) and the requests that wait for it.
  *
- * When a role or binding has changed, the store's writer has a new index built on the pool. A
- * version whose rules are newer than the index is not judged by it: the request waits, some
- * milliseconds, and is judged by the rules of the very version it reads or writes against. What was
- * decided by older rules is decided again.
- * Ownership: the API holds the newest index, each worker a reference. Thread: as named. Errors:
- * none of its own. */
+ * When a role or binding changes, the store's writer starts building a new index on the pool. A
+ * request whose version is newer than the index waits a few milliseconds, so that it is authorized
+ * by the rules of the version that it reads or writes. A decision made with older rules is
+ * repeated.
+ *
+ * Ownership: the API holds the newest index, and each worker holds a reference.
+ * Thread: documented per function; otherwise the worker's.
+ * Errors: none of its own. */
 #ifndef API_SERVE_RBAC_CACHE_H
 #define API_SERVE_RBAC_CACHE_H
 
@@ -22,48 +23,49 @@ struct tt_api;
 struct tt_api_worker;
 
 struct api_rules {
-    pthread_mutex_t lock;      /* newest, building, closed */
-    pthread_cond_t idle;       /* building became false */
-    struct tt_rbac *newest;    /* a reference */
-    _Atomic uint64_t revision; /* of newest: told without the lock */
-    bool building;             /* work is out */
-    bool closed;               /* none is begun any more */
-    struct tt_work work;       /* on the pool */
+    pthread_mutex_t lock;      /* protects newest, building and closed */
+    pthread_cond_t idle;       /* signalled when building becomes false */
+    struct tt_rbac *newest;    /* retained */
+    _Atomic uint64_t revision; /* of newest; readable without the lock */
+    bool building;             /* a build is queued or running */
+    bool closed;               /* no new builds start */
+    struct tt_work work;       /* runs on the pool */
 };
 
-/* Before the store's first change and the workers. */
+/* Builds the first index. Call it before the store's first change and before creating workers. */
 void api_rules_init(struct tt_api *api);
-/* Before the first worker is freed: no build reaches them any more. Again: nothing. */
+/* Waits for a running build and prevents new ones, so that none wakes a freed worker. Call it
+ * before freeing the first worker. It is idempotent. */
 void api_rules_close(struct tt_api *api);
 void api_rules_fini(struct tt_api *api);
-/* Any thread: has a new index built when the newest version has newer rules. */
+/* Starts a build if the newest version has RBAC or definition changes. Callable from any thread. */
 void api_rules_follow(struct tt_api *api);
 /* Returns true if an index built at `revision` includes every RBAC change of the version. */
 bool api_rules_cover(const struct tt_version *version, uint64_t revision);
-/* Are the rules of the newest version known here? */
+/* Reports whether the RBAC index and the registry are up to date with the newest version. */
 bool api_rules_are_known(struct tt_api *api);
 
-/* The worker's reference to the newest index; borrowed until the loop's next request. */
+/* Returns the worker's reference to the newest index, borrowed until the loop's next request. */
 const struct tt_rbac *api_rules_of(struct tt_api_worker *worker);
-/* Must be asked before a request goes on with a version: true when the rules of that version are
- * not known yet. The request then waits, and rq->resume goes on with the same version. */
+/* Must be called before a request uses a version. Returns true if the index does not cover that
+ * version yet; the request then waits, and `resume` continues with the same version. */
 bool api_rules_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err));
-/* The same for the kinds that users define: true when the registry lacks some of that version. What
- * resumes takes the newest snapshot (api_kinds_renew). */
+/* Returns true if the registry lacks custom resource definitions of `version`; the request then
+ * waits. `resume` must take a new registry snapshot. */
 bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err));
-/* Judges again what was judged by rules older than the version's. */
+/* Authorizes the request again if it was authorized with rules older than those of `version`. */
 int api_rules_confirm(struct api_request *rq, struct tt_version *version,
                       struct tt_err *err) TT_MUST_USE;
-/* The rows that allowed what api_authorise has just judged: what is written compares them, so that
- * a right that was revoked meanwhile writes nothing. Returns their number; keys are borrowed until
- * the loop's next request. */
-enum { API_RULES_ROWS_MAX = 19 }; /* 3 of the right itself, 16 of impersonation */
+/* api_rbac_rows returns the rows that granted the last api_authorize call, and their number. A
+ * write compares them, so that it fails if the permission is revoked concurrently. The keys are
+ * borrowed until the loop's next request. */
+enum { API_RULES_ROWS_MAX = 19 }; /* 3 for the permission, 16 for impersonation */
 size_t api_rules_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RULES_ROWS_MAX]);
-/* The worker's tick and every new index: requests that need not wait any more. */
+/* Resumes the requests that no longer need to wait. Runs on each tick and for each new index. */
 void api_rules_resume(struct tt_api_worker *worker);
 
 #endif

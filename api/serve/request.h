@@ -1,13 +1,16 @@
-/* One request on its way: parsed, authenticated and authorised, then handed from state to state.
+/* An API request: parsed, authenticated and authorized, then moved from state to state.
  *
- * new → running → (barrier | waiting | writing | streaming) … → done
- *   barrier: wants a linearizable version; all requests of a loop turn share one read index
- *   waiting: wants a version at or above a revision; 3 s at most
- *   writing: a proposal is out; its struct outlives a cancelled request
- *   streaming: the response has begun; on_drain or the watch hub goes on
- * Ownership: lives in the exchange's arena and dies with it; whatever waits for it is unlinked when
- * the client goes. Thread: that of the worker. Errors: handlers return one, and api_fail answers.
- */
+ *   new → running → (barrier | waiting | writing | streaming)... → done
+ *
+ *   barrier    needs a linearizable version; one read index serves a whole loop iteration
+ *   waiting    needs a version at or above a revision; waits at most 3 s
+ *   writing    a proposal is in flight; its struct outlives a cancelled request
+ *   streaming  the response has started; on_drain or the watch broadcaster continues it
+ *
+ * Ownership: a request lives in its exchange's arena. If the client disconnects, the request is
+ * unlinked from whatever it waits for.
+ * Thread: the worker's.
+ * Errors: handlers return an error, which api_fail sends to the client. */
 #ifndef API_SERVE_REQUEST_H
 #define API_SERVE_REQUEST_H
 
@@ -31,154 +34,165 @@ enum api_state {
     API_DONE,
     API_STATE_COUNT
 };
-/* What the client wants its objects as. */
+/* The representation of objects that the client requested. */
 enum api_format { API_FORMAT_JSON, API_FORMAT_TABLE, API_FORMAT_METADATA };
 
 struct api_request {
     struct tt_sm sm;       /* enum api_state */
-    struct tt_list link;   /* in a read batch, the barrier list or the waiters; self otherwise */
-    struct tt_list guard;  /* in worker->guards while its watch is guarded; self otherwise */
-    bool guard_due;        /* its right must be looked at again */
-    struct tt_list tunnel; /* in worker->tunnels with a connection to an agent; self otherwise */
-    struct tt_api_worker *worker;       /* whose loop runs it */
-    struct tt_http_exchange *ex;        /* NULL once the client went away */
+    struct tt_list link;   /* in a read batch or a wait list; else self-linked */
+    struct tt_list guard;  /* in worker->guards while guarded; else self-linked */
+    bool guard_due;        /* must be authorized again */
+    struct tt_list tunnel; /* in worker->tunnels while it has one; else self-linked */
+    struct tt_api_worker *worker;
+    struct tt_http_exchange *ex;        /* NULL after the client disconnects */
     const struct tt_http_request *http; /* borrowed from ex */
     struct tt_arena *arena;             /* of ex */
-    struct api_kinds *kinds_held;       /* put back at the end */
+    struct api_kinds *kinds_held;       /* released when the request ends */
     struct tt_kinds *kinds;             /* of kinds_held */
-    const struct tt_kind *kind;         /* of resource routes */
-    struct tt_subject subject;          /* who calls (identify.c); borrows from ex */
-    struct api_bearer *bearer;          /* a reference: of the token it came with; NULL: none */
-    struct tt_list bearer_link;         /* in worker->bearers.requests with one; self otherwise */
-    struct api_claims *claims;          /* of impersonation (impersonate.c); NULL: none */
-    bool by_rules;              /* roles and bindings decide: an index is needed (rules.h) */
-    struct tt_auth_grant grant; /* of the last decision; its rows until the loop's next request */
-    struct api_path path;       /* zero until it is parsed */
-    struct api_query query;     /* zero until it is parsed */
-    enum tt_verb verb;          /* of fixed paths: GET or CREATE */
-    /* Of lists, watches and deletions of many, else NULL: judged and used alike (selection.h). */
+    const struct tt_kind *kind;         /* set for resource requests */
+    struct tt_subject subject;          /* the caller (identify.c); borrows from ex */
+    struct api_bearer *bearer;          /* its token, retained; NULL if none */
+    struct tt_list bearer_link;         /* in worker->bearers.requests, or self-linked */
+    struct api_claims *claims;          /* impersonation (impersonate.c); NULL if none */
+    bool by_rules;              /* authorization needs the index (rbac_cache.h) */
+    struct tt_auth_grant grant; /* latest decision; rows valid until the loop's next request */
+    struct api_path path;       /* zero until parsed */
+    struct api_query query;     /* zero until parsed */
+    enum tt_verb verb;          /* GET or CREATE for non-resource routes */
+    /* Set for list, watch and deletecollection, otherwise NULL. The same selectors are authorized
+     * and applied (selection.h). */
     const struct tt_label_selector *labels;
-    const struct tt_field_selector *fields; /* set with labels */
-    enum api_format format;                 /* of resource routes; JSON otherwise */
+    const struct tt_field_selector *fields; /* set together with labels */
+    enum api_format format;                 /* JSON for non-resource routes */
     struct tt_str key;                      /* of the object; "" for collections */
-    uint64_t start_ns;                      /* monotonic; durations and deadlines count from it */
-    uint64_t deadline_ms;                   /* monotonic; of waiting */
-    uint64_t wanted_revision;               /* waiting: resume at or above */
+    uint64_t start_ns;                      /* monotonic; base of durations and deadlines */
+    uint64_t deadline_ms;                   /* monotonic; while waiting */
+    uint64_t wanted_revision;               /* while waiting: the revision to resume at */
     struct tt_issues warnings;              /* become Warning headers */
-    const struct tt_issues *causes;         /* of a failure; NULL: none */
+    const struct tt_issues *causes;         /* of a failure; may be NULL */
     struct tt_str status_name;              /* details.name of a Status when the path has none */
-    struct tt_str missing_ns;               /* the Namespace a 404 is about; "": about the object */
-    struct tt_str expired_token;            /* a continue token offered with a 410; "" for none */
-    /* What goes on after barrier or waiting: version is borrowed, NULL when code is not 0. */
+    struct tt_str missing_ns;               /* Namespace that a 404 refers to, or "" */
+    struct tt_str expired_token;            /* continue token for a 410, or "" */
+    /* Continues the request after a barrier or a wait. `version` is borrowed. */
     int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
     /* Frees what the handler holds beyond the arena when the request ends; may be NULL. */
     void (*cleanup)(struct api_request *rq);
-    /* Ends its stream cleanly when the right to it has ended; NULL: it is aborted, since the end of
-     * half a list or log would be taken for all of it. */
+    /* Ends the stream cleanly when its permission is revoked. If NULL, the stream is aborted,
+     * because a partial list or log would appear complete. */
     void (*revoked)(struct api_request *rq);
-    struct tt_version *unruled; /* while it waits for the rules of this version; a reference */
-    bool wants_kinds;           /* it waits for the kinds of that version instead */
-    bool has_new_kinds;         /* kinds were taken anew on its way */
-    uint64_t judged_by;         /* revision + 1 of the index of the last decision; 0: none yet */
-    void *op;                   /* the handler's own struct, in the arena */
-    const struct api_dialect *dialect; /* of the listener it came by (dialect.h); NULL: ours */
-    void *told;                        /* the dialect's own struct, in the arena */
-    bool is_patient; /* waiting: its deadline is no error, rq->resume goes on with what there is */
-    void *proposal;  /* writing: struct api_proposal */
-    struct api_reviews *reviews; /* what webhooks say (reviews.h); NULL: none was asked */
+    struct tt_version *unruled; /* retained while waiting for its RBAC index */
+    bool wants_kinds;           /* waiting for that version's kinds instead */
+    bool has_new_kinds;         /* the registry snapshot was refreshed */
+    uint64_t judged_by;         /* index revision + 1 at the last decision; 0 if none */
+    void *op;                   /* the handler's state, in the arena */
+    const struct api_dialect *dialect; /* of its listener (dialect.h); NULL for the native API */
+    void *told;                        /* the dialect's state, in the arena */
+    bool is_patient; /* at the deadline, resume instead of failing */
+    void *proposal;  /* struct api_proposal, while writing */
+    struct api_reviews *reviews; /* webhook calls (reviews.h); NULL if none */
 };
 
-/* Ways to wait. Each may be called once per running phase; the handler returns 0 after it. */
+/* Waits for a linearizable version, then calls `resume`. Like the other wait functions, it may be
+ * called once per running phase, and the handler must then return 0. */
 void api_barrier(struct api_request *rq,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err));
-/* The version a read of this resourceVersion may use: newest local for "0", at least N for N,
- * linearizable when absent. */
+/* Calls `resume` with a version that satisfies the request's resourceVersion: the newest local one
+ * for "0", at least N for N, or a linearizable one if it is absent. */
 void api_read_version(struct api_request *rq,
                       int (*resume)(struct api_request *rq, struct tt_version *version,
                                     struct tt_err *err));
-/* What became of a proposal. */
+/* The result of a proposal. */
 struct api_outcome {
-    int code;                /* 0, TT_ECONFLICT, TT_ETIMEOUT … */
-    uint64_t revision_first; /* of its ops, with code 0; 0 for no ops */
+    int code;                /* 0, TT_ECONFLICT, TT_ETIMEOUT, ... */
+    uint64_t revision_first; /* of its first op, if code is 0; 0 without ops */
 };
-/* Takes command, submits it at the end of the loop turn. result: called once with the outcome
- * unless the client is gone; a refused submit (TT_EBUSY…) is answered without it. */
+/* Takes ownership of `command` and submits it at the end of the loop iteration. Calls `result` once
+ * with the outcome, unless the client has disconnected. If the submission is rejected (such as
+ * TT_EBUSY), the request fails without calling `result`. */
 void api_propose(struct api_request *rq, struct tt_bytes *command,
                  int (*result)(struct api_request *rq, const struct api_outcome *outcome,
                                struct tt_err *err));
-/* Runs a handler's step and answers its error, if any. */
+/* Finishes a handler step: if `code` is an error, responds with `err`. */
 void api_settle(struct api_request *rq, int code, struct tt_err *err);
 
-/* Answers: each ends the request. */
+/* Each of these functions sends a response and ends the request. */
 void api_fail(struct api_request *rq, const struct tt_err *err);
 void api_respond_json(struct api_request *rq, int http_status, struct tt_str body);
 void api_respond_typed(struct api_request *rq, int http_status, const char *content_type,
                        struct tt_str body);
 void api_respond_parts(struct api_request *rq, int http_status, const struct tt_http_part *parts,
                        size_t part_count);
-/* One object in the format the client wants. */
+/* One object, to be rendered in the requested format. */
 struct api_view {
-    struct tt_str text;          /* its JSON without resourceVersion */
-    uint32_t splice;             /* where that goes */
-    uint64_t revision;           /* 0: none is shown */
-    const struct tt_item *owner; /* the item text lies in; NULL when it lies in the arena */
+    struct tt_str text;          /* JSON without resourceVersion */
+    uint32_t splice;             /* offset of resourceVersion in text */
+    uint64_t revision;           /* 0 omits resourceVersion */
+    const struct tt_item *owner; /* item that holds text; NULL if it is in the arena */
 };
 int api_respond_object(struct api_request *rq, int http_status, const struct api_view *view,
                        struct tt_err *err) TT_MUST_USE;
 int api_respond_item(struct api_request *rq, const struct tt_item *item,
                      struct tt_err *err) TT_MUST_USE;
-/* Status Success with details of the object deleted (200), or bound or evicted (201). */
+/* Responds with a Success Status for an object that was deleted (200), or bound or evicted
+ * (201). */
 void api_respond_success(struct api_request *rq, int http_status, struct tt_str name,
                          struct tt_str uid);
-/* The start of a stream. content_type as sent. */
+/* Starts a streaming response with status 200 and the given content type. */
 void api_stream_begin(struct api_request *rq, const char *content_type,
                       void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
-/* The same, as another protocol: the client gets 101. */
+/* Starts a stream by upgrading the connection to another protocol (status 101). */
 void api_stream_upgrade(struct api_request *rq, const struct tt_http_upgrade *upgrade);
-/* The same with an answer of somebody else: its status and headers. */
+/* Starts a streaming response with a backend's status and headers. */
 void api_stream_pass(struct api_request *rq, int http_status, const struct tt_http_header *headers,
                      size_t header_count, void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
 void api_stream_end(struct api_request *rq);    /* ends the request */
 void api_stream_abort(struct api_request *rq);  /* ends the request */
-void api_stream_revoke(struct api_request *rq); /* the right to it has ended: rq->revoked */
+void api_stream_revoke(struct api_request *rq); /* permission revoked: calls rq->revoked, or aborts */
 
-/* Helpers. */
-int api_no_memory(struct tt_err *err); /* the arena's maximum: TT_ETOOLARGE */
-/* Where the causes of a failure are listed (rq->causes), emptied; NULL: no memory. */
+/* ---- helpers ---- */
+int api_no_memory(struct tt_err *err); /* returns TT_ETOOLARGE: the arena is full */
+/* Sets rq->causes to a new empty list of failure causes and returns it, or NULL if the arena is
+ * full. */
 struct tt_issues *api_request_causes(struct api_request *rq);
 int api_object_key(struct api_request *rq, struct tt_str name, struct tt_str *ret_key,
                    struct tt_err *err) TT_MUST_USE; /* in the arena */
 struct tt_object_ref api_ref(const struct api_request *rq, struct tt_str name);
-/* `configmaps "x"`, `deployments.apps "x"`: how messages name an object; in the arena. */
+/* Returns the object's name as used in messages, such as `deployments.apps "x"`, allocated in the
+ * arena. */
 const char *api_object_title(struct api_request *rq, struct tt_str name);
 int api_not_found(struct api_request *rq, struct tt_str name, struct tt_err *err);
 bool api_is_dry_run(const struct api_request *rq);
-/* The JSON text of the body: converted when it is protobuf. TT_EMEDIATYPE for other types. */
+/* Returns the request body as JSON, converting it from protobuf or YAML. Returns TT_EMEDIATYPE for
+ * other content types. */
 int api_body_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
-/* The same of a body that is YAML, whatever its type says. Resets nothing in the worker's scratch.
- */
+/* Converts a YAML body to JSON, regardless of its content type. Uses the worker's scratch arena
+ * without resetting it. */
 int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
-/* A parsed body that is no object of the route's kind: its fields against the shared type of this
- * full name (unknown ones as validation says), and its kind, when it names one. */
+/* Validates a parsed body that is not of the route's kind against the shared type `type_name` (a
+ * full name). Handles unknown fields according to `validation`, and checks the body's kind if it
+ * has one. */
 int api_check_body(struct api_request *rq, const char *type_name, yyjson_mut_doc *doc,
                    enum tt_field_validation validation, struct tt_err *err) TT_MUST_USE;
-/* Fills rq->subject; identify.c is the one place that says who somebody is. version NULL: the
- * newest at hand; TT_ENOTFOUND: ask again with one that is up to date. */
+/* Authenticates the request and sets rq->subject (identify.c, the only authenticator entry point).
+ * If `version` is NULL, uses the newest local version; TT_ENOTFOUND then means that the caller must
+ * retry with an up-to-date one. */
 int api_identify(struct api_request *rq, struct tt_version *version,
                  struct tt_err *err) TT_MUST_USE;
-/* Takes the headers of impersonation: rq->subject becomes whom they name. */
+/* Applies the impersonation headers, replacing rq->subject with the impersonated subject. */
 int api_impersonate(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* May who really calls be taken for the subject? */
+/* Checks that the real caller may impersonate the subject. */
 int api_claims_judge(struct api_claims *claims, const struct tt_auth_basis *basis,
                      struct tt_err *err) TT_MUST_USE;
-/* The rows that said so; the number, borrowed until the loop's next request. */
+/* Returns the rows that granted the impersonation, and their number. They are borrowed until the
+ * loop's next request. */
 size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare **ret_rows);
-/* Authorises against a version; the one place that calls tt_authorise. version may be NULL. */
+/* Authorizes the request against `version`, which may be NULL. Every request is authorized through
+ * this function. */
 int api_authorise(struct api_request *rq, struct tt_version *version,
                   struct tt_err *err) TT_MUST_USE;
-/* For handlers that tell which kinds there are: true when this server is still reading definitions
- * of some. The handler returns TT_OK and is called again. */
+/* Returns true if this server is still loading custom resource definitions. A handler that lists
+ * kinds must then return TT_OK, and is called again later. */
 bool api_kinds_defer(struct api_request *rq);
 
 #endif

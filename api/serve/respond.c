@@ -1,9 +1,9 @@
-/* Answers: Status, JSON, objects in the three formats clients ask for, streams.
+/* Sends responses: Status, JSON, objects in the three formats that clients request, and streams.
  *
- * Happy path: the parts of a stored object (head, resourceVersion, tail) go out without being
- * re-encoded; small ones are copied by the HTTP server, large ones stay in the store's item, which
- * is referenced until they are sent. Each answer ends the request exactly once. Failure: what
- * cannot be rendered becomes a Status. */
+ * Happy path: the parts of a stored object (head, resourceVersion, tail) are sent without
+ * re-encoding. The HTTP server copies small objects; large ones stay in the store's item, which is
+ * retained until they are sent. Each response ends the request exactly once. Failure: a rendering
+ * error becomes a Status. */
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
@@ -11,9 +11,9 @@
 #include "model/render/table.h"
 
 enum {
-    SHARE_SIZE_MIN = 4096, /* bytes: below, a copy is cheaper than two references */
+    SHARE_SIZE_MIN = 4096, /* bytes; below it, a copy is cheaper than two references */
     WARNINGS_MAX = 16,
-    HEADERS_MAX = 2 + WARNINGS_MAX, /* the content type, retry-after, and a header per warning */
+    HEADERS_MAX = 2 + WARNINGS_MAX, /* content-type, retry-after and one per warning */
 };
 
 static void release_item(const void *owner)
@@ -21,7 +21,7 @@ static void release_item(const void *owner)
     tt_item_unref(owner);
 }
 
-/* `299 - "text"`: quotes and backslashes escaped, as RFC 7234 section 5.5 has it. */
+/* Formats `299 - "text"`, escaping quotes and backslashes (RFC 7234, section 5.5). */
 static bool warning_text(struct tt_arena *arena, struct tt_str message, struct tt_str *ret_value)
 {
     char *out = tt_arena_alloc(arena, message.len * 2 + 8);
@@ -47,7 +47,7 @@ static size_t make_headers(struct api_request *rq, int http_status, const char *
 {
     size_t count = 0;
     headers[count++] = (struct tt_http_header){TT_STR("content-type"), tt_str_c(content_type)};
-    if (http_status == 429) { /* another cluster's answer: as api_fail says it for ours */
+    if (http_status == 429) { /* from a site; match what api_fail sends */
         headers[count++] = (struct tt_http_header){TT_STR("retry-after"), TT_STR("1")};
     }
     for (size_t i = 0; i < rq->warnings.count && i < WARNINGS_MAX; i++) {
@@ -117,8 +117,8 @@ void api_respond_parts(struct api_request *rq, int http_status, const struct tt_
     respond(rq, http_status, "application/json", parts, part_count);
 }
 
-/* Kubernetes names the object in details only for errors about an object. Of a 422 without causes
- * kubectl prints the message only when details name nothing. */
+/* Kubernetes names the object in details only for errors about an object. For a 422 without causes,
+ * kubectl prints the message only if details names nothing. */
 static void add_details(const struct api_request *rq, int code, struct tt_status *status)
 {
     bool has_causes = rq->causes && tt_issues_total(rq->causes) > 0;
@@ -140,7 +140,7 @@ static void add_details(const struct api_request *rq, int code, struct tt_status
     }
 }
 
-/* An error carries only the beginning of a long list of findings. */
+/* Uses the full rejection message, which the error may have truncated. */
 static void add_findings(const struct api_request *rq, int code, struct tt_status *status)
 {
     struct tt_str whole = TT_STR("");
@@ -152,7 +152,7 @@ static void add_findings(const struct api_request *rq, int code, struct tt_statu
     status->message = whole.len > 0 ? whole : status->message;
 }
 
-/* Whether the client may try again at once what it did. */
+/* Reports whether the client may retry the request as it is. */
 static bool is_retryable(const struct api_request *rq, int code)
 {
     bool too_new =
@@ -160,7 +160,7 @@ static bool is_retryable(const struct api_request *rq, int code)
     return code == TT_ETIMEOUT ? too_new : tt_err_retryable(code);
 }
 
-/* The 410 of a list carries a token that goes on from the same key at the present revision. */
+/* Writes a list's 410, with a token that continues from the same key at the current revision. */
 static void write_expired(struct tt_buf *buf, const struct tt_status *status, struct tt_str token)
 {
     struct tt_json_writer w;
@@ -284,7 +284,7 @@ int api_respond_object(struct api_request *rq, int http_status, const struct api
     }
     size_t splice_size = revision > 0 ? tt_object_splice(revision, spliced) : 0;
     bool share = owner && text.len >= SHARE_SIZE_MIN;
-    /* What lies in the request's arena stays there until it is sent: it has no copy either. */
+    /* Data in the request's arena stays valid until it is sent, so it is not copied either. */
     const void *stays = owner ? NULL : rq->arena;
     struct tt_http_part parts[3] = {
         {.bytes = tt_str_head(text, splice), .owner = stays},
@@ -356,7 +356,7 @@ static void add_guard(struct api_request *rq)
     } else if (rq->by_rules) {
         tt_list_push_back(&guards->ruled, &rq->guard);
     }
-    rq->guard_due = true; /* it was authorised on a version that may be older by now */
+    rq->guard_due = true; /* it may have been authorized on a stale version */
 }
 
 void api_stream_begin(struct api_request *rq, const char *content_type,
@@ -364,9 +364,9 @@ void api_stream_begin(struct api_request *rq, const char *content_type,
 {
     struct tt_http_header headers[HEADERS_MAX];
     size_t count = make_headers(rq, 200, content_type, headers);
-    TT_ASSERT(!rq->dialect); /* it gets whole answers */
+    TT_ASSERT(!rq->dialect); /* dialects need complete responses */
     tt_sm_move(&rq->sm, API_STREAMING);
-    add_guard(rq); /* first: the client may be gone behind the next line */
+    add_guard(rq); /* first, because the next call may end the request */
     tt_http_stream_begin(rq->ex, 200, headers, count, on_drain);
 }
 

@@ -1,17 +1,16 @@
-/* Calls go to the thread that makes them (api/webhook/) and come back through the loop's mailbox. A
- * client that goes away leaves its calls behind: they end by themselves, and what they held with
- * them. */
+/* Calls are sent to the webhook thread (api/webhook/) and return through the loop's mailbox. If the
+ * client disconnects, its calls still complete and are then freed. */
 #include "api/serve/reviews.h"
 
 #include "api/serve/worker.h"
 
-/* What nodes, other servers and sites report is how things are: nobody is asked whether that may
- * be, and the cluster's life does not hang on a webhook. */
+/* Nodes, servers and sites report facts, so their requests skip webhooks. This keeps the cluster's
+ * operation independent of any webhook. */
 static bool is_reviewed(const struct api_request *rq)
 {
     bool is_machine = rq->subject.kind == TT_SUBJECT_AGENT ||
                       rq->subject.kind == TT_SUBJECT_SERVER || rq->subject.kind == TT_SUBJECT_SITE;
-    /* Webhooks that cannot be read have to go, too. */
+    /* This group is exempt, so that unreadable webhooks can be deleted. */
     return !is_machine && rq->worker->api->config.webhooks != NULL &&
            !tt_str_eq_c(rq->path.group, TT_REVIEW_GROUP);
 }
@@ -66,7 +65,7 @@ void api_reviews_leave(struct api_request *rq)
     struct api_reviews *reviews = TT_TAKE(rq->reviews);
     if (reviews != NULL) {
         reviews->rq = NULL;
-        tt_reviews_forget(&reviews->asking.reviews); /* what was not asked yet never is */
+        tt_reviews_forget(&reviews->asking.reviews); /* unsent calls are dropped */
         if (reviews->asking.out == 0) {
             api_reviews_free(reviews);
         }

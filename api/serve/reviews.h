@@ -1,11 +1,14 @@
-/* Requests that webhooks have a say in: what admission wants to ask is asked, then it decides
- * again.
+/* Runs admission webhooks for API requests: sends the calls that admission needs, then resumes the
+ * request so that it is admitted again.
  *
- *   api_reviews_begin → admission ─TT_EPENDING─▶ api_reviews_ask … resume → api_reviews_begin → …
+ *   api_reviews_begin → admission ─TT_EPENDING─▶ api_reviews_send → resume → (repeat)
  *
- * The thread never waits. A request that no webhook concerns has none of this.
- * Ownership: the request's, until the last call is back. Thread: that of the worker. Errors:
- * TT_ETIMEOUT when webhooks take too long together, TT_EBUSY when too many calls are out. */
+ * The thread never blocks. No state is allocated when no webhook, policy or conversion applies.
+ *
+ * Ownership: the state belongs to the request, and lives until its last call returns.
+ * Thread: the worker's.
+ * Errors: TT_ETIMEOUT if the webhooks together take too long; TT_EBUSY if too many calls are in
+ * flight. */
 #ifndef API_SERVE_REVIEWS_H
 #define API_SERVE_REVIEWS_H
 
@@ -14,38 +17,40 @@
 struct api_request;
 struct tt_api_worker;
 
-enum { API_REVIEW_MS_MAX = 60000 }; /* from the request's start until all have answered */
+enum { API_REVIEW_MS_MAX = 60000 }; /* from the request's start to the last response */
 
 struct api_reviews {
-    struct tt_asking asking;      /* questions and answers */
+    struct tt_asking asking;      /* pending and completed calls */
     struct tt_list link;          /* in worker->reviews */
     struct tt_api_worker *worker; /* borrowed */
-    struct api_request *rq;       /* NULL: it has ended */
-    /* Of the request, when all are answered. */
+    struct api_request *rq;       /* NULL after the request has ended */
+    /* Continues the request when all calls have completed. */
     int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 };
 
-/* For an admission on this version; *ret_reviews NULL: nobody is to be asked. */
+/* Prepares the reviews for an admission attempt on `version`. Sets *ret_reviews to NULL if there is
+ * nothing to consult. */
 int api_reviews_begin(struct api_request *rq, struct tt_version *version,
                       struct tt_reviews **ret_reviews, struct tt_err *err) TT_MUST_USE;
-/* resume goes on with the newest version at hand when all have answered. */
+/* Sends the pending calls. When all have completed, calls `resume` with the newest local
+ * version. */
 int api_reviews_ask(struct api_request *rq,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err),
                     struct tt_err *err) TT_MUST_USE;
-/* The request goes on with other objects: what was said about these is needed no longer. */
+/* Discards the request's calls and responses, when it moves on to other objects. */
 void api_reviews_forget(struct api_request *rq);
-/* A refusal in the webhook's own words, which an error may have cut, becomes the answer's message.
- */
+/* Makes a webhook's full rejection message, which the error may have truncated, the message of the
+ * response. */
 void api_reviews_tell(struct api_request *rq);
-/* The request has ended. */
+/* Detaches the reviews from a request that has ended. */
 void api_reviews_leave(struct api_request *rq);
 /* Frees the reviews of a request that has ended, after their last call has returned. */
 void api_reviews_free(struct api_reviews *reviews);
-/* The worker is freed: no call comes back any more. */
+/* Frees all reviews when the worker is freed and no call can return any more. */
 void api_reviews_fini(struct tt_api_worker *worker);
 
-/* May an act that writes nothing (CONNECT) go on? TT_EPENDING: api_reviews_ask first. */
+/* Admits a request that writes nothing (CONNECT). On TT_EPENDING, call api_reviews_send. */
 int api_reviews_act(struct api_request *rq, struct tt_version *version, struct tt_review *review,
                     struct tt_err *err) TT_MUST_USE;
 

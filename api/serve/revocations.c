@@ -1,8 +1,8 @@
-/* Happy path: a row is added (api/routes/auth/revoke.c); when a worker sees the number of rows change
- * (or looks again, every REFRESH_MS), it gives the whole set to the TLS contexts, so that
- * handshakes fail, and cuts the connections of its own server that use one: well within 5 s of the
- * commit. Failure: an unreadable row still revokes, since its key says whom and its revision says
- * when. */
+/* Happy path: a row is added (api/routes/auth/revoke.c). When a worker sees the number of rows
+ * change, and every REFRESH_MS, it passes the whole set to the TLS contexts, so that handshakes
+ * fail, and closes its own revoked connections. This happens well within 5 s of the commit.
+ * Failure: an unreadable row still revokes, because its key gives the identity and its revision the
+ * time. */
 #include "api/serve/revocations.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@
 enum { REFRESH_MS = 2000 };
 
 struct revocations {
-    size_t count;                 /* of items */
+    size_t count;
     struct tt_revocation items[]; /* borrowed from the version */
 };
 
@@ -64,7 +64,7 @@ void api_store_id(const struct tt_api *api, struct tt_version *version, char out
     tt_free(status);
 }
 
-/* Every context that shakes hands: who is revoked is neither let in nor called. */
+/* Updates every TLS context, so that revoked peers can neither connect nor be dialled. */
 static void revoke_everywhere(const struct tt_api_config *config, const char *store_id,
                               const struct revocations *revocations)
 {
@@ -103,7 +103,7 @@ static void take_over(struct tt_api_worker *worker, struct tt_version *version, 
     tt_free(revocations);
 }
 
-/* The row of one id, if there is one. */
+/* Reads the row for `id`. Returns false if there is none. */
 static bool find_row(struct tt_version *version, struct tt_str id, struct tt_revocation *ret)
 {
     TT_AUTO_BUF struct tt_buf key;
@@ -141,7 +141,7 @@ void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *ve
     struct api_revocations *state = &worker->revocations;
     uint64_t revision = tt_version_revision(version);
     if (revision < state->revision) {
-        return; /* the store is being replaced by a snapshot: what was revoked stays so */
+        return; /* a snapshot is being installed; keep the revocations */
     }
     state->revision = revision;
     TT_AUTO_BUF struct tt_buf from;
@@ -159,7 +159,7 @@ void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *ve
     take_over(worker, version, tt_buf_view(&from), tt_buf_view(&to));
 }
 
-/* ---- adding one ---- */
+/* ---- revoking ---- */
 
 static void row_text(struct api_request *rq, char out[TT_REVOCATION_TEXT_SIZE])
 {

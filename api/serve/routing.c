@@ -1,5 +1,6 @@
-/* Nearly all requests are about objects: those cost one look into `objects`. Other paths and
- * subresources are looked for one by one: there are some dozens, and lengths differ. */
+/* Nearly all requests are resource requests, which cost one lookup in `objects`. Other paths and
+ * subresources are searched linearly, which is fast because there are a few dozen and their lengths
+ * differ. */
 #include "api/serve/routing.h"
 
 static bool is_same(const char *a, const char *b)
@@ -117,7 +118,7 @@ api_handler api_routing_operation(const struct api_routing *routing, enum tt_ver
 {
     api_handler found = subresource.len == 0 ? routing->objects[verb] : NULL;
     if (subresource.len == 0 && group.len == 0) {
-        return found; /* most requests: groups of their own have names */
+        return found; /* the common case: no operation is specific to the core group */
     }
     for (size_t i = 0; i < routing->special_count; i++) {
         const struct api_operation *operation = routing->special[i];

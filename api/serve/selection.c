@@ -1,11 +1,10 @@
-/* Happy path: the query's selectors; one that selects everything counts as none, so that objects
- * need not be parsed for it. Then the collection's prefix and its end. */
+/* Happy path: parse the query's selectors, and compute the collection's key range. A selector that
+ * matches everything counts as absent, so that objects need not be parsed. */
 #include "api/serve/selection.h"
 
 #include "api/serve/worker.h"
 
-/* GET …/NAME?watch=true is the watch of one name: the path says more than the query, and what the
- * query says still holds. */
+/* Restricts a watch of RESOURCE/NAME to that name, in addition to the query's selectors. */
 static int demand_name(struct api_request *rq, struct tt_err *err)
 {
     static const char path[] = "metadata.name";

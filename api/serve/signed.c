@@ -1,6 +1,7 @@
-/* Happy path: header → access key → its Secret and ServiceAccount → signature → subject. Nothing is
- * remembered: a key that is deleted signs no further request. Failure: what this server has may be
- * old, so a key that is not borne out is refused only by a version that is up to date. */
+/* Happy path: parse the header, look up the access key's Secret and ServiceAccount, verify the
+ * signature and build the subject. Nothing is cached, so a deleted key stops working immediately.
+ * Failure: the local version may be stale, so an unknown key is rejected only on an up-to-date
+ * version. */
 #include "api/admission/plugins/access_key.h"
 #include "api/auth/signature.h"
 #include "api/serve/dialect.h"
@@ -30,7 +31,7 @@ static int identify(struct api_request *rq, struct tt_version *version, struct t
     if (!api_token_subject(rq->arena, &key.token, &rq->subject)) {
         return api_no_memory(err);
     }
-    rq->subject.expires_ms = UINT64_MAX; /* with its Secret */
+    rq->subject.expires_ms = UINT64_MAX; /* valid as long as its Secret */
     tt_http_know(rq->ex, rq->subject.actor);
     return TT_OK;
 }
@@ -40,7 +41,7 @@ int api_signature_identify(struct api_request *rq, struct tt_version *version, s
     TT_AUTO(tt_version) newest = version ? NULL : tt_store_version(rq->worker->api->config.store);
     int r = identify(rq, version ? version : newest, err);
     if (r == TT_ENOTFOUND && version) {
-        r = err->code = TT_EUNAUTHORIZED; /* what was not found is why */
+        r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */
     }
     return r;
 }
@@ -51,7 +52,7 @@ int api_signature_confirm(struct api_request *rq, struct tt_version *version, st
     struct tt_access_key key;
     int r = read_key(rq, version, &signature, &key, err);
     if (r == TT_ENOTFOUND) {
-        r = err->code = TT_EUNAUTHORIZED; /* what was not found is why */
+        r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */
     }
     return r;
 }

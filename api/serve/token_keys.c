@@ -1,6 +1,6 @@
-/* The keys that sign ServiceAccounts' tokens, as they are stored: one row, sealed under its own key
- * as Secrets are. What is changed and shown of them: api/routes/auth/token_keys.c. Failure: a set that
- * does not open here was restored, but with another root key. */
+/* Stores the ServiceAccount token signing keys in one row, encrypted like a Secret and bound to the
+ * row's key. Rotation and publication are in api/routes/auth/token_keys.c. Failure: a set that
+ * cannot be decrypted was restored with a different encryption key. */
 #include <openssl/crypto.h>
 
 #include "api/serve/worker.h"

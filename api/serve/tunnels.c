@@ -1,9 +1,9 @@
-/* Who may connect to agents through this server, and how often at a time. A node that is away keeps
- * its connections open for minutes, so a client who asks for its pods again and again would take
- * all descriptors, and with them the server's log and its peers. */
+/* Limits concurrent connections to agents, in total and per client. A connection to an unreachable
+ * node stays open for minutes, so repeated requests for its pods could exhaust the file descriptors
+ * that the server's log and peers need. */
 #include "api/serve/worker.h"
 
-enum { CLIENT_PART = 2 }; /* one client gets half of them at most */
+enum { CLIENT_PART = 2 }; /* one client gets at most half */
 
 int api_tunnel_take(struct api_request *rq, struct tt_err *err)
 {

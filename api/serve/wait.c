@@ -1,13 +1,13 @@
-/* The worker's queues: what requests wait for, and what wakes them.
- *
- * Reads: requests that want a linearizable version gather in `barrier`; once per loop turn, before
- * the loop blocks, they share one read index, and when it is done one version serves them all.
- * Revisions: requests that want a revision above the local one sit in `waiting` until the store
- * publishes it, or 3 s. Writes: a proposal lives in a pool, since it must outlive a client that
- * goes away; those of a loop turn are submitted together, before the loop blocks.
- * RBAC: a request that waits for the index keeps its version, so that it is authorized by the rules
- * of the data that it reads and not by later ones.
- * Failure: submit refused → every request concerned is answered with that code. */
+/* The worker's wait queues and the events that wake them.
+ * Reads: requests that need a linearizable version collect in `barrier`. Once per loop iteration,
+ * before the loop blocks, they share one read index, and one version serves them all.
+ * Revisions: requests for a revision above the local one stay in `waiting` until the store
+ * publishes it, or for 3 s.
+ * Writes: proposals are pooled, because they must outlive a client that disconnects. Those of one
+ * iteration are submitted together before the loop blocks.
+ * RBAC: a request that waits for the index keeps its version, so it is authorized by the roles of
+ * the version that it reads and not by later ones.
+ * If a submission is rejected, every affected request fails with that code. */
 #include <inttypes.h>
 
 #include "api/admission/definitions.h"
@@ -23,7 +23,7 @@ static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
     tt_sm_move(&rq->sm, state);
 }
 
-/* Why no read could be confirmed. */
+/* Builds the error for a read that could not be confirmed. */
 static int refuse_read(const struct tt_api_worker *worker, int code, struct tt_err *err)
 {
     struct tt_cluster_status status;
@@ -38,7 +38,7 @@ static int refuse_read(const struct tt_api_worker *worker, int code, struct tt_e
                          "yet what was committed, nor who is revoked (/readyz says more)");
 }
 
-/* rq->resume, once the rules of the version are known and still allow it. */
+/* Calls rq->resume once the RBAC index covers the version and still allows the request. */
 static int go_on(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     if (api_rules_wait(rq, version, rq->resume)) {
@@ -48,7 +48,7 @@ static int go_on(struct api_request *rq, struct tt_version *version, struct tt_e
     return r ? r : rq->resume(rq, version, err);
 }
 
-/* Runs rq->resume with the version, or responds with the error `code`. */
+/* Calls rq->resume with the version, or responds with the error `code`. */
 static void resume_request(struct api_request *rq, struct tt_version *version, int code)
 {
     tt_list_remove(&rq->link);
@@ -74,7 +74,7 @@ static void move_all(struct tt_list *to, struct tt_list *from)
     }
 }
 
-/* version: NULL when code is not 0. */
+/* Resumes every request in the list. version is NULL if code is not 0. */
 static void resume_all(struct tt_list *requests, struct tt_version *version, int code)
 {
     while (!tt_list_empty(requests)) {
@@ -100,7 +100,7 @@ void api_barrier(struct api_request *rq,
     park(rq, &rq->worker->barrier, API_BARRIER, resume);
 }
 
-/* What the answer promised, or NULL while a snapshot is being installed. */
+/* Returns a version at or above the read index, or NULL while a snapshot is being installed. */
 static struct tt_version *promised_version(struct tt_api_worker *worker,
                                            const struct tt_read_op *op)
 {
@@ -109,15 +109,16 @@ static struct tt_version *promised_version(struct tt_api_worker *worker,
         tt_version_unref(version);
         return NULL;
     }
-    if (!worker->caught_up) { /* all that was committed when this server started is here now */
-        worker->revocations.count = UINT64_MAX; /* look, whatever was seen before */
+    if (!worker->caught_up) { /* all commits from before startup are now applied */
+        worker->revocations.count = UINT64_MAX; /* force a refresh */
         api_revocations_refresh(worker, version);
         worker->caught_up = true;
     }
     return version;
 }
 
-/* The store is being replaced by a snapshot: again in the next turn, as long as clients wait. */
+/* Retries requests in the next iteration, until they time out, while a snapshot replaces the
+ * store. */
 static void ask_again(struct tt_api_worker *worker, struct tt_list *requests)
 {
     const uint64_t wait_ns = (uint64_t)API_WRITE_WAIT_MS * 1000000;
@@ -193,8 +194,8 @@ void api_read_version(struct api_request *rq,
     }
     struct tt_version *version = tt_store_version(rq->worker->api->config.store);
     if (rq->query.revision == 0 && tt_version_revision(version) == 0) {
-        /* Nothing is here: not an old state, but none (just joined, or a snapshot is being
-         * installed). Who believed it would think that everything is gone. */
+        /* The store is empty rather than stale (the server just joined, or a snapshot is being
+         * installed). A client would conclude that all objects were deleted. */
         tt_version_unref(version);
         api_barrier(rq, resume);
         return;
@@ -222,7 +223,7 @@ static void fail_too_new(struct api_request *rq, uint64_t present)
     struct tt_err err;
     tt_err_init(&err);
     struct tt_issues *causes = api_request_causes(rq);
-    if (causes) { /* by it informers know that they must list anew */
+    if (causes) { /* informers relist on this cause */
         tt_issues_add(causes, TT_ISSUE_TOO_NEW, TT_STR(""), "Too large resource version");
     }
     (void)TT_FAIL(&err, TT_ETIMEOUT, "Timeout: Too large resource version: %llu, current: %llu",
@@ -259,7 +260,7 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
 
 /* ---- waiting for the RBAC index and for custom kinds ---- */
 
-/* Is what the request waits for there? */
+/* Reports whether the RBAC index or the kinds that the request waits for are up to date. */
 static bool is_ready(const struct api_request *rq, const struct tt_version *version)
 {
     return rq->wants_kinds ? tt_definitions_are_known(rq->worker->api->config.registry, version)
@@ -366,7 +367,7 @@ static void proposal_done(struct tt_propose_op *op)
     proposal->rq = NULL;
     tt_list_push_back(&worker->free_proposals, &proposal->link);
     if (!rq) {
-        return; /* the client went away; the write stands as it is */
+        return; /* the client disconnected; the write stands */
     }
     rq->proposal = NULL;
     tt_sm_move(&rq->sm, API_RUNNING);
@@ -388,7 +389,7 @@ static struct api_proposal *proposal_get(struct tt_api_worker *worker)
 
 static void on_uncork(uv_idle_t *idle)
 {
-    (void)idle; /* its being active keeps the loop from blocking before the turn's end */
+    (void)idle; /* an active idle handle keeps the loop from blocking */
 }
 
 void api_propose(struct api_request *rq, struct tt_bytes *command,
@@ -417,7 +418,7 @@ void api_propose(struct api_request *rq, struct tt_bytes *command,
     tt_sm_move(&rq->sm, API_WRITING);
 }
 
-/* The proposer has taken the command, but not the proposal. */
+/* Fails a proposal that the proposer rejected. The proposer has consumed the command. */
 static void refuse(struct api_proposal *proposal, int code)
 {
     struct tt_api_worker *worker = proposal->worker;
@@ -438,8 +439,8 @@ static void refuse(struct api_proposal *proposal, int code)
     api_settle(rq, r, &err);
 }
 
-/* All that a turn has admitted in one go: who takes it wakes once and finds a batch, instead of
- * being woken for the first and, with fewer cores than threads, running for each. */
+/* Submits all writes of one loop iteration together. The consumer then wakes once for a batch,
+ * instead of running for each write when there are fewer cores than threads. */
 void api_writes_submit(struct tt_api_worker *worker)
 {
     struct tt_proposer *proposer = worker->api->config.proposer;

@@ -1,5 +1,5 @@
-/* Services of a worker that requests and features use: the clock, randomness, the snapshot of the
- * kinds, and the counters of listeners and open handles. */
+/* Worker services for requests and features: the clock, randomness, the registry snapshot, and the
+ * counts of listeners and open handles. */
 #include "api/serve/worker.h"
 
 #include "base/rng.h"

@@ -1,8 +1,10 @@
-/* The inside of an API worker: its queues of waiting requests, pools of operations, counters.
+/* Internals of an API worker: its wait queues, operation pools and counters.
+ * Features use its loop, its scratch memory and the API's config, and keep their own data in
+ * `states`.
  *
- * Features use its loop, its scratch and the API's config; what they keep is behind `states`.
- * Ownership: the worker owns its pools; requests belong to their exchanges. Thread: the
- * worker's loop, but for the gathering of metrics (messages between workers). Errors: none here. */
+ * Ownership: the worker owns its pools; requests belong to their exchanges.
+ * Thread: the worker's loop. Metrics are gathered by messages between workers.
+ * Errors: none. */
 #ifndef API_SERVE_WORKER_H
 #define API_SERVE_WORKER_H
 
@@ -17,128 +19,131 @@
 
 enum {
     API_READ_WAIT_MS = 3000,   /* for a revision above the local one */
-    API_WRITE_WAIT_MS = 10000, /* for a commit, when the client names no timeout */
+    API_WRITE_WAIT_MS = 10000, /* for a commit, if the client sets no timeout */
     API_TICK_MS = 250,
     API_TICK_AT_REST_MS = 1000, /* while there are no requests */
     API_RANDOM_SIZE = 1024,     /* bytes per system call */
     API_SCRATCH_CHUNK_SIZE = 32 << 10,
-    API_SCRATCH_SIZE_MAX = 64 << 20, /* one stored object parsed, at its worst */
+    API_SCRATCH_SIZE_MAX = 64 << 20, /* worst case for one parsed object */
 };
 
 struct tt_api {
-    struct tt_api_config config;                       /* a copy; unchanged */
+    struct tt_api_config config;                       /* immutable copy */
     struct tt_api_worker *workers[TT_API_WORKERS_MAX]; /* set before the loops run */
-    uint32_t worker_count;                             /* of workers */
+    uint32_t worker_count;
     struct tt_store_listener listener;                 /* wakes every worker */
-    struct api_routing routing;                        /* who answers what; unchanged */
-    struct api_rules rules;                            /* who may what: shared by all workers */
+    struct api_routing routing;                        /* immutable */
+    struct api_rules rules;                            /* RBAC cache, shared by all workers */
     uint64_t started_ms;                               /* wall clock, for metrics */
 };
 
-/* One read index for all requests of a loop turn. */
+/* One read index, shared by all requests of a loop iteration. */
 struct api_batch {
     struct tt_read_op op;    /* ctx is this struct */
     struct tt_list link;     /* in free_batches */
-    struct tt_list requests; /* struct api_request by link, in state BARRIER; empty in the pool */
-    struct tt_api_worker *worker; /* whose pool it is of */
+    struct tt_list requests; /* api_request in state BARRIER; empty when pooled */
+    struct tt_api_worker *worker; /* owner of the pool */
 };
-/* A proposal that is out; rq is NULL once its client went away. */
+/* A proposal in flight. rq is NULL after its client disconnects. */
 struct api_proposal {
     struct tt_propose_op op;      /* ctx is this struct */
-    struct tt_list link;          /* in corked, then in none, then in free_proposals */
-    struct api_request *rq;       /* in state WRITING; NULL in the pool, too */
-    struct tt_api_worker *worker; /* whose pool it is of */
-    /* What goes on when it is done and rq still there. */
+    struct tt_list link;          /* in corked, unlinked, then in free_proposals */
+    struct api_request *rq;       /* in state WRITING; NULL when pooled */
+    struct tt_api_worker *worker; /* owner of the pool */
+    /* Called when the proposal completes, if rq is still set. */
     int (*result)(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err);
 };
-/* Streams whose right may end before they do (guard.c): struct api_request, by guard. */
+/* Streams that can lose their permission while open (guard.c). Both lists link struct api_request
+ * by guard. */
 struct api_guards {
-    struct tt_list requests; /* of agents: while certain pods are there */
-    uint64_t revision;       /* changes up to it have been looked through */
-    struct tt_list ruled;    /* of users: while roles and bindings say so */
-    uint64_t judged_by;      /* revision of the index that they were judged by last */
+    struct tt_list requests; /* agents' streams, which depend on pods */
+    uint64_t revision;       /* changes are processed up to here */
+    struct tt_list ruled;    /* users' streams, which depend on RBAC */
+    uint64_t judged_by;      /* RBAC index revision of the last check */
 };
-/* Connections to agents that serve one request each, a session or one to a pod: every one takes a
- * descriptor of the server's (tunnels.c). */
+/* Connections to agents, each serving one request (a session or a connection to a pod). Each uses
+ * one of the server's file descriptors (tunnels.c). */
 struct api_tunnels {
-    struct tt_list requests; /* struct api_request by tunnel */
-    uint32_t count, max;     /* of requests */
+    struct tt_list requests; /* struct api_request, linked by tunnel */
+    uint32_t count, max;     /* open connections and their limit */
 };
-/* What a server that was removed says; with the index, PRIu64. */
+/* The error of a server that was removed from the cluster. Takes the configuration index as
+ * PRIu64. */
 #define API_REMOVED                                                                                \
     "this server was removed from the cluster, whose configuration at index %" PRIu64              \
     " is without it: ask another one; stop it, or add it anew (docs/ops/joining.md)"
-/* The worker's reference to a snapshot of the registry, shared by its requests: one lock for each
- * snapshot instead of two for each request. */
+/* The worker's reference to a registry snapshot, shared by its requests. This takes one lock per
+ * snapshot instead of two per request. */
 struct api_kinds {
-    struct tt_kinds *kinds; /* a reference */
-    uint32_t users;         /* requests, and the worker while it is its newest; freed at 0 */
+    struct tt_kinds *kinds; /* holds a reference */
+    uint32_t users;         /* requests, plus the worker if newest; freed at 0 */
 };
 
 struct tt_api_worker {
-    struct tt_api *api;            /* kept */
-    struct tt_loop *loop;          /* kept; all but published and interested is of its thread */
+    struct tt_api *api;            /* borrowed */
+    struct tt_loop *loop;          /* borrowed; guards all but published and interested */
     struct tt_http_server *server; /* owned */
-    struct tt_http_server *signed_server; /* owned; of the dialect; NULL: there is none */
-    void *states[API_FEATURES_MAX];       /* of features, by their place in routing: theirs alone */
-    void *dialect_state;                  /* what the dialect keeps; NULL: nothing */
+    struct tt_http_server *signed_server; /* owned; serves the dialect; may be NULL */
+    void *states[API_FEATURES_MAX];       /* private state of each feature, in routing order */
+    void *dialect_state;                  /* private state of the dialect; may be NULL */
     uint32_t index;                       /* in api->workers */
-    struct api_kinds *kinds;              /* taken last; NULL before the first request */
-    uv_prepare_t turn;             /* before the loop blocks: one read index for all barriers */
+    struct api_kinds *kinds;              /* newest snapshot; NULL before the first request */
+    uv_prepare_t turn;             /* submits batched reads before the loop blocks */
     struct tt_poke published;      /* fired by the store's writer */
-    atomic_bool interested;        /* set here, read by the writer: see note_interest */
-    uint32_t listeners;            /* who must hear of each published version (api_worker_listen) */
-    uv_timer_t tick;               /* time-outs, hooks of features */
-    bool rests;                    /* the tick comes every API_TICK_AT_REST_MS */
-    uint32_t requests_open;        /* begun and not ended */
-    struct tt_list barrier;        /* requests that want a linearizable version */
-    struct tt_list waiting;        /* requests that want a revision */
-    struct tt_list unruled;        /* requests whose version's rules are not known yet (rules.c) */
-    struct tt_rbac *rbac;          /* a reference to the newest index seen; NULL at first */
-    struct tt_list free_batches;   /* pool of struct api_batch, owned */
-    struct tt_list free_proposals; /* pool of struct api_proposal, owned */
-    struct tt_list corked;         /* struct api_proposal to submit at the turn's end */
-    uv_idle_t uncork;              /* runs while there are some: the loop does not block */
-    uint32_t ops_out;           /* batches, proposals, changes, gatherings: submitted, not done */
-    struct tt_arena *scratch;   /* for one object at a time; reset by its user, and each turn */
+    atomic_bool interested;        /* read by the store's writer; see note_interest */
+    uint32_t listeners;            /* subscribers to every version (api_worker_listen) */
+    uv_timer_t tick;               /* timeouts and feature hooks */
+    bool rests;                    /* ticking every API_TICK_IDLE_MS */
+    uint32_t requests_open;        /* requests in progress */
+    struct tt_list barrier;        /* requests waiting for a linearizable version */
+    struct tt_list waiting;        /* requests waiting for a revision */
+    struct tt_list unruled;        /* requests waiting for the RBAC index or kinds */
+    struct tt_rbac *rbac;          /* reference to the newest index; NULL at first */
+    struct tt_list free_batches;   /* owned pool of struct api_batch */
+    struct tt_list free_proposals; /* owned pool of struct api_proposal */
+    struct tt_list corked;         /* proposals to submit at the end of the iteration */
+    uv_idle_t uncork;              /* keeps the loop awake while corked is not empty */
+    uint32_t ops_out;           /* asynchronous operations in flight */
+    struct tt_arena *scratch;   /* for one object; reset by its user and each turn */
     struct tt_buf key;          /* scratch for keys */
     struct tt_buf text;         /* scratch for encoded objects and small bodies */
-    struct api_metrics metrics; /* of its thread, too: gathered by a message (health.c) */
-    struct api_revocations revocations; /* seen last */
-    struct api_bearers bearers;         /* clients that show a token */
-    struct api_guards guards;           /* watches to look at again */
-    struct tt_webhooks webhooks;        /* those of the newest version that was written on */
-    struct tt_list reviews;             /* struct api_reviews: of requests, and their calls */
+    struct api_metrics metrics; /* thread-local; gathered by message (health.c) */
+    struct api_revocations revocations; /* last observed */
+    struct api_bearers bearers;         /* clients that present a bearer token */
+    struct api_guards guards;           /* streams to reauthorize */
+    struct tt_webhooks webhooks;        /* from the newest version used for a write */
+    struct tt_list reviews;             /* struct api_reviews of requests and their calls */
     struct api_tunnels tunnels;         /* connections to agents */
-    struct api_names *names;            /* owned; which clients are on record (names.h) */
-    bool caught_up; /* a read index has been reached since the start: who is revoked is known */
-    uint8_t random[API_RANDOM_SIZE]; /* fresh system randomness, each byte used once */
-    size_t random_left;              /* unused bytes at its end */
+    struct api_names *names;            /* owned; registered clients (names.h) */
+    bool caught_up; /* a read index was reached; revocations are known */
+    uint8_t random[API_RANDOM_SIZE]; /* system randomness; each byte is used once */
+    size_t random_left;              /* unused bytes at the end of random */
     bool stopping, http_closed;      /* stop was called; the HTTP server has drained */
     unsigned servers_open;           /* server and signed_server */
-    unsigned handles_open;           /* turn, tick, uncork, and holds */
-    void (*closed)(void *ctx);       /* of stop; NULL before it and once it ran */
-    void *closed_ctx;                /* of closed */
+    unsigned handles_open;           /* turn, tick, uncork and holds */
+    void (*closed)(void *ctx);       /* stop callback; NULL before stop and after it ran */
+    void *closed_ctx;
 };
 
-/* worker.c: services for requests and features. */
-/* System randomness for uids and names, fetched in bulk; size at most API_RANDOM_SIZE. */
+/* Writes size bytes of system randomness, at most API_RANDOM_SIZE, for uids and names. The
+ * randomness is fetched in bulk. */
 void api_worker_random(struct tt_api_worker *worker, void *out, size_t size);
-/* The registry's newest snapshot, until it is put back. */
+/* Returns a reference to the newest registry snapshot. Release it with api_kinds_put. */
 struct api_kinds *api_kinds_get(struct tt_api_worker *worker);
-void api_kinds_put(struct api_kinds *kinds);             /* NULL is fine */
+void api_kinds_put(struct api_kinds *kinds);             /* accepts NULL */
 uint64_t api_now_ms(const struct tt_api_worker *worker); /* monotonic */
 
 /* dispatch.c: the HTTP handler. */
 void api_on_request(void *ctx, struct tt_http_exchange *ex);
 void api_on_cancelled(void *ctx, struct tt_http_exchange *ex);
 void api_on_announced(void *ctx, struct tt_http_exchange *ex);
-/* Goes on with rq->http, as rq->subject. */
+/* Serves rq->http on behalf of rq->subject. */
 int api_serve(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
 /* lifecycle.c: creates the request of an exchange in its arena; NULL if the arena is full. */
 struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_http_exchange *ex);
-/* Unlinks and counts; the response has been handed over, or the client is gone. */
+/* Unlinks a request and records its metrics, after the response is sent or the client
+ * disconnects. */
 void api_request_end(struct api_request *rq, int http_status);
 
 /* wait.c: submits one read index for all requests in worker->barrier. */
@@ -159,12 +164,12 @@ void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
 /* Ends the streams whose bearer token is no longer valid. */
 void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 
-/* tunnels.c: the request has a connection to an agent until its end. TT_EBUSY: there are too many,
- * of all clients or of this one. */
+/* tunnels.c: reserves a connection to an agent until the request ends. Returns TT_EBUSY if the
+ * total or the per-client limit is reached. */
 int api_tunnel_take(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-void api_tunnel_give_back(struct api_request *rq); /* without one: nothing */
+void api_tunnel_give_back(struct api_request *rq); /* no-op without a tunnel */
 
-/* features.c: runs their hooks. */
+/* features.c: run the corresponding hook of every feature. */
 int api_features_open(struct tt_api_worker *worker, struct tt_err *err) TT_MUST_USE;
 void api_features_publish(struct tt_api_worker *worker, struct tt_version *version);
 void api_features_tick(struct tt_api_worker *worker, struct tt_version *version);
@@ -173,13 +178,13 @@ void api_features_close(struct tt_api_worker *worker);
 void api_features_free(struct tt_api_worker *worker);
 
 /* For features. */
-/* What its open made for this worker. */
+/* Returns the state that the feature's open hook created for this worker. */
 void *api_state(const struct tt_api_worker *worker, const struct api_feature *feature);
-/* One more or one less thing to wait for when stopping. */
+/* Add or remove a hold. A stopping worker waits until all holds are released. */
 void api_worker_hold(struct tt_api_worker *worker);
 void api_worker_release(struct tt_api_worker *worker);
-/* While somebody listens, publish hooks run with every commit; else only now and then, since waking
- * a thread costs more than a commit. */
+/* Add or remove a listener. With listeners, publish hooks run on every commit; otherwise only
+ * periodically, because waking a thread costs more than a commit. */
 void api_worker_listen(struct tt_api_worker *worker);
 void api_worker_unlisten(struct tt_api_worker *worker);
 

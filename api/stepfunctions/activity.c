@@ -1,5 +1,5 @@
-/* Activities: objects of kind Activity, so that clients find out about a wrong name. The work
- * itself are Tasks whose resource is the activity's ARN (task.c). */
+/* Activity operations. Activity objects exist so that clients get an error for a wrong name. The
+ * work itself consists of Tasks whose resource is the activity's ARN (task.c). */
 #include "api/stepfunctions/call.h"
 
 #define MISSING "ActivityDoesNotExist"
@@ -11,7 +11,7 @@ static void tell_it(struct states_call *call, const char *template)
                               TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
 }
 
-/* Once more is the same. */
+/* Handles the create response. CreateActivity is idempotent. */
 static void create_heard(struct states_call *call)
 {
     if (call->http_status == 201 || call->http_status == 200) {

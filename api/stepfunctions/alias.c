@@ -1,5 +1,5 @@
-/* Aliases of state machines: objects of kind StateMachineAlias. What stands in one is checked here
- * in the words of Step Functions; that its versions are there, where it is stored. */
+/* Alias operations, on StateMachineAlias objects. This file validates an alias with Step Functions'
+ * errors; admission checks that its versions exist. */
 #include "api/stepfunctions/call.h"
 
 #include <inttypes.h>
@@ -30,7 +30,7 @@ static bool read_arn(struct states_call *call)
     return is_good && call->alias.len > 0;
 }
 
-/* ---- where it leads ---- */
+/* ---- routing configuration ---- */
 
 static bool refuse(struct states_call *call, const char *what)
 {
@@ -38,7 +38,7 @@ static bool refuse(struct states_call *call, const char *what)
     return false;
 }
 
-/* Adds a version of the state machine that the first one is of. */
+/* Validates and appends one route. All routes must refer to the same state machine. */
 static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val *routes)
 {
     struct tt_str arn = tt_json_get_str(item, "stateMachineVersionArn");
@@ -64,7 +64,7 @@ static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val
                                                        TT_IN(choice.version), TT_IN(weight)));
 }
 
-/* NULL: told what is wrong. */
+/* Parses routingConfiguration. Returns NULL after responding with an error. */
 static yyjson_mut_val *read_routes(struct states_call *call)
 {
     yyjson_val *given = yyjson_obj_get(call->in, "routingConfiguration"), *item;
@@ -97,7 +97,7 @@ static yyjson_mut_val *read_routes(struct states_call *call)
     return routes;
 }
 
-/* ---- making one ---- */
+/* ---- create ---- */
 
 static void ask_to_create(struct states_call *call);
 
@@ -118,7 +118,7 @@ static bool is_same(struct states_call *call)
            tt_json_equal(routes, yyjson_val_mut_copy(call->doc, there));
 }
 
-/* One that is there already is as good when it is the same. */
+/* Handles an existing alias with the same name. Creation succeeds if the alias is identical. */
 static void taken_heard(struct states_call *call)
 {
     if (call->http_status == 404 && ++call->tries < TRIES_MAX) {
@@ -211,7 +211,7 @@ static void create(struct states_call *call)
     states_ask(call, &question);
 }
 
-/* ---- telling, changing, deleting ---- */
+/* ---- describe, update, delete ---- */
 
 static void describe_heard(struct states_call *call)
 {
@@ -299,9 +299,10 @@ static void delete (struct states_call *call)
     }
 }
 
-/* ---- lists ---- */
+/* ---- list ---- */
 
-/* call->version: only those that lead to it. */
+/* Reports whether an alias belongs to the state machine and, if call->version is set, routes to
+ * that version. */
 static bool is_listed(const struct states_call *call, yyjson_val *alias)
 {
     size_t i, count;

@@ -1,6 +1,6 @@
-/* Happy path: X-Amz-Target → operation; its questions go the way of all requests (api_ask), and
- * what comes back is parsed once and handed to whoever waits for it. Failure: what is told about a
- * request before it is known what it wants comes here as well, and is said in the same form. */
+/* X-Amz-Target selects the operation. Its subrequests take the same path as any API request, and
+ * each response is parsed once and passed to the waiting continuation. Errors that occur before the
+ * operation is known also arrive here and are returned in the same format. */
 #include "api/stepfunctions/call.h"
 #include "api/auth/signature.h"
 #include "api/stepfunctions/states.h"
@@ -15,7 +15,7 @@ enum { PATH_SIZE_MAX = 8 << 10, BODY_PADDING = 64, PAGE_MAX = 1000, PAGE_DEFAULT
 #define TARGET       "AWSStepFunctions."
 #define ACCOUNT      "system:serviceaccount:"
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void tell(struct states_call *call, int http_status, yyjson_mut_val *value)
 {
@@ -58,9 +58,9 @@ void states_fail(struct states_call *call, const char *type, const char *fmt, ..
 void states_refuse(struct states_call *call)
 {
     static const struct {
-        int from;         /* status of our API */
-        int to;           /* of Step Functions */
-        const char *type; /* likewise */
+        int from;         /* HTTP status of the subrequest */
+        int to;           /* HTTP status of the response */
+        const char *type; /* Step Functions error type */
     } errors[] = {{401, 400, "UnrecognizedClientException"},
                   {403, 400, "AccessDeniedException"},
                   {404, 400, "ResourceNotFound"},
@@ -110,7 +110,7 @@ void states_tell_list(struct states_call *call, const char *name,
     states_tell(call, is_good ? result : NULL);
 }
 
-/* ---- questions ---- */
+/* ---- subrequests ---- */
 
 static struct tt_str body_of(const struct states_call *call, yyjson_mut_val *body)
 {
@@ -164,7 +164,7 @@ static void hear(struct api_request *rq, int http_status, struct tt_str body)
 {
     struct states_call *call = rq->told;
     yyjson_doc *doc = NULL;
-    if (call == NULL) { /* before anything was asked */
+    if (call == NULL) { /* failed before any subrequest */
         call = tt_arena_alloc(rq->arena, sizeof *call);
         yyjson_mut_doc *own = tt_json_new(rq->arena);
         if (call == NULL || own == NULL) {
@@ -180,7 +180,7 @@ static void hear(struct api_request *rq, int http_status, struct tt_str body)
     call->next(call);
 }
 
-/* ---- the beginning ---- */
+/* ---- dispatch ---- */
 
 static const struct states_operation *find(struct tt_str target)
 {
@@ -212,7 +212,7 @@ static int begin(struct api_request *rq, struct tt_err *err)
     if (call == NULL || made == NULL) {
         return api_no_memory(err);
     }
-    TT_ASSERT(tt_str_starts(user, TT_STR(ACCOUNT))); /* signatures are of nobody else */
+    TT_ASSERT(tt_str_starts(user, TT_STR(ACCOUNT))); /* only service accounts sign requests */
     user = tt_str_skip(user, sizeof ACCOUNT - 1);
     (void)tt_str_cut(&user, ':', &ns); /* never NULL here */
     *call = (struct states_call){.rq = rq, .arena = rq->arena, .doc = made, .ns = ns};
@@ -240,7 +240,7 @@ static void free_state(void *state)
 
 const struct api_dialect tt_states_dialect = {begin, hear, free_state};
 
-/* ---- what clients send and get ---- */
+/* ---- request and response fields ---- */
 
 struct tt_str states_text(const struct states_call *call, const char *member)
 {
@@ -278,7 +278,7 @@ bool states_page(struct states_call *call, size_t token_max, struct tt_buf *quer
                     token.len == 0 ? 1 : token_max);
         return false;
     }
-    for (size_t i = 0; i < token.len; i++) { /* of base64url: it becomes a part of a query */
+    for (size_t i = 0; i < token.len; i++) { /* only base64url, because it goes into a query */
         char c = token.ptr[i];
         if (c != '-' && c != '_' && c != '=' && !isalnum((unsigned char)c)) {
             states_fail(call, "InvalidToken", "Invalid Token: '%.*s'", TT_STR_ARG(token));

@@ -1,9 +1,11 @@
-/* One call of the Step Functions API on its way: from its operation to questions about objects, and
- * from their answers to its own.
+/* One Step Functions API call. Its operation issues subrequests for objects and builds the response
+ * from their results.
+ *   operation → states_send → next → states_send ... → states_respond or states_fail
  *
- *   operation → states_ask → next → states_ask … → states_tell or states_fail
- * Ownership: a call lies in its request's arena, and so does all that is built for it. Thread: the
- * worker's. Errors: states_fail; one that an operation does not expect: states_refuse. */
+ * Ownership: a call and everything built for it live in the request's arena.
+ * Thread: the worker's.
+ * Errors: states_fail sends an error, and states_forward_error forwards an unexpected one. A check
+ * that returns false has already sent the error response. */
 #ifndef API_STEPFUNCTIONS_CALL_H
 #define API_STEPFUNCTIONS_CALL_H
 
@@ -12,140 +14,153 @@
 #include "lib/json/build.h"
 #include "model/kinds/workflow/workflow.h"
 
-struct trial; /* trial.h */
+struct trial; /* test_state.h */
 
 struct states_call {
     struct api_request *rq;                 /* borrowed */
-    struct tt_arena *arena;                 /* of rq */
-    yyjson_mut_doc *doc;                    /* for all that is built */
-    yyjson_val *in;                         /* what the client sent: an object */
-    struct tt_str ns;                       /* where its objects are */
-    void (*next)(struct states_call *call); /* hears the answer to what was asked last */
-    int http_status;                        /* of that answer */
-    yyjson_val *out;                        /* its body; NULL: none */
-    /* What operations remember between questions; each says what it means. */
-    struct tt_str arn;                       /* what it is about */
-    struct tt_str title, name;               /* of that: in the ARN, and of the object */
-    struct tt_str machine;                   /* the name of the StateMachine that it is about */
-    int64_t version;                         /* of that, as the ARN or an alias says; 0: none */
-    struct tt_str alias;                     /* likewise; "": none */
-    yyjson_val *object;                      /* that was found */
-    void (*found)(struct states_call *call); /* goes on with it */
-    struct tt_str description;               /* of a version that is made */
-    int64_t generation;                      /* of the StateMachine, to publish; 0: any */
-    yyjson_val *published;                   /* a version; NULL: none was asked for */
-    uint64_t revision;                       /* of what is waited for: seen already */
-    uint64_t deadline_ms;                    /* monotonic; of waiting */
-    unsigned tries;                          /* writes that somebody else was faster with */
-    struct trial *trial;                     /* a state that is tried out */
-    bool is_second;                          /* it is asked for the second time */
-    bool is_sync;                            /* the answer waits for the end */
+    struct tt_arena *arena;                 /* the arena of rq */
+    yyjson_mut_doc *doc;                    /* owns all values built for the call */
+    yyjson_val *in;                         /* the client's request body, an object */
+    struct tt_str ns;                       /* namespace of the call's objects */
+    void (*next)(struct states_call *call); /* handles the pending subrequest's response */
+    int http_status;                        /* status of that response */
+    yyjson_val *out;                        /* body of that response; may be NULL */
+    /* State that operations keep between subrequests; its exact use varies by operation. */
+    struct tt_str arn;                       /* the resource that the call is about */
+    struct tt_str title, name;               /* its name in the ARN, and its object name */
+    struct tt_str machine;                   /* object name of the StateMachine */
+    int64_t version;                         /* from the ARN or an alias; 0: none */
+    struct tt_str alias;                     /* from the ARN; "": none */
+    yyjson_val *object;                      /* the object that was found */
+    void (*found)(struct states_call *call); /* continuation once `object` is set */
+    struct tt_str description;               /* for a new version */
+    int64_t generation;                      /* StateMachine generation to publish; 0: any */
+    yyjson_val *published;                   /* the published version; NULL: not requested */
+    uint64_t revision;                       /* last seen revision of the awaited object */
+    uint64_t deadline_ms;                    /* monotonic; when waiting ends */
+    unsigned tries;                          /* writes retried after a conflict */
+    struct trial *trial;                     /* set during TestState */
+    bool is_second;                          /* this is the second lookup */
+    bool is_sync;                            /* respond when the execution ends */
 };
 struct states_operation {
-    const char *name;                        /* behind "AWSStepFunctions." */
-    void (*begin)(struct states_call *call); /* asks its first question, or answers */
+    const char *name;                        /* follows "AWSStepFunctions." */
+    void (*begin)(struct states_call *call); /* sends the first subrequest, or responds */
 };
 extern const struct states_operation states_machine_operations[], states_execution_operations[],
     states_version_operations[], states_alias_operations[], states_activity_operations[],
     states_task_operations[], states_tag_operations[], states_trial_operations[];
-/* Each ends with a name NULL. */
+/* Each table ends with a NULL name. */
 
 struct states_question {
-    enum tt_http_method method; /* PATCH: the body is a merge patch */
-    const char *plural;         /* of the kind */
-    struct tt_str name;         /* of the object; "": the collection */
-    const char *part;           /* behind the name: "/status", "?limit=5"; NULL: nothing */
-    yyjson_mut_val *body;       /* NULL: none */
-    bool is_brief;              /* no more than metadata is wanted */
-    void (*next)(struct states_call *call); /* hears the answer */
+    enum tt_http_method method; /* PATCH sends a merge patch */
+    const char *plural;         /* resource name */
+    struct tt_str name;         /* object name; "": the collection */
+    const char *part;           /* URL suffix: "/status", "?limit=5"; may be NULL */
+    yyjson_mut_val *body;       /* may be NULL */
+    bool is_brief;              /* request only metadata */
+    void (*next)(struct states_call *call); /* handles the response */
 };
 void states_ask(struct states_call *call, const struct states_question *question);
-/* A look at what this server has, which may be a moment old: "not there" must be asked again. */
+/* Reads this server's local state, which may be slightly stale. A 404 must be confirmed with a
+ * linearizable read. */
 #define STATES_NEAR "?resourceVersion=0"
 
-void states_tell(struct states_call *call, yyjson_mut_val *result); /* NULL: no memory */
-/* type: of the error, as SDKs know it. */
+void states_tell(struct states_call *call, yyjson_mut_val *result); /* NULL: out of memory */
+/* Responds with an error. type is the error name that the SDKs know. */
 void states_fail(struct states_call *call, const char *type, const char *fmt, ...) TT_PRINTF(3, 4);
-void states_refuse(struct states_call *call); /* what the last answer says */
-/* After a DELETE: what was not there is deleted. */
+void states_refuse(struct states_call *call); /* forwards the last subrequest's error */
+/* Responds to a delete after its DELETE subrequest. A missing object counts as deleted. */
 void states_tell_deleted(struct states_call *call);
-/* After a GET of a collection: its page as the member `name`. add: appends what it tells of an
- * object, if anything; false: no memory. */
+/* Responds with a page of a collection as the member `name`, after its GET subrequest. add appends
+ * the entry for an object, if any, and returns false if out of memory. */
 void states_tell_list(struct states_call *call, const char *name,
                       bool (*add)(const struct states_call *call, yyjson_val *object,
                                   yyjson_mut_val *list));
 
-/* What the client sent. Texts: "" when absent. */
+/* Returns a string member of the client's request, or "" if it is absent. */
 struct tt_str states_text(const struct states_call *call, const char *member);
-/* maxResults of lists; false: told already. */
+/* Reads maxResults. Returns false after responding with an error. */
 bool states_page_size(struct states_call *call, size_t *ret_size);
-/* The same with nextToken as a query. */
+/* states_page converts maxResults and nextToken to a list query. It returns false after responding
+ * with an error. */
 enum { STATES_TOKEN_MAX = 1024, STATES_EXECUTIONS_TOKEN_MAX = 3096 /* characters */ };
 bool states_page(struct states_call *call, size_t token_max, struct tt_buf *query);
-/* Times are numbers of seconds: of "metadata.creationTimestamp" and the like; NULL: there is none.
- */
+/* Returns the timestamp at a path such as "metadata.creationTimestamp" as a number of seconds, or
+ * NULL if there is none. */
 yyjson_mut_val *states_time(const struct states_call *call, yyjson_val *object, const char *dotted);
 yyjson_mut_val *states_time_ms(const struct states_call *call, uint64_t wall_ms);
 yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *value);
 
-/* names.c: the title in an ARN of this kind ("stateMachine"), which call->arn becomes; false: told
- * already, as `missing` ("StateMachineDoesNotExist"). */
+/* names.c: parses the ARN of this kind ("stateMachine") in a request member into call->arn and
+ * call->title. Returns false after responding with InvalidArn or the error `missing`
+ * ("StateMachineDoesNotExist"). */
 bool states_title(struct states_call *call, const char *member, const char *kind,
                   const char *missing);
-/* The same of a state machine, a version or an alias of one: title and machine, version, alias. */
+/* Parses the ARN of a state machine, version or alias into call->title, machine, version and alias.
+ * Returns false after responding with an error. */
 bool states_choice(struct states_call *call, const char *member, const char *missing);
-/* "State Machine Does Not Exist: 'arn:…'" */
+/* Responds with an error such as "State Machine Does Not Exist: 'arn:...'". */
 void states_missing(struct states_call *call, const char *type);
-/* A name that clients may give; false: told already. */
+/* Validates a name given by the client. Returns false after responding with an error. */
 bool states_check_name(struct states_call *call, struct tt_str title);
-/* The name of the object: the title itself where it can be one and salt is "". */
+/* Returns the object name for a title: the title itself if it is a valid name and salt is "". */
 struct tt_str states_object_name(const struct states_call *call, struct tt_str title,
                                  struct tt_str salt);
 
-/* execution.c: finds the execution of this ARN; `found` goes on with call->object and call->name.
- */
+/* execution.c: finds the execution whose ARN is in a request member, then calls found with
+ * call->object and call->name set. */
 void states_find_execution(struct states_call *call, const char *member,
                            void (*found)(struct states_call *call));
-/* Waits for the end of the execution call->name, for 5 minutes; `found` goes on with call->object.
- */
+/* Waits up to 5 minutes for the execution call->name to end, then calls found with call->object
+ * set. */
 void states_await_end(struct states_call *call, void (*found)(struct states_call *call));
-/* version.c: publishes the state machine call->machine, if it is still at call->generation; `found`
- * goes on with call->object, that machine, and call->published. description: of the version. */
+/* version.c: publishes a version of call->machine with this description, if it is still at
+ * call->generation. Then calls found with the state machine in call->object and the version in
+ * call->published. */
 void states_publish(struct states_call *call, struct tt_str description,
                     void (*found)(struct states_call *call));
-struct tt_str states_published_arn(const struct states_call *call); /* "": there is none */
-/* At most 256 characters; false: told already. */
+struct tt_str states_published_arn(const struct states_call *call); /* "": nothing was published */
+/* Checks the limit of 256 characters. Returns false after responding with an error. */
 bool states_check_description(struct states_call *call, struct tt_str description,
                               const char *member);
-/* Whether it belongs to call->object, not to a state machine of the same name before that. */
+/* Reports whether a version or alias belongs to call->object, and not to an earlier state machine
+ * with the same name. */
 bool states_is_of_machine(const struct states_call *call, yyjson_val *version);
-/* What was just heard does not, and is about to go: `again` goes on then. False: it does. */
+/* If the object just read belongs to an earlier state machine with the same name, waits for its
+ * removal, calls retry and returns true. Returns false if it belongs to call->object or the wait
+ * has timed out. */
 bool states_await_removal(struct states_call *call, void (*again)(struct states_call *call));
-/* The version or alias that was named with call->machine. */
+/* Gets the version or alias of call->machine that the ARN named. */
 void states_ask_chosen(struct states_call *call, const char *part,
                        void (*next)(struct states_call *call));
-/* machine.c: which revision a state machine is, or a version was made of; "": the first. */
+/* state_machine.c: returns the revision ID of a state machine, or the one that a version was
+ * published from. The initial revision is "". */
 const char *states_revision(const struct states_call *call, yyjson_val *machine);
-/* definition.c: type: "EXPRESS" allows less; "" when it is not known. False: told already. */
+/* definition.c: validates a definition. The type "EXPRESS" adds restrictions; pass "" if it is
+ * unknown. Returns false after responding with an error. */
 bool states_check_definition(struct states_call *call, struct tt_str definition,
                              struct tt_str type);
 void states_validate(struct states_call *call);
 #define STATES_ACTIVITY TT_ARN_PREFIX "activity:"
-/* logging.c: the client's loggingConfiguration is a good one; false: told already. */
+/* logging.c: validates the request's loggingConfiguration. Returns false after responding with an
+ * error. */
 bool states_check_logging(struct states_call *call);
-/* Adds it to the spec of a StateMachine if there is one, and gives the spec; NULL: no memory. */
+/* Adds the request's loggingConfiguration, if any, to a StateMachine spec. Returns the spec, or
+ * NULL if out of memory. */
 yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_val *spec);
-/* The same spec as a merge patch: what is not given is not to stay; false: no memory. */
+/* Makes spec, a merge patch, remove the log destinations that the request omits. Returns false if
+ * out of memory. */
 bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec);
-bool states_has_logging(const struct states_call *call, yyjson_val *machine); /* the same */
-/* What a StateMachine says of it, for the client. */
+bool states_has_logging(const struct states_call *call, yyjson_val *machine); /* equals the request's */
+/* Returns the loggingConfiguration of a StateMachine, for a response. */
 yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machine);
-/* tags.c: what the client sent as tags, as an object; NULL: no memory. */
+/* tags.c: returns the request's tags as an object, or NULL if out of memory. */
 yyjson_mut_val *states_tags(struct states_call *call);
-/* activity.c: asks for the one of the client's activityArn. */
+/* activity.c: sends a subrequest for the Activity named by the request's activityArn. */
 void states_ask_activity(struct states_call *call, enum tt_http_method method,
                          void (*next)(struct states_call *call));
-/* history.c */
+/* history.c: implements GetExecutionHistory. */
 void states_tell_history(struct states_call *call);
 
 #endif

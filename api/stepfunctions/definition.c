@@ -1,8 +1,7 @@
-/* Definitions as clients send them: checked by the language, and by what the type allows.
- *
- * An activity's worker may come at any time, and a client that waits for an execution of type
- * EXPRESS waits five minutes: Step Functions refuses the two together, and so do we, for its
- * clients. */
+/* Validates definitions from clients against the States Language and the restrictions of the state
+ * machine type.
+ * An activity worker may poll at any time, but a client waits only five minutes for an EXPRESS
+ * execution. Step Functions rejects that combination, so this API does too. */
 #include "api/stepfunctions/call.h"
 #include "lib/asl/asl.h"
 
@@ -12,7 +11,7 @@ enum { PLACE_SIZE_MAX = 16 << 10 };
 
 static bool find_activity(yyjson_val *machine, struct tt_buf *place);
 
-/* One step further down; false leaves `place` as it was. */
+/* Searches a nested state machine for an activity. Leaves location unchanged if there is none. */
 static bool find_below(yyjson_val *machine, struct tt_buf *place, const char *member, size_t index)
 {
     size_t size = place->len;
@@ -43,7 +42,8 @@ static bool find_in_state(yyjson_val *state, struct tt_buf *place)
            find_below(yyjson_obj_get(state, "Iterator"), place, "Iterator", SIZE_MAX);
 }
 
-/* Where the first one is; as deep as documents may be. */
+/* Finds the first activity and appends its path to location. Recursion is bounded by the depth
+ * limit of documents. */
 static bool find_activity(yyjson_val *machine, struct tt_buf *place)
 {
     size_t i, count, size = place->len;
@@ -81,7 +81,7 @@ static void check_express(const struct states_call *call, struct tt_str definiti
     }
 }
 
-/* The faults of a definition; NULL: no memory. */
+/* Returns the diagnostics for a definition, or NULL if out of memory. */
 static struct tt_asl_faults *check(const struct states_call *call, struct tt_str definition,
                                    struct tt_str type)
 {

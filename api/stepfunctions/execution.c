@@ -1,8 +1,7 @@
-/* Executions: objects of kind Execution.
- *
- * Step Functions knows them by machine and name, objects have one name in a namespace: when another
- * machine's execution has it, the second one is stored under a name that is made of both. Express
- * ones of one name are told apart by their ARNs. */
+/* Execution operations, on Execution objects.
+ * Step Functions identifies an execution by state machine and name, but object names are unique per
+ * namespace. If another state machine's execution has the name, the new one is stored under a name
+ * derived from both. Express executions with the same name have distinct ARNs. */
 #include "api/stepfunctions/call.h"
 
 #include "base/rng.h"
@@ -14,7 +13,7 @@ enum { SYNC_MS_MAX = 300 * 1000 };
 #define MISSING         "ExecutionDoesNotExist"
 #define MACHINE_MISSING "StateMachineDoesNotExist"
 
-/* ---- finding one ---- */
+/* ---- lookup ---- */
 
 static bool is_it(const struct states_call *call)
 {
@@ -63,7 +62,7 @@ void states_find_execution(struct states_call *call, const char *member,
     ask_for(call);
 }
 
-/* ---- telling of one ---- */
+/* ---- describe ---- */
 
 static bool is_redrivable(yyjson_val *execution)
 {
@@ -71,7 +70,7 @@ static bool is_redrivable(yyjson_val *execution)
     return strcmp(status, "RUNNING") != 0 && strcmp(status, "SUCCEEDED") != 0;
 }
 
-/* It is in the ARN. */
+/* Returns the state machine's name from the execution ARN. */
 static struct tt_str machine_title(const struct states_call *call)
 {
     struct tt_str rest = tt_str_skip(call->arn, sizeof TT_ARN_PREFIX - 1), machine;
@@ -80,7 +79,8 @@ static struct tt_str machine_title(const struct states_call *call)
     return machine;
 }
 
-/* machine: its title. Adds the version and the alias that it was started by. */
+/* Adds the ARNs of the version and alias that started the execution. machine is the state machine's
+ * title. */
 static bool add_choice(const struct states_call *call, yyjson_mut_val *to, struct tt_str machine,
                        yyjson_val *execution)
 {
@@ -94,14 +94,15 @@ static bool add_choice(const struct states_call *call, yyjson_mut_val *to, struc
             tt_json_put_str(call->doc, to, TT_STR("stateMachineAliasArn"), alias));
 }
 
-/* Those that older servers made are told to the second until they have begun. */
+/* Returns the start date. Executions created by older servers have only whole seconds until they
+ * begin. */
 static yyjson_mut_val *start_date(const struct states_call *call, yyjson_val *execution)
 {
     yyjson_mut_val *date = states_time(call, execution, "status.startTime");
     return date != NULL ? date : states_time(call, execution, "metadata.creationTimestamp");
 }
 
-/* Adds a member unless there is nothing to say. */
+/* Adds a member unless value is NULL. */
 static bool add(const struct states_call *call, yyjson_mut_val *to, const char *name,
                 yyjson_mut_val *value)
 {
@@ -147,7 +148,7 @@ static void describe(struct states_call *call)
     states_find_execution(call, "executionArn", tell_execution);
 }
 
-/* ---- starting ---- */
+/* ---- start ---- */
 
 static void tell_started(struct states_call *call, yyjson_val *execution)
 {
@@ -166,7 +167,8 @@ static bool has_same_input(const struct states_call *call)
            tt_json_equal(yyjson_mut_doc_get_root(own), yyjson_val_mut_copy(call->doc, there));
 }
 
-/* By the same version or alias; which version an alias chose then does not matter. */
+/* Reports whether the existing execution was started with the same version or alias. The version
+ * that an alias selected does not matter. */
 static bool has_same_choice(const struct states_call *call)
 {
     int64_t version = tt_json_get_i64(call->object, "spec.version", 0);
@@ -174,7 +176,8 @@ static bool has_same_choice(const struct states_call *call)
            (call->alias.len > 0 || version == call->version);
 }
 
-/* Started again with the same input it is the same one, as long as it runs. */
+/* Handles a duplicate name. StartExecution is idempotent for a running execution with the same
+ * input. */
 static void already_there(struct states_call *call)
 {
     if (has_same_choice(call) && has_same_input(call) &&
@@ -194,14 +197,14 @@ static void taken_heard(struct states_call *call)
         call->object = call->out;
         already_there(call);
     } else if (call->http_status == 200 && !call->is_second) {
-        call->is_second = true; /* of another machine */
+        call->is_second = true; /* the name is taken by another state machine */
         ask_to_create(call);
     } else {
         states_refuse(call);
     }
 }
 
-/* Of an express state machine: whatever has run by this name, it is another one. */
+/* Starts an Express execution under a unique title, because Express names may be reused. */
 static void start_another(struct states_call *call)
 {
     char uuid[TT_UUID_TEXT_SIZE];
@@ -297,7 +300,8 @@ static void chosen_heard(struct states_call *call)
     }
 }
 
-/* What this server has may be old: only one that is up to date says that there is no machine. */
+/* Handles the state machine lookup. The local read may be stale, so a 404 is confirmed with a
+ * linearizable read. */
 static void machine_heard(struct states_call *call)
 {
     bool is_express = tt_str_eq_c(tt_json_get_str(call->out, "spec.type"), "Express");
@@ -350,7 +354,7 @@ static void start(struct states_call *call)
     ask_machine(call, start_named);
 }
 
-/* ---- starting, and waiting for the end ---- */
+/* ---- synchronous start ---- */
 
 static void ended_heard(struct states_call *call);
 
@@ -361,7 +365,8 @@ static void look_again(struct states_call *call)
     states_ask(call, &question);
 }
 
-/* Most versions change something else. */
+/* Rereads the execution if it changed or the deadline passed, and otherwise keeps waiting. Most new
+ * versions do not affect it. */
 static int look(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct states_call *call = rq->told;
@@ -390,7 +395,7 @@ static void ended_heard(struct states_call *call)
                     "the execution goes on: after 5 minutes nobody waits for it any more");
     } else {
         struct tt_str revision = tt_json_get_str(call->out, "metadata.resourceVersion");
-        (void)tt_str_to_u64(revision, &call->revision); /* the server's own */
+        (void)tt_str_to_u64(revision, &call->revision); /* set by the server, so always valid */
         api_wait(rq, call->revision, call->deadline_ms - now_ms, look);
     }
 }
@@ -408,7 +413,7 @@ static void start_sync(struct states_call *call)
     start(call);
 }
 
-/* ---- stopping ---- */
+/* ---- stop ---- */
 
 static void stop_heard(struct states_call *call)
 {
@@ -438,7 +443,7 @@ static void stop(struct states_call *call)
     states_find_execution(call, "executionArn", stop_found);
 }
 
-/* ---- redriving ---- */
+/* ---- redrive ---- */
 
 static void redrive_heard(struct states_call *call)
 {
@@ -473,7 +478,7 @@ static void redrive(struct states_call *call)
     states_find_execution(call, "executionArn", redrive_found);
 }
 
-/* ---- lists ---- */
+/* ---- list ---- */
 
 static yyjson_mut_val *listed(const struct states_call *call, yyjson_val *execution)
 {
@@ -493,7 +498,7 @@ static yyjson_mut_val *listed(const struct states_call *call, yyjson_val *execut
     return is_good ? one : NULL;
 }
 
-/* Pages may have fewer than were asked for. */
+/* Applies redriveFilter after paging, so a page may have fewer items than requested. */
 static bool is_wanted(const struct states_call *call, yyjson_val *execution)
 {
     struct tt_str filter = states_text(call, "redriveFilter");
@@ -511,8 +516,8 @@ static void list_heard(struct states_call *call)
     states_tell_list(call, "executions", add_listed);
 }
 
-/* The phase that a status stands for; NULL: none. Executions wait for a redrive in map runs only,
- * and those have none of their own here. */
+/* Returns the phase for a status filter, or NULL. PENDING_REDRIVE applies only to the child
+ * executions of map runs, which tutti does not create. */
 static const char *phase_of(struct tt_str status)
 {
     static const char *const phases[][2] = {{"RUNNING", "Running"},
@@ -528,7 +533,7 @@ static const char *phase_of(struct tt_str status)
     return NULL;
 }
 
-/* False: told already. */
+/* Validates the list filters. Returns false after responding with an error. */
 static bool check_filters(struct states_call *call)
 {
     struct tt_str status = states_text(call, "statusFilter"),
@@ -558,7 +563,7 @@ static void list_found(struct states_call *call)
     if (call->version > 0) {
         tt_buf_printf(&query, "%%2Cspec.version%%3D%" PRId64, call->version);
     }
-    if (call->alias.len > 0) { /* there is one of that name: it needs no escapes */
+    if (call->alias.len > 0) { /* the alias exists, so it needs no escaping */
         tt_buf_printf(&query, "%%2Cspec.alias%%3D%.*s", TT_STR_ARG(call->alias));
     }
     if (phase != NULL) {

@@ -1,4 +1,5 @@
-/* GetExecutionHistory: what the rows of an execution tell (model/kinds/workflow/workflow.h), page by page. */
+/* GetExecutionHistory: pages through the history rows of an execution
+ * (model/kinds/workflow/workflow.h). */
 #include "api/stepfunctions/call.h"
 #include "model/execution/journal.h"
 

@@ -1,5 +1,6 @@
-/* Which events of executions are logged: loggingConfiguration of clients, spec.logging of objects.
- * There are no log groups: the one that is named stands in each line, and need not exist. */
+/* Converts between a client's loggingConfiguration and spec.logging, which selects the execution
+ * events to log. There are no log groups: the named one appears in each log line and need not
+ * exist. */
 #include "api/stepfunctions/call.h"
 
 #define WRONG "InvalidLoggingConfiguration"
@@ -13,7 +14,7 @@ static yyjson_val *given(const struct states_call *call)
     return yyjson_obj_get(call->in, "loggingConfiguration");
 }
 
-/* Which row is it in this column? LEVELS: none. */
+/* Returns the row of levels that has this name in the given column, or LEVELS if there is none. */
 static size_t find_level(struct tt_str level, size_t column)
 {
     size_t i = 0;
@@ -55,7 +56,7 @@ bool states_check_logging(struct states_call *call)
     return true;
 }
 
-/* As objects have it; NULL: no memory. */
+/* Converts the request's loggingConfiguration to spec.logging. Returns NULL if out of memory. */
 static yyjson_mut_val *read_given(const struct states_call *call)
 {
     yyjson_val *logging = given(call), *destination;

@@ -1,13 +1,10 @@
-/* Holds a value against the shape of a service's answer.
- *
- * A shape is a short text. Of a value it says:
+/* Validates a value against the response shape of a service. A shape is a short string:
  *   s1-64  a string of 1 to 64 characters      n1-64  a number from 1 to 64
- *   b      true or false                       a      anything
+ *   b      true or false                       a      any value
  *   [s     an array of strings                 {s     an object whose members are strings
- *   @name  what the shape of that name says
- * A named shape is a value, "|A|B|" (one of these strings) or fields, "Name:s !Size:n": "!" stands
- * before those that are always there. Fields that it does not name are let through, as Amazon does.
- */
+ *   @name  the shape with that name
+ * A named shape is a value, an enum ("|A|B|") or a list of fields ("Name:s !Size:n"), where "!"
+ * marks required fields. As in AWS, unknown fields are accepted. */
 #include "api/stepfunctions/mock.h"
 
 #include <stdio.h>
@@ -18,7 +15,7 @@ static bool refuse(struct states_answer *answer, struct tt_str field, const char
     char why[60];
     va_list args;
     va_start(args, fmt);
-    (void)vsnprintf(why, sizeof why, fmt, args); /* cut short when too long */
+    (void)vsnprintf(why, sizeof why, fmt, args); /* may be truncated */
     va_end(args);
     (void)snprintf(answer->problem, sizeof answer->problem, "Field '%.*s' %s",
                    TT_STR_ARG(tt_str_head(field, 100)), why);
@@ -44,7 +41,8 @@ const char *states_answer_shape(struct tt_str resource)
     return shape_named(resource);
 }
 
-/* size: of a number, or of a string's characters. limits: "1-64", either may be missing. */
+/* Checks size, a number or a string's length in characters, against limits such as "1-64". Either
+ * bound may be missing. */
 static bool check_limits(struct states_answer *answer, struct tt_str field, struct tt_str limits,
                          double size, bool is_text)
 {
@@ -68,7 +66,7 @@ static size_t characters(struct tt_str text)
 {
     size_t count = 0;
     for (size_t i = 0; i < text.len; i++) {
-        count += ((unsigned char)text.ptr[i] & 0xc0) != 0x80; /* not the rest of one */
+        count += ((unsigned char)text.ptr[i] & 0xc0) != 0x80; /* skip continuation bytes */
     }
     return count;
 }
@@ -154,7 +152,7 @@ static bool check_members(struct states_answer *answer, struct tt_str field, str
     return true;
 }
 
-/* As deep as the value, which was parsed with a limit. */
+/* Validates one value. Recursion is bounded by the depth limit of the parser. */
 static bool check_value(struct states_answer *answer, struct tt_str field, struct tt_str shape,
                         yyjson_mut_val *value)
 {
@@ -179,7 +177,7 @@ static bool check_value(struct states_answer *answer, struct tt_str field, struc
     case '@':
         return check_named(answer, field, rest, value);
     default:
-        return true; /* anything */
+        return true; /* any value */
     }
 }
 

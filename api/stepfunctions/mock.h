@@ -1,25 +1,27 @@
-/* What services of Amazon may answer: mocks of TestState are held against it.
+/* The response shapes of AWS services, against which TestState mocks are validated.
  *
- * Ownership: all is borrowed. Thread: any. Errors: a text that says which field is wrong. */
+ * Ownership: borrows everything.
+ * Thread: any.
+ * Errors: a message that names the invalid field. */
 #ifndef API_STEPFUNCTIONS_MOCK_H
 #define API_STEPFUNCTIONS_MOCK_H
 
 #include "lib/json/json.h"
 
 struct states_shape {
-    const char *name; /* "kms:encrypt", or "kms.EncryptResponse" that such an operation leads to */
-    const char *text; /* in the notation that answer.c explains */
+    const char *name; /* operation ("kms:encrypt") or type ("kms.EncryptResponse") */
+    const char *text; /* in the notation described in mock.c */
 };
-extern const struct states_shape states_shapes[]; /* ends with a name NULL */
+extern const struct states_shape states_shapes[]; /* ends with a NULL name */
 
-/* The text of this operation, given as a task's Resource; NULL: it is not known here. */
+/* Returns the response shape for a Task's Resource, or NULL if the operation is unknown. */
 const char *states_answer_shape(struct tt_str resource);
 
 struct states_answer {
-    bool is_complete;  /* fields that an answer always has must be there */
-    char problem[200]; /* what is wrong */
+    bool is_complete;  /* enforce required fields */
+    char problem[200]; /* the validation error */
 };
-/* False: the value cannot be such an answer; ->problem says why. */
+/* Validates value against shape. Returns false and sets mock->error if it does not match. */
 bool states_answer_check(struct states_answer *answer, const char *shape, yyjson_mut_val *value);
 
 #endif

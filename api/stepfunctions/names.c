@@ -1,4 +1,4 @@
-/* Names as clients give them, and the ARNs that they use from then on. */
+/* Validates client-supplied names and parses ARNs. */
 #include "api/stepfunctions/call.h"
 
 enum { TITLE_SIZE_MAX = 80 };
@@ -73,7 +73,7 @@ bool states_check_name(struct states_call *call, struct tt_str title)
     bool is_good = title.len > 0 && title.len <= TITLE_SIZE_MAX && tt_utf8_valid(title);
     for (size_t i = 0; is_good && i < title.len; i++) {
         unsigned char c = (unsigned char)title.ptr[i];
-        /* C1 controls are two bytes: 0xc2, then 0x80 to 0x9f */
+        /* C1 control characters are two bytes: 0xc2, then 0x80 to 0x9f. */
         bool is_control =
             c < 0x20 || c == 0x7f ||
             (c == 0xc2 && i + 1 < title.len && (unsigned char)title.ptr[i + 1] < 0xa0);

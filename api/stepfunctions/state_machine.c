@@ -1,6 +1,5 @@
-/* State machines: objects of kind StateMachine.
- *
- * What is asked for and cannot be had (traces, keys of one's own) is refused, never ignored. */
+/* State machine operations, on StateMachine objects. Unsupported options (tracing, customer managed
+ * keys) are rejected, never ignored. */
 #include "api/stepfunctions/call.h"
 
 #include <openssl/evp.h>
@@ -12,7 +11,7 @@ static bool is_to_publish(const struct states_call *call)
     return yyjson_is_true(yyjson_obj_get(call->in, "publish"));
 }
 
-/* False: told that something is wanted that there is not. */
+/* Validates the request's optional settings. Returns false after responding with an error. */
 static bool check_wishes(struct states_call *call)
 {
     struct tt_str key = tt_json_get_str(call->in, "encryptionConfiguration.type");
@@ -31,14 +30,14 @@ static bool check_wishes(struct states_call *call)
     return false;
 }
 
-/* ---- telling of one ---- */
+/* ---- describe ---- */
 
 static const char *type_of(yyjson_val *machine)
 {
     return tt_str_eq_c(tt_json_get_str(machine, "spec.type"), "Express") ? "EXPRESS" : "STANDARD";
 }
 
-/* A UUID made of the machine's own and of which change it was. */
+/* The revision ID is a UUID derived from the state machine's uid and generation. */
 const char *states_revision(const struct states_call *call, yyjson_val *machine)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
@@ -88,7 +87,7 @@ static void describe_heard(struct states_call *call)
         states_refuse(call);
         return;
     }
-    if (call->alias.len > 0) { /* the version that most begin with */
+    if (call->alias.len > 0) { /* describe the version with the highest weight */
         call->version = first_choice(machine);
         call->alias = TT_STR("");
         states_ask_chosen(call, NULL, describe_heard);
@@ -138,7 +137,7 @@ static void describe(struct states_call *call)
     }
 }
 
-/* ---- making one ---- */
+/* ---- create ---- */
 
 static void tell_made(struct states_call *call)
 {
@@ -150,7 +149,8 @@ static void tell_made(struct states_call *call)
                               TT_IN(states_published_arn(call))));
 }
 
-/* It is there. Should this end before it is published, the same request does the rest. */
+/* Publishes a version of the created state machine if requested, then responds. If this is
+ * interrupted, retrying the request completes it. */
 static void made(struct states_call *call)
 {
     call->object = call->out;
@@ -163,7 +163,7 @@ static void made(struct states_call *call)
     }
 }
 
-/* One that is there already is as good when it is the same. */
+/* Handles an existing state machine with the same name. Creation succeeds if it is identical. */
 static void create_compared(struct states_call *call)
 {
     struct tt_str type = states_text(call, "type");
@@ -218,7 +218,7 @@ static void create(struct states_call *call)
     states_ask(call, &question);
 }
 
-/* ---- changing and deleting ---- */
+/* ---- update and delete ---- */
 
 static void tell_updated(struct states_call *call)
 {
@@ -265,7 +265,7 @@ static void type_heard(struct states_call *call)
 {
     struct tt_str type = call->http_status == 200 ? tt_str_c(type_of(call->out)) : TT_STR("");
     if (states_check_definition(call, states_text(call, "definition"), type)) {
-        change(call); /* one that is not there is told then */
+        change(call); /* the patch reports a missing state machine */
     }
 }
 
@@ -283,7 +283,7 @@ static void update(struct states_call *call)
                     "Either the definition, the role ARN, the LoggingConfiguration, or the "
                     "TracingConfiguration must be specified");
     } else if (tt_str_find_str(definition, TT_STR(STATES_ACTIVITY)) >= 0) {
-        ask_machine(call, TT_HTTP_GET, NULL, type_heard); /* not every type may have those */
+        ask_machine(call, TT_HTTP_GET, NULL, type_heard); /* Express state machines cannot use activities */
     } else {
         change(call);
     }
@@ -294,7 +294,7 @@ static void delete (struct states_call *call)
     if (!states_choice(call, "stateMachineArn", MISSING)) {
         return;
     }
-    if (call->version > 0 || call->alias.len > 0) { /* all of it would go */
+    if (call->version > 0 || call->alias.len > 0) { /* would delete the whole state machine */
         states_fail(call, "ValidationException",
                     "'%.*s' is a version or an alias: DeleteStateMachineVersion and "
                     "DeleteStateMachineAlias delete those",
@@ -308,7 +308,7 @@ static void delete (struct states_call *call)
     states_ask(call, &question);
 }
 
-/* ---- lists ---- */
+/* ---- list ---- */
 
 static bool add_listed(const struct states_call *call, yyjson_val *machine, yyjson_mut_val *list)
 {
@@ -336,7 +336,7 @@ static void list(struct states_call *call)
     }
 }
 
-/* ---- what an execution began with ---- */
+/* ---- DescribeStateMachineForExecution ---- */
 
 static void begun_heard(struct states_call *call)
 {

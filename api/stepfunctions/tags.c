@@ -1,7 +1,7 @@
-/* Tags of state machines and activities: spec.tags. */
+/* Tag operations for state machines and activities, on spec.tags. */
 #include "api/stepfunctions/call.h"
 
-/* The object of the client's resourceArn. */
+/* Sends a subrequest for the object named by the request's resourceArn. */
 static void ask_resource(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
                          void (*next)(struct states_call *call))
 {
@@ -66,7 +66,7 @@ static void untag(struct states_call *call)
     yyjson_arr_foreach(yyjson_obj_get(call->in, "tagKeys"), i, count, key)
     {
         is_good = is_good && tt_json_put(call->doc, tags, tt_json_str_of(key),
-                                         yyjson_mut_null(call->doc)); /* a merge takes it away */
+                                         yyjson_mut_null(call->doc)); /* null removes the tag in a merge patch */
     }
     change(call, is_good ? tags : NULL);
 }

@@ -1,8 +1,7 @@
-/* Work for those who poll for it, and answers by token.
- *
- * A Task is taken by writing its status against the revision that was read, so that nobody else
- * gets it. A token begins with the name of its Task, and what follows is compared with the Task's
- * own: knowing names does not help. */
+/* Activity polling and task token callbacks.
+ * A worker claims a Task by writing its status against the revision that it read, so only one
+ * worker gets it. A token starts with the name of its Task and is compared in full with the Task's
+ * token, so knowing the name is not enough. */
 #include "api/stepfunctions/call.h"
 #include "api/stepfunctions/work.h"
 
@@ -10,7 +9,7 @@
 
 enum {
     POLL_MS = 60 * 1000,
-    CHOICES = 8, /* workers that ask at a time should not all try the same Task */
+    CHOICES = 8, /* spreads concurrent pollers over several Tasks */
     TRIES_MAX = 16,
 };
 
@@ -32,7 +31,7 @@ static void take_heard(struct states_call *call)
     }
 }
 
-/* The Task at hand with this status. */
+/* Replaces the status of the Task that was just read. */
 static void put_status(struct states_call *call, yyjson_mut_val *status,
                        void (*next)(struct states_call *call))
 {
@@ -61,7 +60,7 @@ static void free_heard(struct states_call *call)
     }
 }
 
-/* Each worker keeps its own index, from the first poll on. */
+/* Returns the API worker's own Task index, which is created on the first poll. */
 static struct states_work *work_of(struct tt_api_worker *worker)
 {
     if (worker->dialect_state == NULL) {
@@ -77,7 +76,7 @@ static int search(struct api_request *rq, struct tt_version *version, struct tt_
     uint64_t now_ms = api_now_ms(rq->worker);
     uint8_t random = 0;
     if (!states_work_follow(work, version, rq->worker->scratch)) {
-        api_barrier(rq, search); /* the worker has its turn between two steps */
+        api_barrier(rq, search); /* yield to the loop between steps */
         return TT_OK;
     }
     api_worker_random(rq->worker, &random, sizeof random);
@@ -87,7 +86,7 @@ static int search(struct api_request *rq, struct tt_version *version, struct tt_
     const struct states_question question = {
         .plural = "tasks", .name = call->name, .next = free_heard};
     if (call->name.len > 0) {
-        int r = api_signature_confirm(rq, version, err); /* it may have waited for a minute */
+        int r = api_signature_confirm(rq, version, err); /* the poll may have waited for a minute */
         if (r != TT_OK) {
             return r;
         }
@@ -118,7 +117,7 @@ static void get_task(struct states_call *call)
     states_ask_activity(call, TT_HTTP_GET, activity_heard);
 }
 
-/* ---- answers by token ---- */
+/* ---- task token callbacks ---- */
 
 static void answer_heard(struct states_call *call);
 
@@ -135,7 +134,7 @@ static void put_heard(struct states_call *call)
         states_tell(call, yyjson_mut_obj(call->doc));
     } else if ((call->http_status == 409 && ++call->tries < TRIES_MAX) ||
                call->http_status == 404) {
-        ask_for_task(call); /* a heartbeat was written meanwhile, or it is gone */
+        ask_for_task(call); /* concurrent heartbeat or deletion */
     } else {
         states_refuse(call);
     }
@@ -158,12 +157,13 @@ static void answer_heard(struct states_call *call)
     }
 }
 
-/* found: writes the answer. */
+/* Reads the Task named by the request's taskToken and verifies the token, then calls found to write
+ * the status. */
 static void answer(struct states_call *call, void (*found)(struct states_call *call))
 {
     struct tt_str token = states_text(call, "taskToken");
     ptrdiff_t dot = tt_str_find(token, '.');
-    for (ptrdiff_t at = dot; at >= 0;) { /* the last one: names have dots, too */
+    for (ptrdiff_t at = dot; at >= 0;) { /* find the last dot; names may contain dots */
         dot = at;
         ptrdiff_t next = tt_str_find(tt_str_skip(token, (size_t)at + 1), '.');
         at = next >= 0 ? at + 1 + next : -1;
@@ -183,7 +183,8 @@ static void answer(struct states_call *call, void (*found)(struct states_call *c
     }
 }
 
-/* It stays in every answer: the execution may not have seen yet that the Task was taken. */
+/* Returns status.worker, which every status write preserves because the execution may not have
+ * observed the claim yet. */
 static struct tt_str worker_of(const struct states_call *call)
 {
     return tt_json_get_str(call->out, "status.worker");

@@ -1,9 +1,8 @@
-/* TestState: one state is tried out. The result of its task is given ("mock"), or the task is done
- * (trial_task.c).
- *
- * The state gets a machine of its own, in which everything it leads to succeeds. What InputPath and
- * the like make of the data on the way is worked out by the language as well: each is a Pass state
- * with that field alone. */
+/* TestState runs a single state. Its task's result is either mocked or obtained by executing the
+ * task (test_state_task.c).
+ * The state is wrapped in its own state machine, in which every successor is a Succeed state. The
+ * interpreter also computes the inspection data: each stage, such as InputPath, runs as a Pass
+ * state with only that field. */
 #include "api/stepfunctions/test_state.h"
 
 #include <stdio.h>
@@ -42,7 +41,8 @@ struct tt_str trial_text(const struct states_call *call, yyjson_mut_val *value)
     return tt_str(copy, copy != NULL ? text->len : 0);
 }
 
-/* The machine that the state runs in; NULL: it has faults, or there is no memory. */
+/* Builds the state machine that wraps a state. Returns NULL if the state is invalid or memory runs
+ * out. */
 static struct tt_asl_machine *machine_of(const struct states_call *call, struct tt_str name,
                                          yyjson_mut_val *state, struct tt_asl_faults *faults)
 {
@@ -82,7 +82,8 @@ static struct tt_asl_run run_with(const struct states_call *call,
     return run;
 }
 
-/* The first state that was left is the one; what it led to is entered next. */
+/* Records the first exit event, which belongs to the tested state, and the entry event that follows
+ * it. */
 static void take_events(struct trial *trial)
 {
     for (size_t i = 0; i < trial->now.event_count; i++) {
@@ -110,7 +111,7 @@ static int step(struct trial *trial, struct tt_asl_run *run, const struct tt_asl
 static int wait(struct trial *trial, struct tt_asl_run *run, struct tt_err *err)
 {
     const struct tt_asl_signal signal = {.kind = TT_ASL_TIME};
-    run->moment.now_ms = trial->now.wake_ms; /* it takes no time */
+    run->moment.now_ms = trial->now.wake_ms; /* advance the simulated clock */
     trial->tried_ms = run->moment.now_ms;
     return step(trial, run, &signal, err);
 }
@@ -127,7 +128,7 @@ static int answer(struct trial *trial, struct tt_asl_run *run, struct tt_err *er
     return step(trial, run, &signal, err);
 }
 
-/* Until the state is left, or waits for a retry beyond those that there were already. */
+/* Steps until the state exits, or waits for a retry beyond retrierRetryCount. */
 static int go_on(struct trial *trial, struct tt_asl_run *run, struct tt_err *err)
 {
     int64_t retries = tt_json_get_i64(trial->configuration, "retrierRetryCount", 0);
@@ -145,9 +146,9 @@ static int go_on(struct trial *trial, struct tt_asl_run *run, struct tt_err *err
     return r;
 }
 
-/* ---- what the data were on the way ---- */
+/* ---- inspection data ---- */
 
-/* The output of a Pass state with these fields; NULL: there is none. */
+/* Returns the output of a Pass state with these fields, or NULL if there is none. */
 static yyjson_mut_val *pass(const struct trial *trial, yyjson_mut_val *fields, struct tt_str input)
 {
     const struct states_call *call = trial->call;
@@ -165,7 +166,8 @@ static yyjson_mut_val *pass(const struct trial *trial, yyjson_mut_val *fields, s
     return r == TT_OK && now.output != NULL ? tt_json_copy(call->doc, now.output) : NULL;
 }
 
-/* A Pass state's fields: those of the state with these names. */
+/* Returns the fields for a Pass state: the state's field `field`, renamed to `as`, and its field
+ * `other`. */
 static yyjson_mut_val *only(const struct trial *trial, const char *one, const char *as,
                             const char *other)
 {
@@ -186,7 +188,7 @@ static bool tell_stage(const struct trial *trial, yyjson_mut_val *data, const ch
     return value == NULL || tt_json_put_str(trial->call->doc, data, tt_str_c(name), text);
 }
 
-/* From the result on: what ResultSelector and ResultPath make of it. */
+/* Adds the data after ResultSelector and after ResultPath. */
 static bool tell_result(const struct trial *trial, yyjson_mut_val *data, struct tt_str input,
                         yyjson_mut_val *result)
 {
@@ -200,7 +202,8 @@ static bool tell_result(const struct trial *trial, yyjson_mut_val *data, struct 
             tell_stage(trial, data, "afterResultPath", pass(trial, placed, input)));
 }
 
-/* What a Map makes of its input; false: its ItemsPath leads to no array, which ends it. */
+/* Computes the items of a Map. Returns false and fails the state if ItemsPath does not select an
+ * array. */
 static bool find_items(struct trial *trial, struct tt_str input)
 {
     struct tt_str path = tt_json_mut_get_str(trial->given, "ItemsPath");
@@ -223,18 +226,18 @@ static bool find_items(struct trial *trial, struct tt_str input)
     return false;
 }
 
-/* A number that a Map has, or finds in its input; NULL: none. */
+/* Returns a Map's limit, either literal or selected by its Path variant, or NULL. */
 static yyjson_mut_val *map_limit(const struct trial *trial, const char *name)
 {
     char path[40];
     yyjson_mut_val *limit = tt_json_member(trial->given, tt_str_c(name));
-    (void)snprintf(path, sizeof path, "%sPath", name); /* all names are short */
+    (void)snprintf(path, sizeof path, "%sPath", name); /* all names fit */
     return limit != NULL || tt_json_member(trial->given, tt_str_c(path)) == NULL
                ? limit
                : pass(trial, only(trial, path, "InputPath", ""), trial->taken);
 }
 
-/* More items of a Map have failed than it tolerates. */
+/* Reports whether more Map iterations failed than the state tolerates. */
 static bool is_beyond_tolerance(const struct trial *trial)
 {
     int64_t failures = tt_json_get_i64(trial->configuration, "mapIterationFailureCount", 0);
@@ -245,7 +248,7 @@ static bool is_beyond_tolerance(const struct trial *trial)
             (double)failures * 100 > percentage * items);
 }
 
-/* What the task fails with, if it does. */
+/* Sets the task's error and cause, if it fails. */
 static void find_error(struct trial *trial)
 {
     yyjson_val *failure = yyjson_obj_get(trial->mock, "errorOutput");
@@ -257,7 +260,7 @@ static void find_error(struct trial *trial)
     }
 }
 
-/* What goes into a Map: its items, and how they are worked on. */
+/* Adds a Map's input, items, concurrency and failure tolerances. */
 static bool tell_map(const struct trial *trial, yyjson_mut_val *data, struct tt_str input)
 {
     static const char *const limits[][2] = {
@@ -277,7 +280,8 @@ static bool tell_map(const struct trial *trial, yyjson_mut_val *data, struct tt_
     return is_good;
 }
 
-/* What goes into it; not told of a Pass with a Result, nor of a Parallel. */
+/* Adds the input stages. They are omitted for a Parallel state and for a Pass state with a
+ * Result. */
 static bool tell_input(const struct trial *trial, yyjson_mut_val *data, struct tt_str input,
                        yyjson_mut_val *parameters)
 {
@@ -293,7 +297,7 @@ static bool tell_input(const struct trial *trial, yyjson_mut_val *data, struct t
            (!has_parameters || tell_stage(trial, data, "afterParameters", parameters));
 }
 
-/* Of the task, or what a Pass state has for one. NULL: none. */
+/* Returns the task's result or a Pass state's Result, or NULL. */
 static yyjson_mut_val *raw_result(const struct trial *trial)
 {
     yyjson_mut_val *result = trial_result(trial);
@@ -301,7 +305,7 @@ static yyjson_mut_val *raw_result(const struct trial *trial)
                           : tt_json_member(trial->state, TT_STR("Result"));
 }
 
-/* Which entry of Retry or Catch took the error. */
+/* Adds the index of the Retry or Catch entry that handled the error. */
 static bool tell_handler(const struct trial *trial, yyjson_mut_val *data)
 {
     yyjson_mut_doc *doc = trial->call->doc;
@@ -347,7 +351,7 @@ static yyjson_mut_val *inspect(const struct trial *trial, struct tt_str input)
     return is_good ? data : NULL;
 }
 
-/* ---- the answer ---- */
+/* ---- response ---- */
 
 static void tell(struct trial *trial)
 {
@@ -376,7 +380,7 @@ static void tell(struct trial *trial)
     states_tell(call, is_good ? result : NULL);
 }
 
-/* Map and Parallel with a given result are as a task. */
+/* Converts a mocked Map or Parallel state to a Task state. */
 static bool become_task(struct trial *trial)
 {
     static const char *const kept[] = {
@@ -395,7 +399,7 @@ static bool become_task(struct trial *trial)
     return is_good;
 }
 
-/* From the first step on, which r says how it went. */
+/* Runs the remaining steps and responds. r is the result of the first step. */
 static void finish(struct trial *trial, struct tt_asl_run *run, int r, struct tt_err *err)
 {
     r = r == TT_OK ? go_on(trial, run, err) : r;
@@ -406,7 +410,7 @@ static void finish(struct trial *trial, struct tt_asl_run *run, int r, struct tt
     }
 }
 
-/* Its first step was taken when the task began. */
+/* Resumes after the task. The first step ran when the task started. */
 static void task_done(struct trial *trial)
 {
     struct tt_asl_faults faults;
@@ -480,7 +484,8 @@ static void asked(struct states_call *call)
     }
 }
 
-/* It changes nothing, but may work for long: it is for those who may see state machines. */
+/* Starts TestState. It changes nothing but can run for a long time, so it requires permission to
+ * list state machines. */
 static void test(struct states_call *call)
 {
     const struct states_question question = {

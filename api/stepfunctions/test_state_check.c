@@ -1,8 +1,8 @@
-/* What TestState is asked for: which state, and whether all that is given goes together. */
+/* Validates a TestState request: finds the state and checks that the parameters are compatible. */
 #include "api/stepfunctions/mock.h"
 #include "api/stepfunctions/test_state.h"
 
-enum { RETRIES_MAX = 100 }; /* each is run */
+enum { RETRIES_MAX = 100 }; /* each retry is simulated */
 
 bool trial_is_map(const struct trial *trial)
 {
@@ -32,7 +32,8 @@ yyjson_mut_val *trial_given(const struct states_call *call, const char *member)
     return yyjson_mut_is_obj(root) ? root : NULL;
 }
 
-/* The state of this name in a machine, or in a Map or Parallel of it; NULL: there is none. */
+/* Finds a state by name in a state machine, including inside its Map and Parallel states. Returns
+ * NULL if there is none. */
 static yyjson_mut_val *find_in(yyjson_mut_val *machine, struct tt_str name)
 {
     size_t i, count, b, branches;
@@ -59,7 +60,7 @@ static bool is_inside(const struct trial *trial, struct tt_str name)
     return !tt_str_eq_c(name, "Outer") && find_in(machine, name) != NULL;
 }
 
-/* What is wrong with stateConfiguration; NULL: nothing. */
+/* Validates stateConfiguration. Returns an error message, or NULL. */
 static const char *configuration_problem(const struct trial *trial)
 {
     yyjson_val *given = trial->configuration;
@@ -87,7 +88,7 @@ static const char *configuration_problem(const struct trial *trial)
     return NULL;
 }
 
-/* False: told that something is wanted that there is not. */
+/* Rejects unsupported options. Returns false after responding with an error. */
 static bool check_wishes(const struct trial *trial)
 {
     const char *problem = configuration_problem(trial);
@@ -106,7 +107,8 @@ static bool check_wishes(const struct trial *trial)
     return problem == NULL;
 }
 
-/* False: told that this type of state needs a mock, or takes none. */
+/* Checks whether the state type requires or forbids a mock. Returns false after responding with an
+ * error. */
 static bool check_type(const struct trial *trial)
 {
     bool is_task = tt_str_eq_c(trial->type, "Task");
@@ -130,15 +132,16 @@ static bool check_type(const struct trial *trial)
     return true;
 }
 
-/* Amazon's own, other than those whose answer anybody may make up. */
+/* Reports whether resource is an AWS service integration with a fixed response shape. Callback
+ * results are arbitrary. */
 static bool is_service(struct tt_str resource)
 {
     return tt_str_starts(resource, TT_STR("arn:aws:states:::")) &&
            !tt_str_ends(resource, TT_STR(".waitForTaskToken"));
 }
 
-/* False: told that Amazon's service does not answer so, or that it is not known what it answers.
- * Without a mode the answers are checked that are known. */
+/* Validates the mock result against the service's response shape. An unknown shape is an error only
+ * if fieldValidationMode is set. Returns false after responding with an error. */
 static bool check_answer(const struct trial *trial)
 {
     struct tt_str mode = tt_json_get_str(trial->mock, "fieldValidationMode");
@@ -174,7 +177,8 @@ static size_t branch_count(const struct trial *trial)
     return yyjson_mut_arr_size(tt_json_member(trial->state, TT_STR("Branches")));
 }
 
-/* False: told that a Map or Parallel does not answer so. */
+/* Validates the mock result of a Map or Parallel state. Returns false after responding with an
+ * error. */
 static bool check_fan(const struct trial *trial)
 {
     yyjson_mut_val *result = trial_result(trial);
@@ -195,7 +199,7 @@ static bool check_fan(const struct trial *trial)
     return problem == NULL;
 }
 
-/* False: told what is wrong with the mock. */
+/* Validates the mock. Returns false after responding with an error. */
 static bool check_mock(const struct trial *trial)
 {
     struct tt_str result = tt_json_get_str(trial->mock, "result");
@@ -211,7 +215,8 @@ static bool check_mock(const struct trial *trial)
     return trial_is_fan(trial) && result.len > 0 ? check_fan(trial) : check_answer(trial);
 }
 
-/* A single state, or one of a whole definition. False: told already. */
+/* Finds the state, given alone or by name within a definition. Returns false after responding with
+ * an error. */
 static bool find_state(struct trial *trial)
 {
     struct states_call *call = trial->call;
@@ -231,11 +236,11 @@ static bool find_state(struct trial *trial)
     return trial->state != NULL;
 }
 
-/* What "$$" may have. */
+/* The allowed fields of the context object ($$). */
 static const struct context_field {
-    const char *part; /* "Execution" */
-    const char *name; /* of a field of that part */
-    bool is_text;     /* the field takes a string only */
+    const char *part; /* such as "Execution" */
+    const char *name; /* a field of that part */
+    bool is_text;     /* must be a string */
 } context_fields[] = {
     {"Execution", "Id", true},
     {"Execution", "Input", false},
@@ -252,7 +257,7 @@ static const struct context_field {
     {"Task", "Token", true},
 };
 
-/* name.ptr NULL: the part itself is looked for. */
+/* Looks up a context field. If name.ptr is NULL, matches any field of the part. */
 static const struct context_field *context_field(struct tt_str part, struct tt_str name)
 {
     for (size_t i = 0; i < sizeof context_fields / sizeof context_fields[0]; i++) {
@@ -265,7 +270,7 @@ static const struct context_field *context_field(struct tt_str part, struct tt_s
     return NULL;
 }
 
-/* What is wrong with a part of "$$", for people; NULL: nothing. */
+/* Validates one part of the context object. Returns an error message, or NULL. */
 static const char *context_part_problem(struct tt_arena *arena, struct tt_str part,
                                         yyjson_mut_val *fields)
 {
@@ -305,7 +310,7 @@ static const char *context_problem(struct tt_arena *arena, yyjson_mut_val *conte
     return problem;
 }
 
-/* False: told what is wrong with "$$", or with the variables. */
+/* Validates the context object and the variables. Returns false after responding with an error. */
 static bool check_given(const struct trial *trial)
 {
     struct states_call *call = trial->call;

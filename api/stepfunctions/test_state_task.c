@@ -1,25 +1,24 @@
-/* TestState of a task without a mock: it is done as in any execution, with the rights of whoever
- * asks.
- *
- *   an Execution that says itself what it does (spec.definition): the task alone → its end
- * Who goes away meanwhile leaves it to its time-out; it is deleted soon after its end. Failure:
- * what the task fails with is the answer to the question; only refusals of the Execution are
- * errors. */
+/* Runs the task of an unmocked TestState call as a real execution, with the caller's permissions.
+ * It creates an Execution whose inline definition (spec.definition) contains only the task, and
+ * waits for it to end. If the client disconnects, the execution runs until its timeout. It is
+ * deleted soon after it ends. A task failure is a normal TestState result; only a rejected
+ * Execution is an API error. */
 #include "api/stepfunctions/test_state.h"
 
 #include "base/rng.h"
 #include "lib/http/uri.h"
 
 enum {
-    TIMEOUT_S = 290, /* a little less than its end is waited for */
+    TIMEOUT_S = 290, /* slightly less than the 5 minute wait */
     TTL_S = 60,
-    WIRE_SIZE_MAX = 64 << 10, /* of a URL, and of headers */
+    WIRE_SIZE_MAX = 64 << 10, /* for a URL, or for all headers */
 };
 #define NESTED  "arn:aws:states:::states:startExecution"
 #define HTTP    "arn:aws:states:::http:invoke"
-#define REFUSED "States.Http.StatusCode." /* and the status */
+#define REFUSED "States.Http.StatusCode." /* followed by the HTTP status */
 
-/* What it does; what becomes of its result is worked out when that is here. */
+/* Returns a definition that only runs the task. Result processing happens later, in
+ * test_state.c. */
 static struct tt_str definition_of(const struct trial *trial)
 {
     static const char *const kept[] = {
@@ -53,7 +52,7 @@ static void ended(struct states_call *call)
             tt_json_mut_str_of(states_json_text(call, tt_json_get(execution, "status.output")));
     } else {
         struct tt_str error = tt_json_get_str(execution, "status.error");
-        trial->error = error.len > 0 ? error : TT_STR("States.TaskFailed"); /* it was stopped */
+        trial->error = error.len > 0 ? error : TT_STR("States.TaskFailed"); /* the execution was stopped */
         trial->cause = tt_json_get_str(execution, "status.cause");
     }
     trial->go_on(trial);
@@ -88,7 +87,7 @@ void trial_do_task(struct trial *trial, void (*go_on)(struct trial *trial))
     bool is_good = r == TT_OK && spec != NULL &&
                    (variables == NULL || tt_json_put(call->doc, spec, TT_STR("variables"),
                                                      tt_json_copy(call->doc, variables)));
-    /* An execution that it starts ends with it: such a one stays as long as others. */
+    /* A nested execution ends with its parent, so a parent keeps the normal retention. */
     is_good =
         is_good && (tt_str_starts(resource, TT_STR(NESTED)) ||
                     tt_json_put_i64(call->doc, spec, TT_STR("ttlSecondsAfterFinished"), TTL_S));
@@ -105,9 +104,9 @@ void trial_do_task(struct trial *trial, void (*go_on)(struct trial *trial))
     }
 }
 
-/* ---- what an HTTP task sent and got ---- */
+/* ---- HTTP task request and response ---- */
 
-/* A text as it is, anything else as JSON. */
+/* Returns a string as it is, and any other value as JSON. */
 static struct tt_str plain(const struct trial *trial, yyjson_mut_val *value)
 {
     return yyjson_mut_is_str(value) ? tt_json_mut_str_of(value) : trial_text(trial->call, value);
@@ -134,7 +133,7 @@ static yyjson_mut_val *url_of(const struct trial *trial, yyjson_mut_val *paramet
     return tt_buf_ok(&url) ? yyjson_mut_strncpy(trial->call->doc, url.ptr, url.len) : NULL;
 }
 
-/* "[name: value, other: value]" */
+/* Formats headers as "[name: value, other: value]". */
 static yyjson_mut_val *headers_of(const struct trial *trial, yyjson_mut_val *headers)
 {
     size_t i, count;
@@ -157,7 +156,8 @@ static struct tt_str body_of(const struct trial *trial, yyjson_mut_val *value)
     return value != NULL ? plain(trial, value) : TT_STR("");
 }
 
-/* Of a refusal the error has the status, and the cause the body. */
+/* Builds the response data. For an HTTP error, the status comes from the error name and the body
+ * from the cause. */
 static yyjson_mut_val *response_of(const struct trial *trial, const char *protocol)
 {
     yyjson_mut_val *result = trial_result(trial);

@@ -1,17 +1,15 @@
-/* Versions of state machines: objects of kind StateMachineVersion, which are what their
- * StateMachine was when they were made.
- *
- *   StateMachine → its newest version → of the same generation? that is it
- *                                     → else the next one is made
- *   somebody has just made that one → once more
- *   it is left of another StateMachine that had the name → wait until it is gone, then once more */
+/* Version operations. A StateMachineVersion is a snapshot of its StateMachine.
+ * Publishing reads the StateMachine and its newest version. If both have the same generation, that
+ * version is returned; otherwise the next one is created. If a concurrent request created it first,
+ * publishing is retried. If the name is held by a version of an earlier StateMachine with the same
+ * name, publishing waits for its removal and then retries. */
 #include "api/stepfunctions/call.h"
 
 #include <stdlib.h>
 
 enum {
     TRIES_MAX = 10,
-    LEFT_MS_MAX = 10 * 1000, /* what is left of a deleted StateMachine goes within a second */
+    LEFT_MS_MAX = 10 * 1000, /* garbage collection normally takes under a second */
     DESCRIPTION_MAX = 256,   /* characters */
 };
 #define MISSING "StateMachineDoesNotExist"
@@ -62,7 +60,7 @@ bool states_await_removal(struct states_call *call, void (*again)(struct states_
     uint64_t revision = 0, now_ms = api_now_ms(call->rq->worker);
     call->deadline_ms = call->deadline_ms > 0 ? call->deadline_ms : now_ms + LEFT_MS_MAX;
     if (call->http_status != 200 || states_is_of_machine(call, call->out) ||
-        now_ms >= call->deadline_ms) { /* it was left on purpose */
+        now_ms >= call->deadline_ms) { /* it was orphaned on purpose */
         return false;
     }
     (void)tt_str_to_u64(tt_json_get_str(call->out, "metadata.resourceVersion"), &revision);
@@ -71,7 +69,7 @@ bool states_await_removal(struct states_call *call, void (*again)(struct states_
     return true;
 }
 
-/* What has the name of the next one. */
+/* Handles the existing object that has the next version's name. */
 static void taken_heard(struct states_call *call)
 {
     if (++call->tries >= TRIES_MAX) {
@@ -215,14 +213,14 @@ static void publish(struct states_call *call)
     if (!states_choice(call, "stateMachineArn", MISSING)) {
         return;
     }
-    if (call->version > 0 || call->alias.len > 0) { /* it was published already */
+    if (call->version > 0 || call->alias.len > 0) { /* a version or alias cannot be published */
         states_missing(call, MISSING);
     } else if (states_check_description(call, description, "description")) {
         states_publish(call, description, publish_done);
     }
 }
 
-/* ---- deleting ---- */
+/* ---- delete ---- */
 
 static void delete (struct states_call *call)
 {
@@ -242,21 +240,21 @@ static void delete (struct states_call *call)
     states_ask(call, &question);
 }
 
-/* ---- lists ---- */
+/* ---- list ---- */
 
-/* What is shown of one in a list. */
+/* One version in a list. */
 struct shown {
-    uint64_t number;     /* of the version */
-    yyjson_val *version; /* its metadata only */
+    uint64_t number;     /* version number */
+    yyjson_val *version; /* metadata only */
 };
 
 static int by_number(const void *a, const void *b)
 {
     uint64_t left = ((const struct shown *)a)->number, right = ((const struct shown *)b)->number;
-    return left < right ? 1 : left > right ? -1 : 0; /* the newest first */
+    return left < right ? 1 : left > right ? -1 : 0; /* newest first */
 }
 
-/* The machine's own, the newest first; NULL: no memory. */
+/* Returns the state machine's own versions, newest first, or NULL if out of memory. */
 static struct shown *sort(const struct states_call *call, size_t *ret_count)
 {
     yyjson_val *items = yyjson_obj_get(call->out, "items"), *version;
@@ -285,7 +283,8 @@ static yyjson_mut_val *listed(const struct states_call *call, const struct shown
                          TT_IN(states_time(call, one->version, "metadata.creationTimestamp")));
 }
 
-/* from: the number that the page begins with, or what comes next if it is gone by now. */
+/* Responds with up to max versions, starting at number from, or at the next older version if that
+ * was deleted. */
 static void tell_page(struct states_call *call, uint64_t from, size_t max)
 {
     size_t count = 0, at = 0;
@@ -320,7 +319,7 @@ static void list_heard(struct states_call *call)
     }
 }
 
-/* A state machine that is not there has no versions. */
+/* Lists the versions. A missing state machine has none. */
 static void list_found(struct states_call *call)
 {
     if (call->http_status != 200 && call->http_status != 404) {

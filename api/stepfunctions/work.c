@@ -1,6 +1,6 @@
-/* "<namespace>/<resource>" → names of Tasks. The first call lists all Tasks in steps; after that,
- * and meanwhile, the history tells what changed. Nobody polls for a while: it is only read when
- * somebody does, in steps, too. The history has forgotten some of it: all are listed anew. */
+/* Maps "<namespace>/<resource>" to Task names. The first call starts listing all Tasks in steps,
+ * and the store's history supplies the changes during and after that. History is read only on a
+ * poll, also in steps. If it has been compacted, all Tasks are relisted. */
 #include "api/stepfunctions/work.h"
 
 #include "base/map.h"
@@ -10,11 +10,11 @@ enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
 #define TASKS "o/workflow.tutti.dev/tasks/"
 
 struct states_work {
-    struct tt_map *by_resource; /* → struct tt_map of names, owned */
-    uint64_t revision;          /* changes up to it were looked at */
-    struct tt_buf listed;       /* a key: all rows before it were looked at; "": listing is over */
-    bool is_new;                /* nothing was listed yet, or it is worth nothing any more */
-    bool is_short;              /* a name found no room */
+    struct tt_map *by_resource; /* values are owned maps of names */
+    uint64_t revision;          /* changes are processed up to here */
+    struct tt_buf listed;       /* next key to list; "": listing is complete */
+    bool is_new;                /* the index must be rebuilt */
+    bool is_short;              /* a name was dropped */
 };
 
 static void free_names(void *names)
@@ -51,7 +51,7 @@ static void add(struct states_work *work, struct tt_str term, struct tt_str name
             return;
         }
     }
-    if (tt_map_set(names, name, names, NULL) != TT_OK) { /* only the key counts */
+    if (tt_map_set(names, name, names, NULL) != TT_OK) { /* only the key matters */
         work->is_short = true;
     }
 }
@@ -60,11 +60,11 @@ static void drop(struct states_work *work, struct tt_str term, struct tt_str nam
 {
     struct tt_map *names = tt_map_get(work->by_resource, term);
     if (names != NULL && tt_map_remove(names, name) && tt_map_count(names) == 0) {
-        (void)tt_map_remove(work->by_resource, term); /* it was found above */
+        (void)tt_map_remove(work->by_resource, term); /* known to exist */
     }
 }
 
-/* item: of a Task, as it is now or, when it is gone, as it was. */
+/* Adds a Task to the index or removes it. For a deleted Task, item is its last state. */
 static void look_at(struct states_work *work, const struct tt_item *item, bool is_gone,
                     struct tt_arena *scratch)
 {
@@ -111,14 +111,14 @@ static void list_step(struct states_work *work, struct tt_version *version,
         look_at(work, item, false, scratch);
         tt_buf_reset(&work->listed);
         tt_buf_str(&work->listed, item->key);
-        tt_buf_char(&work->listed, '\0'); /* the smallest key behind it */
+        tt_buf_char(&work->listed, '\0'); /* the smallest following key */
     }
     if (item == NULL) {
         tt_buf_reset(&work->listed);
     }
 }
 
-/* False: there may be more. */
+/* Applies up to FOLLOW_STEP changes. Returns false if there may be more. */
 static bool follow_step(struct states_work *work, struct tt_version *version,
                         struct tt_history_cursor *cursor, struct tt_arena *scratch)
 {
@@ -143,7 +143,7 @@ bool states_work_follow(struct states_work *work, struct tt_version *version,
     struct tt_history_cursor cursor;
     bool is_behind = false;
     if (!work->is_new && tt_version_revision(version) < work->revision) {
-        return true; /* somebody else asked later, and was told more */
+        return true; /* the index is already ahead of this version */
     }
     if (work->is_new || tt_history_seek(version, work->revision, &cursor, NULL) != TT_OK) {
         begin_listing(work, version);

@@ -1,8 +1,9 @@
-/* Tasks that nobody has taken yet, by who is to do them: kept from the changes of the store, so
- * that a poll looks at its own and at no others.
+/* An index of unclaimed Tasks by namespace and resource, maintained from store changes, so that a
+ * poll reads only its own Tasks.
  *
- * Ownership: copies names. Thread: one. Errors: none; what finds no room is looked for again when
- * the rest is used up. */
+ * Ownership: copies names.
+ * Thread: one.
+ * Errors: none; if the index overflows, it is rebuilt when a poll finds no Task. */
 #ifndef API_STEPFUNCTIONS_WORK_H
 #define API_STEPFUNCTIONS_WORK_H
 
@@ -11,12 +12,13 @@
 
 struct states_work;
 struct states_work *states_work_new(void);
-void states_work_free(struct states_work *work); /* NULL is fine */
-/* Learns what this version has. False: not all of it yet; call again soon. scratch: reset. */
+void states_work_free(struct states_work *work); /* accepts NULL */
+/* Advances the index towards version by one bounded step. Returns false if it has not caught up;
+ * call again soon. Resets scratch. */
 bool states_work_follow(struct states_work *work, struct tt_version *version,
                         struct tt_arena *scratch);
-/* The name of one of them, of the first so many as `choices`; "": there is none. Borrowed until the
- * next call of states_work_follow. */
+/* Returns the name of the choices-th unclaimed Task for a resource, or of the last one if there are
+ * fewer, or "". The name is valid until the next states_work_sync. */
 struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,
                                size_t choices);
 

@@ -1,13 +1,12 @@
-/* The hub: buckets of watches by scope, one scan of history per published version.
- *
+/* Watches are grouped into buckets by scope, and history is scanned once per published version.
  *   new ──run──▶ listing ──▶ catching ◀──▶ live ──▶ (freed)
- * An agent's watch of its own pods has a bucket for its node: a thousand of them cost no more than
- * one. Happy path: a live watch gets each change of its scope as one shared line. A full client
- * (TT_EBUSY) turns a watch back to catching, blocked until drained; what it missed is read again
- * from history. Listing and catching take bounded steps from a work list, so that a thousand
- * resuming clients do not stall the loop.
- * Failure: history gone → ERROR 410 and the end; blocked for STALL_MS → a last BOOKMARK and the
- * end. A watch that is cancelled while the hub walks its lists is freed after the walk. */
+ * An agent's watch of its own pods uses a per-node bucket, so a thousand such watches cost no more
+ * than one. A live watch gets each change in its scope as one shared line. A full sink (TT_EBUSY)
+ * returns the watch to catching and blocks it until drained; missed events are reread from history.
+ * Listing and catching take bounded steps from a work list, so that a thousand resuming clients do
+ * not stall the loop.
+ * Compacted history ends a watch with ERROR 410. Being blocked for STALL_MS ends it with a final
+ * BOOKMARK. A watch that is cancelled during a list traversal is freed afterwards. */
 #include "api/watch/broadcaster.h"
 
 #include "api/watch/event.h"
@@ -19,67 +18,67 @@ enum {
     BUCKETS_MAX = 1 << 20,
     CLIENTS_MAX = 1 << 20,
     WATCHES_PER_CLIENT = 1000,
-    STEP_CHANGES = 4096, /* changes looked at, or objects listed, per step of one watch */
+    STEP_CHANGES = 4096, /* changes or objects per step of one watch */
     STEPS_PER_WORK = 16,
-    STALL_MS = 4500, /* with the tick: closed within 5 s */
+    STALL_MS = 4500, /* plus one tick: closed within 5 s */
     BOOKMARK_MS = 1000,
-    BOOKMARK_SELDOM_MS = 10000, /* to one of many, when there was MUCH */
-    BOOKMARK_RARE_MS = 60000,   /* when there was not */
-    MUCH = 1000,                /* changes: so many are passed over in no time */
+    BOOKMARK_SELDOM_MS = 10000, /* sparse interval, after MANY_CHANGES */
+    BOOKMARK_RARE_MS = 60000,   /* sparse interval otherwise */
+    MUCH = 1000,                /* fewer changes are cheap to skip on resume */
 };
 enum watch_state { STATE_NEW, STATE_LISTING, STATE_CATCHING, STATE_LIVE, STATE_DEAD };
 
 struct bucket {
-    struct tt_list watches; /* by watch.in_bucket */
-    size_t count;           /* in watches, dead ones too; freed at 0 */
-    struct tt_str scope;    /* copied behind the struct: key of the map */
-    struct tt_str keys;     /* how the keys of its objects begin: scope, up to the node's name */
+    struct tt_list watches; /* linked by in_bucket */
+    size_t count;           /* including dead watches; freed at 0 */
+    struct tt_str scope;    /* map key; stored after the struct */
+    struct tt_str keys;     /* key prefix: scope without the node name */
 };
 struct client {
-    uint32_t count; /* watches open */
+    uint32_t count; /* open watches */
 };
 struct tt_watch {
-    struct tt_list in_bucket;      /* bucket->watches */
-    struct tt_list in_all;         /* hub->all, or hub->dead */
-    struct tt_list in_work;        /* hub->work; self when not runnable */
-    struct tt_watch_hub *hub;      /* owns it */
-    struct bucket *bucket;         /* of its scope; set by join */
-    enum watch_state state;        /* NEW until run; DEAD: waits to be freed */
+    struct tt_list in_bucket;      /* in bucket->watches */
+    struct tt_list in_all;         /* in the `all` or `dead` list */
+    struct tt_list in_work;        /* in the `work` list; unlinked if not runnable */
+    struct tt_watch_hub *hub;      /* owner */
+    struct bucket *bucket;         /* set by join */
+    enum watch_state state;        /* NEW until run; DEAD until freed */
     struct tt_kinds *kinds;        /* a reference; keeps kind alive */
     const struct tt_kind *kind;    /* borrowed from kinds */
-    struct watch_filter filter;    /* the caller's selectors; not read when DEAD */
-    struct watch_form form;        /* of its lines; columns until the first one */
-    struct tt_watch_sink sink;     /* the caller's; not written to when DEAD */
-    char *client;                  /* key in hub->clients */
-    struct tt_scan *scan;          /* listing */
-    const struct tt_item *pending; /* listing: refused by the sink, borrowed from scan */
-    uint64_t list_revision;        /* listing: of the scanned version */
-    uint64_t sent; /* every change up to this revision was delivered or is none of its business */
-    uint64_t blocked_ms;  /* since when the sink takes nothing; valid when blocked */
+    struct watch_filter filter;    /* the caller's selectors; unused when DEAD */
+    struct watch_form form;        /* columns is set until the first line */
+    struct tt_watch_sink sink;     /* the caller's; unused when DEAD */
+    char *client;                  /* key in the `clients` map */
+    struct tt_scan *scan;          /* while listing */
+    const struct tt_item *pending; /* listed item that the sink rejected; borrowed */
+    uint64_t list_revision;        /* revision of the listed version */
+    uint64_t sent; /* changes up to here were sent or filtered out */
+    uint64_t blocked_ms;  /* when the sink became full; valid if blocked */
     uint64_t deadline_ms; /* 0: none */
-    uint64_t bookmark_ms; /* when the next one is due */
-    uint64_t told;        /* the newest revision that a line told the client: it resumes there */
+    uint64_t bookmark_ms; /* when the next bookmark is due */
+    uint64_t told;        /* newest revision sent; the client resumes there */
     uint64_t told_ms;     /* when the last bookmark was sent */
-    /* since blocked_ms · wanted · as configured · owed when the listing ends */
+    /* initial_end: the initial-events-end bookmark is still due. */
     bool blocked, bookmarks, is_of_many, initial_end;
 };
 struct tt_watch_hub {
-    struct tt_store *store;       /* kept; catching up reads its newest version */
-    const struct tt_clock *clock; /* kept; monotonic time: stalls, bookmarks */
-    struct tt_map *buckets;       /* scope → struct bucket */
-    struct tt_map *clients;       /* identity → struct client */
-    struct tt_list all;           /* by in_all; every watch that is not dead */
+    struct tt_store *store;       /* borrowed; read when catching up */
+    const struct tt_clock *clock; /* borrowed; times stalls and bookmarks */
+    struct tt_map *buckets;       /* scope -> struct bucket */
+    struct tt_map *clients;       /* identity -> struct client */
+    struct tt_list all;           /* by in_all; watches that are not dead */
     struct tt_list work;          /* by in_work; listing or catching, not blocked */
-    struct tt_list dead;          /* by in_all; sweep frees them */
-    struct watch_context shared;  /* of the change that is being published */
-    struct watch_context private; /* of listing and catching watches */
-    uint64_t revision;            /* live watches have seen everything up to here */
-    uint64_t compacted;           /* history begins behind it, as of the last publish */
-    size_t count;                 /* in all */
-    size_t node_buckets;          /* of buckets, those for the pods of one node */
-    struct tt_buf scope;          /* of such a bucket, while it is looked for */
-    uint32_t per_client_max;      /* watches; never 0 */
-    unsigned walking;             /* > 0: lists are being walked, freeing waits */
+    struct tt_list dead;          /* by in_all; freed by sweep */
+    struct watch_context shared;  /* for the change being published */
+    struct watch_context private; /* for listing and catching watches */
+    uint64_t revision;            /* live watches have seen all changes up to here */
+    uint64_t compacted;           /* compaction revision at the last publish */
+    size_t count;                 /* length of `all` */
+    size_t node_buckets;          /* number of per-node buckets */
+    struct tt_buf scope;          /* scratch key for per-node lookups */
+    uint32_t per_client_max;      /* watch limit; never 0 */
+    unsigned walking;             /* > 0: a traversal defers freeing */
 };
 
 static void free_client(void *value)
@@ -114,7 +113,7 @@ static void bucket_leave(struct tt_watch *watch)
     tt_list_remove(&watch->in_bucket);
     if (--bucket->count == 0) {
         watch->hub->node_buckets -= bucket->keys.len < bucket->scope.len ? 1 : 0;
-        (void)tt_map_remove(watch->hub->buckets, bucket->scope); /* it is there */
+        (void)tt_map_remove(watch->hub->buckets, bucket->scope); /* known to exist */
         tt_free(bucket);
     }
     watch->bucket = NULL;
@@ -126,7 +125,7 @@ static void client_leave(struct tt_watch *watch)
     struct client *client = tt_map_get(watch->hub->clients, name);
     TT_ASSERT(client != NULL && client->count > 0);
     if (--client->count == 0) {
-        (void)tt_map_remove(watch->hub->clients, name); /* it is there */
+        (void)tt_map_remove(watch->hub->clients, name); /* known to exist */
     }
 }
 
@@ -206,7 +205,7 @@ static void release_bytes(const void *owner)
     tt_bytes_unref((struct tt_bytes *)(uintptr_t)owner);
 }
 
-/* Takes the reference to line. */
+/* Sends a line and consumes the reference to it. */
 static int send_line(struct tt_watch *watch, struct tt_bytes *line, bool last)
 {
     struct tt_http_part part = {.bytes = tt_str((const char *)line->ptr, line->size),
@@ -214,7 +213,7 @@ static int send_line(struct tt_watch *watch, struct tt_bytes *line, bool last)
                                 .release = release_bytes};
     int r = watch->sink.write(watch->sink.ctx, &part, last);
     if (r) {
-        tt_bytes_unref(line); /* nothing was taken */
+        tt_bytes_unref(line); /* the sink did not take it */
     }
     return r;
 }
@@ -228,7 +227,7 @@ static void block(struct tt_watch *watch)
     tt_list_remove(&watch->in_work);
 }
 
-/* 0: the change is behind the watch (sent, or none of its business). */
+/* Sends the current change to a watch. Returns 0 if it was sent or filtered out. */
 static int show_change(struct tt_watch *watch, struct watch_context *context)
 {
     enum watch_event event = watch_context_event(context, &watch->filter);
@@ -254,7 +253,8 @@ static void make_runnable(struct tt_watch *watch)
     }
 }
 
-/* History takes 0 for "whatever is kept"; to a watch it is a revision like any other. */
+/* Seeks to the changes after revision. History treats 0 as "the oldest retained", but for a watch
+ * it is an ordinary revision. */
 static int seek_after(const struct tt_version *version, uint64_t revision,
                       struct tt_history_cursor *ret_cursor, struct tt_err *err)
 {
@@ -291,14 +291,15 @@ static void feed_bucket(struct tt_watch_hub *hub, struct tt_str scope)
     }
 }
 
-/* The scope of one node's pods, in all namespaces: "o/core/pods/", a NUL, its name. */
+/* Completes the scope of one node's pods in all namespaces: "o/core/pods/", a NUL and the node
+ * name. */
 static void node_scope(struct tt_buf *scope, struct tt_str node)
 {
     tt_buf_char(scope, '\0');
     tt_buf_str(scope, node);
 }
 
-/* The node that has the pod now, and the one that had it: they rarely differ. */
+/* Feeds the buckets of the pod's current and previous node, which rarely differ. */
 static void feed_nodes(struct tt_watch_hub *hub, struct tt_str pods)
 {
     struct tt_str now = watch_context_node(&hub->shared);
@@ -334,7 +335,8 @@ static void feed(struct tt_watch_hub *hub, const struct tt_change *change)
     }
 }
 
-/* History was cut behind the hub (a snapshot was installed): every watch looks for itself. */
+/* Returns all live watches to catching after history was truncated past the broadcaster's revision
+ * (a snapshot was installed). */
 static void all_catch_up(struct tt_watch_hub *hub)
 {
     for (struct tt_list *node = hub->all.next; node != &hub->all; node = node->next) {
@@ -356,7 +358,7 @@ void tt_watch_hub_publish(struct tt_watch_hub *hub, struct tt_version *version)
     hub->walking++;
     struct tt_history_cursor cursor;
     if (hub->count == 0) {
-        /* nobody watches */
+        /* no watches */
     } else if (seek_after(version, hub->revision, &cursor, NULL)) {
         all_catch_up(hub);
     } else {
@@ -377,7 +379,7 @@ void tt_watch_hub_publish(struct tt_watch_hub *hub, struct tt_version *version)
 static void expire(struct tt_watch *watch, uint64_t compacted)
 {
     struct tt_bytes *line = watch_line_expired(watch->sent, compacted);
-    (void)send_line(watch, line, true); /* the end says it as well: the client lists again */
+    (void)send_line(watch, line, true); /* best effort; the client also relists when the stream ends */
     watch_end(watch);
 }
 
@@ -387,7 +389,7 @@ static void go_live(struct tt_watch *watch)
     tt_list_remove(&watch->in_work);
 }
 
-/* One bounded step; the watch stays on the work list while there is more. */
+/* Catches up by one bounded step. The watch stays on the work list while changes remain. */
 static void step_catching(struct tt_watch *watch, struct tt_version *version)
 {
     struct tt_watch_hub *hub = watch->hub;
@@ -401,7 +403,7 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
     struct tt_change change;
     for (unsigned i = 0; i < STEP_CHANGES; i++) {
         if (!tt_history_next(version, &cursor, &change)) {
-            /* An emptied store (a snapshot is being installed) has nothing to say. */
+            /* The store is empty while a snapshot is being installed, so never move backwards. */
             watch->sent = tt_u64_max(watch->sent, tt_version_revision(version));
             if (watch->sent >= hub->revision) {
                 go_live(watch);
@@ -485,7 +487,7 @@ bool tt_watch_hub_work(struct tt_watch_hub *hub)
     hub->walking++;
     for (unsigned i = 0; i < STEPS_PER_WORK && !tt_list_empty(&hub->work); i++) {
         struct tt_list *node = tt_list_pop_front(&hub->work);
-        tt_list_push_back(&hub->work, node); /* the next one's turn comes first */
+        tt_list_push_back(&hub->work, node); /* round robin */
         step(TT_CONTAINER_OF(node, struct tt_watch, in_work), version);
     }
     watch_context_clear(&hub->private);
@@ -495,9 +497,9 @@ bool tt_watch_hub_work(struct tt_watch_hub *hub)
     return tt_watch_hub_has_work(hub);
 }
 
-/* ---- the life of a watch ---- */
+/* ---- watch lifecycle ---- */
 
-/* One that selects everything counts as none: objects need not be parsed for it. */
+/* Builds the filter. Empty selectors are dropped, so that objects need not be parsed. */
 static struct watch_filter filter_of(const struct tt_watch_config *config)
 {
     struct watch_filter filter = {config->labels, config->fields, config->kind,
@@ -511,8 +513,8 @@ static struct watch_filter filter_of(const struct tt_watch_config *config)
     return filter;
 }
 
-/* The smallest scope that holds everything the watch may see. A selector that says no more than the
- * scope is dropped: large objects are not parsed to find their name. */
+/* Builds the narrowest scope that contains everything the watch can see. A selector implied by the
+ * scope is dropped, so large objects are not parsed just for their name. */
 static int make_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *scope,
                       struct tt_err *err)
 {
@@ -697,7 +699,7 @@ void tt_watch_cancel(struct tt_watch *watch)
     sweep(hub);
 }
 
-/* ---- time ---- */
+/* ---- timers ---- */
 
 static uint64_t seen(const struct tt_watch *watch)
 {
@@ -708,13 +710,14 @@ static uint64_t seen(const struct tt_watch *watch)
 static void send_bookmark(struct tt_watch *watch, bool last)
 {
     struct tt_bytes *line = watch_line_bookmark(watch->kind, watch->form.form, seen(watch), false);
-    if (send_line(watch, line, last) == TT_OK) { /* refused: the next one says more */
+    if (send_line(watch, line, last) == TT_OK) { /* on failure, the next bookmark supersedes it */
         watch->told = seen(watch);
     }
 }
 
-/* A thousand agents with a line a second each cost more than what happens to most of their pods.
- * But none may fall behind history: it would list everything again, when all others do. */
+/* Reports whether to send a bookmark. One per second to each of a thousand agents would cost more
+ * than their pod events. But no watch may fall behind compaction, or all agents would relist at the
+ * same time. */
 static bool is_bookmark_due(const struct tt_watch *watch, uint64_t now_ms)
 {
     const struct tt_watch_hub *hub = watch->hub;

@@ -1,6 +1,7 @@
-/* Happy path: the type follows from whether the object matches before and after; the line is built
- * once, as shared bytes, from the stored text with its resourceVersion spliced in. A deleted object
- * (or one that left the selector) is shown as it was, under the revision of the change. */
+/* The event type follows from whether the object matches before and after the change. The line is
+ * built once, as shared bytes, from the stored text with its resourceVersion spliced in. An object
+ * that was deleted or stopped matching is sent in its previous state, with the revision of the
+ * change. */
 #include "api/watch/event.h"
 
 #include <inttypes.h>
@@ -15,7 +16,7 @@
 enum {
     ARENA_CHUNK_SIZE = 16 << 10,
     ARENA_SIZE_MAX = 64 << 20,
-    LINE_SIZE_MAX = 4 << 20, /* an object of 1 MiB and its table row */
+    LINE_SIZE_MAX = 4 << 20, /* a 1 MiB object plus its table row */
 };
 static const char *const event_names[WATCH_EVENT_COUNT] = {"", "ADDED", "MODIFIED", "DELETED"};
 
@@ -112,7 +113,8 @@ struct tt_str watch_context_node_before(struct watch_context *context)
     return side_node(context, &context->before, &context->now);
 }
 
-/* As the watch's version has it, where a webhook makes versions of each other. */
+/* Returns the parsed object, converted to the watch's version if the kind uses a conversion
+ * webhook. */
 static yyjson_val *root_for(struct watch_context *context, struct watch_side *side,
                             const struct tt_kind *kind)
 {
@@ -133,7 +135,7 @@ static bool side_matches(struct watch_context *context, struct watch_side *side,
     if (!filter->labels && !filter->fields) {
         return true;
     }
-    struct tt_str node; /* an agent's own pods; what users call so may be no name */
+    struct tt_str node; /* fast path for an agent's pods; not for custom resources */
     bool is_ours = filter->kind == NULL || filter->kind->schema == NULL;
     if (!filter->labels && is_ours &&
         tt_field_selector_only(filter->fields, "spec.nodeName", &node)) {
@@ -189,7 +191,7 @@ static uint8_t *put(uint8_t *out, struct tt_str text)
     return out + text.len;
 }
 
-/* The common form, without going through a buffer: sizes are known. */
+/* Builds a plain JSON line directly, without a buffer, because all sizes are known. */
 static struct tt_bytes *json_line(const char *event, struct tt_str text, uint32_t splice,
                                   uint64_t revision)
 {
@@ -271,7 +273,7 @@ struct tt_bytes *watch_context_line(struct watch_context *context, enum watch_ev
     bool common =
         form->form != TT_WATCH_TABLE || (!form->columns && form->include == TT_INCLUDE_METADATA);
     if (form->kind->home != NULL) {
-        return make_line(context, event, form); /* others see the same object in other words */
+        return make_line(context, event, form); /* a storage alias cannot share the line */
     }
     if (!context->kind) {
         context->kind = form->kind;

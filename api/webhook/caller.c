@@ -1,35 +1,35 @@
-/* Limits are counted here, where all calls of the server meet. Whoever is refused has lost nothing:
- * the client hears that it may try again. */
+/* Enforces the limits here, because all of the server's calls pass through. A rejected call has had
+ * no effect, and its client is asked to retry. */
 #include "api/webhook/caller.h"
 
 #include "api/webhook/exchange.h"
 #include "base/log.h"
 
 enum {
-    CALLS_MAX = 256,            /* at a time */
-    SHARE_MAX = 64,             /* of one webhook */
-    BODIES_SIZE_MAX = 64 << 20, /* of all that are out */
+    CALLS_MAX = 256,            /* concurrent calls */
+    SHARE_MAX = 64,             /* concurrent calls per webhook */
+    BODIES_SIZE_MAX = 64 << 20, /* bytes of all in-flight requests */
     MAILBOX_MAX = 1024,
-    QUIET_MS = 1000, /* between two lines in the log about webhooks that fail */
+    QUIET_MS = 1000, /* minimum interval between failure logs */
 };
 
 struct caller {
-    struct tt_webhook_caller base;    /* what others hold */
-    struct tt_webhooks_config config; /* as given */
+    struct tt_webhook_caller base;    /* the public interface */
+    struct tt_webhooks_config config;
     struct tt_loop *loop;             /* owned */
-    struct tt_list running;           /* struct running by link */
-    size_t count;                     /* of running */
-    size_t bodies_size;               /* bytes, of their requests */
-    size_t answers_size;              /* likewise, of what they read */
+    struct tt_list running;           /* struct running, linked by link */
+    size_t count;
+    size_t bodies_size;               /* total bytes of request bodies */
+    size_t answers_size;              /* total bytes of responses being read */
     uint64_t quiet_until_ms;          /* on the loop's clock */
-    bool is_stopping;                 /* nothing begins any more */
+    bool is_stopping;                 /* reject new calls */
 };
 struct running {
     struct tt_list link;               /* in caller->running */
     struct caller *caller;             /* borrowed */
     struct webhook_exchange *exchange; /* frees itself */
-    uint64_t asked;                    /* of the call */
-    size_t size;                       /* of its body */
+    uint64_t asked;                    /* identifies the webhook */
+    size_t size;                       /* bytes of the request body */
 };
 
 static void deliver(struct tt_msg *msg)
@@ -42,7 +42,7 @@ static void give_back(struct tt_webhook_call *call)
 {
     call->msg.run = deliver;
     if (tt_mailbox_post_answer(call->reply, &call->msg) != TT_OK) {
-        tt_webhook_call_free(call); /* whoever asked has stopped */
+        tt_webhook_call_free(call); /* the requester has stopped */
     }
 }
 
@@ -101,7 +101,7 @@ static void begin(struct tt_msg *msg)
                                                    .answers_size = &caller->answers_size,
                                                    .ended = ended,
                                                    .ctx = running};
-    running->exchange = webhook_exchange_start(&config); /* ended comes later */
+    running->exchange = webhook_exchange_start(&config); /* ended is called later */
 }
 
 static int submit(struct tt_webhook_caller *base, struct tt_webhook_call *call)

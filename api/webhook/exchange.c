@@ -1,11 +1,10 @@
-/*   finding ─▶ connecting ─▶ talking ─▶ ending ─▶ ended
- *      (name)      (tunnel)     (TLS, HTTP)   (handles close)
- *
- * What decides comes first: an answer, a failure or the end of the time. The rest is closing. The
- * inner TLS goes through the tunnel that the node's agent opens to the pod, so the agent carries
- * bytes that it cannot read.
- * A URL's host must be allowed by the operator, and is never one that only a machine itself may
- * ask. Redirects are answers like any other: no webhook leads us elsewhere. */
+/* The stages of an exchange:
+ *   resolve name ─▶ open tunnel ─▶ TLS and HTTP ─▶ close handles ─▶ ended
+ * The first response, failure or timeout decides the result, and the rest is cleanup. For a
+ * Service, TLS runs through the tunnel that the node's agent opens to the pod, so the agent cannot
+ * read the traffic.
+ * A URL's host must be allowed by the operator and is never a link-local or metadata address.
+ * Redirects are not followed. */
 #include "api/webhook/exchange.h"
 
 #include <inttypes.h>
@@ -25,33 +24,33 @@ enum {
     PIECE_MAX = 64 << 10,
     HOST_SIZE = 256,
     PORT_DEFAULT = 443,
-    OUT_MAX = 2 * TT_WEBHOOK_ANSWER_SIZE_MAX, /* a request, encrypted */
-    ANSWERS_SIZE_MAX = 64 << 20,              /* of all that are being read */
+    OUT_MAX = 2 * TT_WEBHOOK_ANSWER_SIZE_MAX, /* one encrypted request */
+    ANSWERS_SIZE_MAX = 64 << 20,              /* total of all responses being read */
     HTTP_OK = 200,
 };
 
 struct webhook_exchange {
-    struct webhook_exchange_config config; /* as given */
-    struct tt_webhook_call *call;          /* of config */
-    struct tt_timer timer;                 /* the call's time */
-    uv_getaddrinfo_t resolve;              /* of a URL's host */
-    struct tt_http_tunnel *tunnel;         /* frees itself; NULL: not open, or closed */
+    struct webhook_exchange_config config;
+    struct tt_webhook_call *call;          /* same as config.call */
+    struct tt_timer timer;                 /* the call's timeout */
+    uv_getaddrinfo_t resolve;              /* lookup of a URL's host */
+    struct tt_http_tunnel *tunnel;         /* frees itself; NULL if not open */
     struct tt_tls_pipe *tls;               /* owned */
     struct tt_http_response *response;     /* owned */
-    struct tt_buf request;                 /* HTTP, in the clear; it may hold secrets */
-    struct tt_buf out;                     /* encrypted, not yet taken by the tunnel */
-    struct tt_buf body;                    /* of the answer */
-    size_t answer_size;                    /* its part of config.answers_size */
-    char host[HOST_SIZE];                  /* whom we ask: in its certificate, and for people */
-    uint16_t port;                         /* likewise */
-    unsigned open;                         /* what still has to say that it is over */
-    bool is_resolving;                     /* resolve is out */
-    bool is_ending;                        /* the call has its code */
+    struct tt_buf request;                 /* plaintext HTTP; may contain secrets */
+    struct tt_buf out;                     /* encrypted, not yet written to the tunnel */
+    struct tt_buf body;                    /* response body */
+    size_t answer_size;                    /* its share of config.responses_size */
+    char host[HOST_SIZE];                  /* for certificate verification and messages */
+    uint16_t port;
+    unsigned open;                         /* handles that have not closed yet */
+    bool is_resolving;                     /* the lookup is in flight */
+    bool is_ending;                        /* the call's result is set */
 };
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
-/* It may have held a Secret. */
+/* Wipes and frees a buffer that may have held a Secret. */
 static void forget(struct tt_buf *buf)
 {
     if (buf->ptr != NULL) {
@@ -100,7 +99,7 @@ static void end(struct webhook_exchange *exchange, int code, const char *why)
         tt_http_tunnel_close(exchange->tunnel);
     }
     if (exchange->is_resolving) {
-        (void)uv_cancel((uv_req_t *)&exchange->resolve); /* refused: its end comes all the same */
+        (void)uv_cancel((uv_req_t *)&exchange->resolve); /* the callback runs even if this fails */
     }
     tt_timer_close(&exchange->timer, timer_closed);
 }
@@ -113,7 +112,7 @@ static void timed_out(struct tt_timer *timer)
 
 void webhook_exchange_cancel(struct webhook_exchange *exchange)
 {
-    end(exchange, TT_EBUSY, "the server is shutting down"); /* another one may be asked */
+    end(exchange, TT_EBUSY, "the server is shutting down"); /* the client may retry on another server */
 }
 
 /* ---- HTTP ---- */
@@ -184,7 +183,7 @@ static void send_more(struct webhook_exchange *exchange)
     while (exchange->out.len > 0 && !tt_http_tunnel_is_full(exchange->tunnel)) {
         struct tt_str piece = tt_str_head(tt_buf_view(&exchange->out), PIECE_MAX);
         if (tt_http_tunnel_write(exchange->tunnel, piece) != TT_OK) {
-            break; /* `writable` follows */
+            break; /* resumed by `writable` */
         }
         tt_buf_consume(&exchange->out, piece.len);
     }
@@ -207,7 +206,7 @@ static void advance(struct webhook_exchange *exchange, struct tt_str received)
 
 static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
 {
-    (void)headers; /* there is nothing to agree on */
+    (void)headers; /* nothing to negotiate */
     (void)header_count;
     struct webhook_exchange *exchange = ctx;
     if (!exchange->is_ending) {
@@ -243,9 +242,9 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
     let_go(exchange);
 }
 
-/* ---- the way there ---- */
+/* ---- connecting ---- */
 
-/* With a blank or a line's end in it a path would begin another request, or another header. */
+/* Rejects spaces and control characters, which could inject another request or header. */
 static bool is_path(struct tt_str path)
 {
     for (size_t i = 0; i < path.len; i++) {
@@ -281,7 +280,7 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
     }
 }
 
-/* By the agent of a node that has one of the Service's pods. */
+/* Connects through the agent of a node that runs one of the Service's pods. */
 static void go_to_service(struct webhook_exchange *exchange)
 {
     const struct tt_webhooks_config *world = exchange->config.world;
@@ -303,7 +302,7 @@ static void go_to_service(struct webhook_exchange *exchange)
     const char *path = r ? NULL
                          : tt_arena_printf(arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(place->ns),
                                            TT_STR_ARG(target.pod), target.port);
-    tt_version_unref(query.version); /* what was found is copied */
+    tt_version_unref(query.version); /* the results are copies */
     if (r || path == NULL || world->client_tls == NULL) {
         end(exchange, r ? r : TT_EUNAVAILABLE,
             r ? tt_err_cause(&err) : "this server has no identity to ask agents with");
@@ -349,7 +348,7 @@ static void resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *fou
 static void go_to_url(struct webhook_exchange *exchange)
 {
     struct tt_webhook_place *place = &exchange->call->place;
-    struct tt_str host = tt_egress_host(place->url); /* what is allowed is what is called */
+    struct tt_str host = tt_egress_host(place->url); /* call exactly the host that is checked */
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct sockaddr_storage address;
     place->path = tt_str_skip(place->url, sizeof "https://" - 1 + host.len);

@@ -1,7 +1,9 @@
-/* One HTTPS request to a webhook: connection, TLS, POST, answer.
+/* One HTTPS request to a webhook: connect, TLS, POST and response.
  *
- * Ownership: frees itself after `ended`. Thread: the loop's. Errors: in the call's code and
- * message, as Kubernetes words them, since people look for these words. */
+ * Ownership: the exchange frees itself when it calls `ended`.
+ * Thread: the loop's.
+ * Errors: in the call's code and message. Messages use Kubernetes' wording, because users search
+ * for it. */
 #ifndef API_WEBHOOK_EXCHANGE_H
 #define API_WEBHOOK_EXCHANGE_H
 
@@ -11,15 +13,15 @@
 
 struct webhook_exchange;
 struct webhook_exchange_config {
-    struct tt_loop *loop;                   /* kept */
-    const struct tt_webhooks_config *world; /* kept */
-    struct tt_webhook_call *call;           /* kept until ended, which is given its answer */
-    size_t *answers_size;                   /* kept; bytes that all exchanges are reading */
-    void (*ended)(void *ctx, struct tt_webhook_call *call); /* once, in a later turn */
-    void *ctx;                                              /* of ended */
+    struct tt_loop *loop;                   /* borrowed */
+    const struct tt_webhooks_config *world; /* borrowed */
+    struct tt_webhook_call *call;           /* borrowed until `ended`; receives the response */
+    size_t *answers_size;                   /* borrowed; response bytes of all exchanges */
+    void (*ended)(void *ctx, struct tt_webhook_call *call); /* called once, in a later loop iteration */
+    void *ctx;
 };
 struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_config *config);
-/* To end soon, as failed; again: nothing. */
+/* Makes the exchange fail soon. Further calls have no effect. */
 void webhook_exchange_cancel(struct webhook_exchange *exchange);
 
 #endif

@@ -1,4 +1,5 @@
-/* Frames come in any cut; a frame is complete in memory before it is looked at (2 MiB at most). */
+/* Input may be split at any byte. Each frame (at most 2 MiB) is buffered whole before it is
+ * verified. */
 #include "ctl/cluster/backup_file.h"
 
 #include <errno.h>
@@ -19,10 +20,10 @@ enum {
 };
 
 struct ctl_stream_check {
-    struct tt_buf pending;         /* the beginning of a frame */
-    struct ctl_stream_facts facts; /* of what was fed; size counts whole frames only */
-    bool has_head;                 /* the first record was taken */
-    bool has_foot;                 /* the last record was taken: nothing may follow */
+    struct tt_buf pending;         /* the incomplete frame */
+    struct ctl_stream_facts facts; /* size counts complete frames only */
+    bool has_head;                 /* the first record has been read */
+    bool has_foot;                 /* the last record has been read; nothing may follow */
 };
 
 struct ctl_stream_check *ctl_stream_check_new(void)
@@ -66,7 +67,7 @@ static int take_record(struct ctl_stream_check *check, struct tt_str payload, st
     return out_of_order ? damaged(check, "a record out of order", err) : TT_OK;
 }
 
-/* The size of the pending frame, 0 while its head is incomplete. */
+/* Returns the payload size of the pending frame, or 0 while its header is incomplete. */
 static size_t frame_size(const struct ctl_stream_check *check)
 {
     if (check->pending.len < FRAME_HEAD_SIZE) {
@@ -128,9 +129,9 @@ void ctl_stream_check_facts(const struct ctl_stream_check *check, struct ctl_str
 /* ---- files ---- */
 
 struct reader {
-    FILE *file;       /* owned; read up to the trailer, hashed, then the trailer */
-    EVP_MD_CTX *hash; /* owned; SHA-256 of all that was read before the trailer */
-    uint64_t left;    /* bytes before the trailer */
+    FILE *file;       /* owned */
+    EVP_MD_CTX *hash; /* owned; SHA-256 of the bytes before the trailer */
+    uint64_t left;    /* unread bytes before the trailer */
 };
 
 static int read_hashed(struct reader *reader, char *out, size_t size, size_t *ret_size,
@@ -148,7 +149,7 @@ static int read_hashed(struct reader *reader, char *out, size_t size, size_t *re
                : TT_FAIL(err, TT_EINTERNAL, "SHA-256 failed");
 }
 
-/* Magic and header, byte by byte: they are short. */
+/* Reads the magic and header lines. Both are short, so they are read byte by byte. */
 static int read_header(struct reader *reader, struct tt_buf *header, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -236,6 +237,6 @@ int ctl_backup_verify(const char *path, struct ctl_stream_facts *ret, struct tt_
         r = verify_open(&reader, ret, header, err);
     }
     EVP_MD_CTX_free(reader.hash);
-    (void)fclose(reader.file); /* it was only read */
+    (void)fclose(reader.file); /* opened read-only */
     return r != TT_OK ? TT_WRAP(err, r, "%s", path) : TT_OK;
 }

@@ -1,9 +1,9 @@
-/* tuttictl cluster backup, verify, restore, recover.
+/* tuttictl cluster backup, verify, restore and recover.
  *
- * A backup streams a linearizable version of all objects into FILE.part, is checked on the way and
- * hashed, synced, and then renamed: what is called FILE is complete. restore and recover work on a
- * data directory of a server that is not running, which is the daemon's business: they run tuttid,
- * from beside this program or from the path. */
+ * A backup streams a linearizable snapshot of all objects into FILE.part, verifying and hashing it
+ * in transit. The file is then synced and renamed, so FILE is always complete. restore and recover
+ * operate on the data directory of a stopped server. They execute tuttid, which is searched for
+ * next to this executable and then in PATH. */
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
@@ -21,14 +21,14 @@
 enum { HASH_SIZE = 32, PATH_SIZE = 4096, EXEC_ARGS_MAX = 260, PROGRESS_MS = 1000 };
 
 struct backup {
-    const char *path;               /* FILE as given; there only at the end */
+    const char *path;               /* final path; created only on success */
     char *part;                     /* "PATH.part" */
-    int fd;                         /* of part, owned; -1: not open */
-    EVP_MD_CTX *hash;               /* owned; SHA-256 of all but the trailer */
-    struct ctl_stream_check *check; /* owned; of the server's stream */
-    uint64_t told_ms;               /* when progress was shown last */
-    struct tt_err err;              /* of a write or check, on the client's thread */
-    struct tt_buf header;           /* owned; its line of JSON */
+    int fd;                         /* owned; the .part file, or -1 */
+    EVP_MD_CTX *hash;               /* owned; SHA-256 of everything but the trailer */
+    struct ctl_stream_check *check; /* owned; verifies the server's stream */
+    uint64_t told_ms;               /* time of the last progress report */
+    struct tt_err err;              /* write or verification error, set on the client's thread */
+    struct tt_buf header;           /* owned; the JSON header line */
 };
 
 static int write_all(struct backup *backup, struct tt_str bytes, struct tt_err *err)
@@ -77,7 +77,7 @@ static bool take_bytes(void *ctx, struct tt_str bytes)
     return r == TT_OK;
 }
 
-/* What a restore needs to know besides the objects. */
+/* Writes the magic and the metadata that a restore needs in addition to the objects. */
 static int add_header(struct backup *backup, struct ctl_session *session, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
@@ -169,8 +169,7 @@ static int take(struct backup *backup, struct ctl_session *session, struct tt_er
     return r == TT_OK ? finish(backup, err) : r;
 }
 
-/* "FILE: complete; revision 12 of cluster c1, taken 2026-…: 34 objects and records, 5678 bytes".
- * The revision is that of the objects in it. */
+/* Prints a one-line summary of a backup. The revision is that of the objects in the file. */
 static void print_facts(const char *path, const char *said, const struct ctl_stream_facts *facts,
                         struct tt_str header)
 {
@@ -197,10 +196,10 @@ static int run_backup(const struct ctl_args *args, struct tt_err *err)
         ctl_stream_check_facts(backup.check, &facts);
         print_facts(backup.path, "written", &facts, tt_buf_view(&backup.header));
     } else if (backup.fd >= 0) {
-        (void)unlink(backup.part); /* the error that counts is the first */
+        (void)unlink(backup.part); /* the first error is the one to report */
     }
     if (backup.fd >= 0) {
-        (void)close(backup.fd); /* synced above, or given up */
+        (void)close(backup.fd); /* already synced, or abandoned */
     }
     EVP_MD_CTX_free(backup.hash);
     ctl_stream_check_free(backup.check);
@@ -221,9 +220,9 @@ static int run_verify(const struct ctl_args *args, struct tt_err *err)
     return r;
 }
 
-/* ---- offline ---- */
+/* ---- offline commands ---- */
 
-/* Replaces this process by `tuttid VERB …`; returns only when that fails. */
+/* Replaces this process with `tuttid VERB ...`. Returns only on failure. */
 static int exec_tuttid(const char *verb, int argc, char **argv, struct tt_err *err)
 {
     char path[PATH_SIZE];
@@ -244,7 +243,7 @@ static int exec_tuttid(const char *verb, int argc, char **argv, struct tt_err *e
         path[size] = '\0';
         char *slash = strrchr(path, '/');
         memcpy(slash != NULL ? slash + 1 : path, name, sizeof name);
-        (void)execv(path, arguments); /* not there: the one in the path */
+        (void)execv(path, arguments); /* on failure, fall back to PATH */
     }
     (void)execvp(name, arguments);
     return TT_FAIL_ERRNO(err, errno, "run tuttid %s", verb);

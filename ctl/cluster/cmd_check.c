@@ -1,9 +1,10 @@
-/* tuttictl cluster check: one exit code for "every server is in order", or for "this one may stop
- * now". What upgrades wait for between two servers.
+/* tuttictl cluster check: reports through its exit code whether every server is healthy, or whether
+ * one server can be stopped. Rolling upgrades wait for this check between servers.
  *
- * Happy path: ask the leader who is there, then each voter's API whether it is ready. A server may
- * stop when all others are in order and a majority by themselves: at most one is ever away. With
- * --wait it looks again until it is so. Failure: TT_EUNAVAILABLE with all that is missing. */
+ * The command reads the members from the leader and then probes the readiness of each voter's API.
+ * A server can be stopped if all other voters are healthy and form a quorum without it, so at most
+ * one server is down at a time. With --wait, the check is retried until it passes. A failed check
+ * returns TT_EUNAVAILABLE and lists every problem. */
 #include <inttypes.h>
 #include <time.h>
 
@@ -13,7 +14,8 @@
 #include "lib/json/json.h"
 
 enum {
-    /* A voter this far behind is on its way: what is sent between two looks at full load. */
+    /* Lag in entries above which a voter is still catching up. This is about as much as is
+     * replicated between two checks at full load. */
     LAG_MAX = 5000,
     ASK_S = 3,
     PAUSE_MS = 250,
@@ -21,18 +23,18 @@ enum {
 };
 
 struct check {
-    struct ctl_common common; /* options of the connection */
-    const char *without;      /* the server that is to stop; NULL: none */
-    uint64_t wait_s;          /* look again for so long */
+    struct ctl_common common;
+    const char *without;      /* the server to be stopped, or NULL */
+    uint64_t wait_s;          /* how long to retry */
 };
-/* One look at the cluster. */
+/* The state of one check attempt. */
 struct look {
-    const struct check *check; /* what was asked */
-    yyjson_val *status;        /* the leader's */
-    uint64_t voters;           /* all of them */
-    uint64_t fine;             /* voters in order, without the one that is to stop */
-    bool is_there;             /* that one is a member */
-    struct tt_buf faults;      /* texts, "; " between them */
+    const struct check *check;
+    yyjson_val *status;        /* cluster status from the leader */
+    uint64_t voters;
+    uint64_t fine;             /* healthy voters, excluding check->without */
+    bool is_there;             /* check->without is a member */
+    struct tt_buf faults;      /* messages separated by "; " */
 };
 
 static void TT_PRINTF(2, 3)
@@ -139,7 +141,7 @@ static int look_once(const struct check *check, struct tt_err *err)
     return r;
 }
 
-/* What may be better at the next look: not a wrong name, nor a refused certificate. */
+/* Reports whether a retry may succeed. An unknown name or a rejected certificate is permanent. */
 static bool may_pass(int code)
 {
     return code == TT_EUNAVAILABLE || code == TT_ETIMEOUT || code == TT_ECLOSED ||
@@ -159,7 +161,7 @@ static int run_check(const struct ctl_args *args, struct tt_err *err)
         if (!may_pass(r) || tt_clock_ms(tt_clock_real()) >= end_ms) {
             return r;
         }
-        (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+        (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
     }
 }
 

@@ -1,7 +1,7 @@
-/* tuttictl cluster status and members: who is there, who leads, how far each is.
+/* tuttictl cluster status and members: show the members, the leader and replication progress.
  *
- * Only the leader knows how far the others are, so a follower's answer is replaced by the leader's
- * when that one can be reached; else the follower's is shown, which says what it knows. */
+ * Only the leader knows the progress of the other members, so its status is preferred. If the
+ * leader is unreachable, a follower's status is shown instead. */
 #include "ctl/cluster/leader.h"
 #include "ctl/common/output.h"
 #include "ctl/common/table.h"

@@ -1,8 +1,9 @@
-/* tuttictl doctor: looks at every server and node, and names the next command for what is wrong.
- * tuttictl cluster finalize-upgrade: lets the cluster write what only its present release reads.
+/* tuttictl doctor checks every server and node, and suggests a next command for each problem.
+ * tuttictl cluster finalize-upgrade allows the cluster to write data that only its current release
+ * can read.
  *
- * Happy path of the first: the leader's status, each member's metrics, the nodes; ctl/doctor judges
- * them. Failure: only when no server answers at all, and then its reason is the finding. */
+ * doctor collects the leader's status, each member's metrics and the nodes; doctor.c evaluates
+ * them. If no server responds, the command fails and the connection error is the diagnosis. */
 #include <inttypes.h>
 
 #include "base/clock.h"
@@ -13,11 +14,11 @@
 
 enum { ASK_S = 3, TEXT_MAX = 1 << 20 };
 
-/* What the members said, in their order. */
+/* The /metrics responses, in member order. */
 struct said {
-    struct ctl_answer *answers; /* owned; what metrics lie in */
+    struct ctl_answer *answers; /* owned; backing storage of `metrics` */
     struct tt_str *metrics;     /* owned */
-    size_t count;               /* of both */
+    size_t count;               /* length of both arrays */
 };
 
 static void said_free(struct said *said)
@@ -51,7 +52,7 @@ static void ask_members(const struct ctl_common *common, yyjson_val *members, st
     }
 }
 
-/* Prints the findings; above 0: there are some. */
+/* Prints the findings. Returns CTL_CHANGES if there are any. */
 static int judge(struct ctl_session *session, struct ctl_doctor_facts *facts, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer nodes = {0};
@@ -85,7 +86,7 @@ static int examine(const struct ctl_common *common, struct tt_err *err)
                        "journalctl -u tuttid-server -n 50");
     }
     if (r != TT_OK) {
-        return r; /* no kubeconfig, or one that does not count: it says what to do */
+        return r; /* missing kubeconfig or invalid credentials; the error has a hint */
     }
     struct ctl_doctor_facts facts = {.status = yyjson_doc_get_root(status.doc),
                                      .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000};

@@ -1,9 +1,10 @@
-/* tuttictl cluster add, promote, remove, transfer-leader, snapshot: changes of the membership.
+/* tuttictl cluster add, promote, remove, transfer-leader and snapshot.
  *
- * Happy path: the change is sent to the leader and answered when it is committed; then the members
- * are looked at again, to say what the cluster can lose now. A leader that is to be removed hands
- * over, and its successor is asked: a server does not hear the answer to its own removal.
- * A change whose answer is lost may have been made: the error says to look. */
+ * The change is sent to the leader, which responds once it is committed. The command then reads the
+ * members again to report the new fault tolerance. A leader that is to be removed transfers
+ * leadership first, and the request is repeated on its successor, because a server does not learn
+ * the outcome of its own removal. If a response is lost, the change may still be applied, and the
+ * error directs the user to check. */
 #include <stdio.h>
 #include <time.h>
 
@@ -18,18 +19,18 @@ enum {
     SNAPSHOT_WAIT_S = 300, /* snapshots are throttled to about one minute per gigabyte */
     BODY_SIZE_MAX = 4096,
     PATH_SIZE_MAX = 256,
-    LOOKS_MAX = 50, /* at the status, until it shows the change */
+    LOOKS_MAX = 50, /* status polls until the change is visible */
     LOOK_PAUSE_MS = 100,
-    SETTLES_MAX = 20, /* looks for a leader that has just changed */
+    SETTLES_MAX = 20, /* attempts to find a newly elected leader */
 };
 
 struct change {
-    struct ctl_common common; /* options of the connection */
-    const char *verb;         /* of the path: "members", "promote" … */
-    const char *name;         /* of the member; NULL: none */
-    const char *peer_address; /* add */
-    uint64_t wait_s;          /* for the change, at the server; a few more to ask it */
-    char leader[128];         /* before the change */
+    struct ctl_common common;
+    const char *verb;         /* last path segment: "members", "promote", ... */
+    const char *name;         /* member name or ID, or NULL */
+    const char *peer_address; /* only for `cluster add` */
+    uint64_t wait_s;          /* server-side timeout; the client waits 5 s longer */
+    char leader[128];         /* the leader before the change */
 };
 
 static void write_body(const struct change *change, struct tt_buf *buf)
@@ -70,13 +71,13 @@ static int make_change(struct ctl_session *session, const struct change *change,
     return r;
 }
 
-/* ---- afterwards ---- */
+/* ---- reading the result ---- */
 
 struct census {
-    struct ctl_answer answer; /* holds the texts */
-    size_t voters;            /* members that vote */
-    struct tt_str leader;     /* its name, in answer; empty: none is known */
-    yyjson_val *member;       /* the one that was changed; NULL: gone */
+    struct ctl_answer answer; /* backing storage of the fields below */
+    size_t voters;
+    struct tt_str leader;     /* leader's name; empty if unknown */
+    yyjson_val *member;       /* the changed member; NULL if absent */
 };
 
 static int take_census(struct ctl_session *session, const char *name, struct census *ret,
@@ -107,7 +108,8 @@ static void print_census(const struct census *census)
     ctl_print("%zu voters; the cluster goes on after losing %zu\n", census->voters, spare);
 }
 
-/* Does the status show the change already? Each server refreshes its own ten times a second. */
+/* Reports whether the status reflects the change. Servers refresh their status ten times a
+ * second. */
 static bool shows(const struct change *change, const struct census *census)
 {
     struct tt_str role = tt_json_get_str(census->member, "role");
@@ -132,10 +134,11 @@ static bool shows(const struct change *change, const struct census *census)
 static void pause_shortly(void)
 {
     const struct timespec pause = {.tv_sec = 0, .tv_nsec = LOOK_PAUSE_MS * 1000000L};
-    (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+    (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
 }
 
-/* Is the member that is to be removed the one that the status calls so ("leader", "self")? */
+/* Reports whether the change removes the member named by `field` ("leader" or "self") or `id_field`
+ * of the status. */
 static bool goes(const struct change *change, yyjson_val *status, const char *field,
                  const char *id_field)
 {
@@ -148,8 +151,9 @@ static bool goes(const struct change *change, yyjson_val *status, const char *fi
             tt_json_get_i64(status, id_field, 0) == (int64_t)id);
 }
 
-/* Makes the change through the leader and hands over what the cluster looks like after it.
- * *ret_led: it was the leader that is to be removed; with `of_another` it was not asked. */
+/* Sends the change to the leader and stores the resulting membership in *ret. Sets *ret_was_leader
+ * if the change removes the leader. With `need_successor`, fails with TT_ENOTLEADER instead of
+ * sending the request to the member being removed. */
 static int attempt(struct change *change, bool of_another, struct census *ret, bool *ret_led,
                    struct tt_err *err)
 {
@@ -176,8 +180,8 @@ static int attempt(struct change *change, bool of_another, struct census *ret, b
     return r;
 }
 
-/* A leader that is to be removed hands over when that is possible, and then refuses: its successor
- * is to be asked, which not everybody may know yet. */
+/* Applies the change. A leader that is to be removed transfers leadership if it can and rejects the
+ * request, which is then retried until the servers report the successor. */
 static int carry_out(struct change *change, struct census *ret, struct tt_err *err)
 {
     bool led = false;
@@ -196,7 +200,7 @@ static int carry_out(struct change *change, struct census *ret, struct tt_err *e
         }
         pause_shortly();
     }
-    return r; /* it leads on: why, it said itself */
+    return r; /* still the leader; its own error explains why */
 }
 
 /* ---- commands ---- */

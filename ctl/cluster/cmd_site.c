@@ -1,8 +1,8 @@
-/* tuttictl site invite: lets another cluster report to this one, and get work from it. site
- * confirm: lets a change through that would replace or remove much of what a site runs.
+/* tuttictl site invite lets another cluster report to this hub and receive work from it. tuttictl
+ * site confirm approves a change that would replace or delete many of a site's workloads.
  *
- * Inviting makes the Site, unless it is there, and a token that is good for one certificate of that
- * name. The other side of it is `tuttictl site join` (cmd_join.c). */
+ * `site invite` creates the Site if it does not exist, and a token that is valid for one
+ * certificate with that name. The site uses the token with `tuttictl site join` (cmd_join.c). */
 #include <stdio.h>
 
 #include "base/json.h"
@@ -45,7 +45,8 @@ static int write_site(struct tt_buf *body, const char *name, const char *labels,
     return r;
 }
 
-/* Labels count for a new one only: those that are there say where work goes already. */
+/* Creates the Site if it does not exist. Labels are rejected for an existing Site, whose current
+ * labels already determine placement. */
 static int make_site(struct ctl_session *session, const char *name, const char *labels,
                      struct tt_err *err)
 {

@@ -1,8 +1,8 @@
-/* The runbook (docs/ops/monitoring.md) as rules over one look at the cluster.
+/* Implements the runbook (docs/ops/monitoring.md) as checks on one sample of the cluster's state.
  *
- * Happy path: the cluster as a whole is judged first, then each server, then the nodes; a rule that
- * fits writes what is wrong and the next command. A server that does not answer has no further
- * findings: they would all be the same one. */
+ * The cluster as a whole is checked first, then each server, then the nodes. A failed check writes
+ * the problem and the next command. A server that does not respond gets no further findings,
+ * because they would all have the same cause. */
 #include "ctl/cluster/doctor.h"
 
 #include <inttypes.h>
@@ -10,7 +10,7 @@
 #include "lib/json/json.h"
 
 enum {
-    BEHIND_MAX = 10000, /* entries; as TuttiServerBehind */
+    BEHIND_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
     CERTIFICATE_LEFT_S = 6 * 3600,
     AUTHORITY_LEFT_S = 30 * 24 * 3600,
 };
@@ -19,7 +19,7 @@ enum {
 struct findings {
     const struct ctl_doctor_facts *facts; /* borrowed */
     struct tt_buf *text;                  /* borrowed */
-    uint32_t count;                       /* of findings so far */
+    uint32_t count;
 };
 
 static void TT_PRINTF(2, 3)
@@ -44,7 +44,7 @@ next(struct findings *findings, const char *fmt, ...)
     tt_buf_c(findings->text, "\n");
 }
 
-/* The value of a sample without labels; 0: it is not there. */
+/* Returns the value of the unlabelled sample `name`, or 0 if it is absent. */
 static uint64_t sample(struct tt_str metrics, const char *name)
 {
     struct tt_str line;
@@ -146,10 +146,10 @@ static void judge_server(struct findings *findings, yyjson_val *member, struct t
 /* ---- the cluster ---- */
 
 struct census {
-    uint32_t voters, fine;  /* fine: answers, and the leader reaches it */
-    uint64_t level;         /* the newest that all understand; 0: one has not said */
-    struct tt_str versions; /* the first one; others differ from it */
-    bool differ;            /* not all are of one version */
+    uint32_t voters, fine;  /* healthy: responds, and the leader reaches it */
+    uint64_t level;         /* highest common feature level; 0 if unknown */
+    struct tt_str versions; /* the last version seen */
+    bool differ;            /* the members run different versions */
 };
 
 static void count(const struct ctl_doctor_facts *facts, struct census *census)

@@ -1,7 +1,9 @@
-/* What a look at the whole cluster says: each finding with the command that comes next.
+/* Diagnoses a cluster from data collected from its servers, and suggests a next command for each
+ * finding. Performs no I/O.
  *
- * Pure: what was asked of the servers goes in, text comes out. Ownership: facts are borrowed.
- * Thread: any. Errors: what a server did not say is a finding, no error. */
+ * Ownership: the input is borrowed.
+ * Thread: any.
+ * Errors: none; a server that did not respond is reported as a finding. */
 #ifndef CTL_CLUSTER_DOCTOR_H
 #define CTL_CLUSTER_DOCTOR_H
 
@@ -10,12 +12,12 @@
 #include "base/buf.h"
 
 struct ctl_doctor_facts {
-    yyjson_val *status;           /* /tutti/v1/cluster, of the leader if there is one */
-    const struct tt_str *metrics; /* /metrics of each member of status; empty: no answer */
-    yyjson_val *nodes;            /* items of /api/v1/nodes; NULL: not to be had */
+    yyjson_val *status;           /* /tutti/v1/cluster, from the leader if any */
+    const struct tt_str *metrics; /* /metrics per member; empty: no response */
+    yyjson_val *nodes;            /* items of /api/v1/nodes; NULL if unavailable */
     uint64_t now_s;               /* Unix time */
 };
-/* Appends the findings, worst first; returns how many. */
+/* Appends the findings to `text`, most severe first, and returns their number. */
 uint32_t ctl_doctor_write(const struct ctl_doctor_facts *facts, struct tt_buf *text);
 
 #endif

@@ -1,6 +1,6 @@
-/* The first server that answers may be a follower (which does not know how far others are) or a new
- * member that knows nothing yet: go on to the leader it names, or ask the other servers of the
- * kubeconfig one by one. */
+/* The first server that responds may be a follower, which does not know the other members'
+ * progress, or a new member with no state. In that case, connect to the leader that it reports, or
+ * try the other servers in the kubeconfig in turn. */
 #include "ctl/cluster/leader.h"
 
 #include "lib/json/json.h"
@@ -9,8 +9,8 @@
 enum { QUICK_S = 2 };
 
 struct best {
-    struct ctl_session *session; /* owned; to the best server so far */
-    struct ctl_answer status;    /* owned; what that server said of the cluster */
+    struct ctl_session *session; /* owned; connected to the best server so far */
+    struct ctl_answer status;    /* owned; that server's cluster status */
 };
 
 static struct tt_str leader_address(yyjson_val *root)
@@ -32,7 +32,7 @@ static bool is_leader(yyjson_val *root)
     return leader.len > 0 && tt_str_eq(leader, tt_json_get_str(root, "self"));
 }
 
-/* Takes over *best when that server answers and knows a leader. */
+/* Replaces *best and returns true if the server at `address` responds and knows a leader. */
 static bool ask_at(const struct ctl_common *common, struct tt_str address, struct best *best)
 {
     TT_AUTO(ctl_session) session = NULL;
@@ -42,7 +42,7 @@ static bool ask_at(const struct ctl_common *common, struct tt_str address, struc
     bool knows = ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
                  ctl_get(session, CLUSTER_PATH, &status, NULL) == TT_OK &&
                  tt_json_get_str(yyjson_doc_get_root(status.doc), "leader").len > 0;
-    ctl_session_free(TT_TAKE(session)); /* its time-out is too short for what follows */
+    ctl_session_free(TT_TAKE(session)); /* its timeout is too short for later requests */
     if (!knows || ctl_session_open_at(common, address, &session, NULL) != TT_OK) {
         ctl_answer_fini(&status);
         return false;
@@ -93,7 +93,7 @@ int ctl_leader_open(const struct ctl_common *common, struct ctl_session **ret_se
     if (!is_leader(root)) {
         TT_AUTO_FREE char *address = tt_str_xdup(leader_address(root));
         if (address[0] != '\0') {
-            (void)ask_at(common, tt_str_c(address), &best); /* else what is known must do */
+            (void)ask_at(common, tt_str_c(address), &best); /* on failure, keep the current server */
         }
     }
     *ret_session = best.session;

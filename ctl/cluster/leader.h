@@ -1,13 +1,15 @@
-/* Finding the server that knows best: the leader, else one that knows who it is.
+/* Connects to the leader or, failing that, to a server that knows which server is the leader.
  *
- * Ownership: the session and the answer are the caller's. Thread: one. Errors: only when no server
- * answers at all; a cluster without a leader is an answer. */
+ * Ownership: the caller owns the session and the response.
+ * Thread: one at a time.
+ * Errors: only if no server responds; a cluster without a leader is not an error. */
 #ifndef CTL_CLUSTER_LEADER_H
 #define CTL_CLUSTER_LEADER_H
 
 #include "ctl/common/session.h"
 
-/* *ret_session talks to the server that gave *ret_status (its /tutti/v1/cluster). */
+/* Opens a session to the leader, or to another server if no leader is reachable. *ret_status
+ * receives that server's response for /tutti/v1/cluster. */
 int ctl_leader_open(const struct ctl_common *common, struct ctl_session **ret_session,
                     struct ctl_answer *ret_status, struct tt_err *err) TT_MUST_USE;
 

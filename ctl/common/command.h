@@ -1,9 +1,7 @@
 /* Declares tuttictl commands. A command states its options, its argument count and whether it needs
  * a session; ctl_command_run parses the command line, opens the session, calls the command and
- * releases both. ctl/commands.c lists all commands.
- *
- * Exit codes (base/err_codes.h): 0 success; 1 internal error; 2 usage or invalid input;
- * 4 forbidden; 5 not found; 6 conflict; 7 unavailable, retry later; 8 storage; 9 corrupt data.
+ * releases both. ctl/commands.c lists all commands. Exit codes are defined in base/err_codes.h and
+ * documented in docs/reference/exit-codes.md.
  *
  * Ownership: arguments and option values are borrowed from argv.
  * Thread: the main thread only.

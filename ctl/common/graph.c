@@ -1,5 +1,5 @@
-/* The picture puts a node one row below the last of those it needs, as far as those stand before
- * it: what leads back is only drawn. */
+/* The SVG layout places a node one row below the lowest of its dependencies that precede it in the
+ * input. Back edges are drawn, but do not affect the layout. */
 #include "ctl/common/graph.h"
 
 #include "ctl/common/output.h"
@@ -16,15 +16,15 @@ enum {
 };
 
 struct node {
-    yyjson_val *change; /* of the plan; borrowed */
-    unsigned row;       /* 0: needs nothing */
-    unsigned column;    /* within its row */
+    yyjson_val *change; /* borrowed; the node's JSON object */
+    unsigned row;       /* 0 for a node without dependencies */
+    unsigned column;    /* position within the row */
 };
 struct graph {
     const struct ctl_graph_words *words; /* borrowed */
-    struct node *nodes;     /* owned; those that others need come first, as plans list them */
-    size_t count;           /* of nodes */
-    unsigned columns, rows; /* of the picture */
+    struct node *nodes;     /* owned; dependencies first, as in a plan */
+    size_t count;
+    unsigned columns, rows; /* size of the layout */
 };
 
 static struct tt_str text_of(const struct node *node, const char *name)
@@ -38,7 +38,7 @@ static bool is_named(const struct node *node, const struct node *like, struct tt
            tt_str_eq(text_of(node, "stack"), text_of(like, "stack"));
 }
 
-/* NULL: none. */
+/* Returns the node named `resource` in the same stack as `from`, or NULL. */
 static const struct node *find(const struct graph *graph, const struct node *from,
                                struct tt_str resource)
 {
@@ -87,7 +87,7 @@ static int read_graph(yyjson_val *changes, struct graph *ret, struct tt_err *err
     return TT_OK;
 }
 
-/* By how far it is. */
+/* Returns the fill colour for the node's status. */
 static const char *colour_of(const struct node *node)
 {
     static const char *const colours[][2] = {
@@ -151,12 +151,12 @@ static void write_quoted(struct tt_buf *text, struct tt_str name)
 
 static void write_id(struct tt_buf *text, const struct node *node, struct tt_str resource)
 {
-    tt_buf_printf(text, "\"%.*s/", TT_STR_ARG(text_of(node, "stack"))); /* a label */
+    tt_buf_printf(text, "\"%.*s/", TT_STR_ARG(text_of(node, "stack"))); /* a DNS label; needs no escaping */
     write_quoted(text, resource);
     tt_buf_char(text, '"');
 }
 
-/* Kinds are words. */
+/* Writes the graph in DOT. Kinds are identifiers and need no escaping. */
 static void write_dot(const struct graph *graph, struct tt_buf *text)
 {
     tt_buf_c(text, "digraph {\n  node [shape=box, style=filled];\n");
@@ -215,7 +215,7 @@ static void write_escaped(struct tt_buf *text, struct tt_str name)
 {
     for (size_t i = 0; i < name.len; i++) {
         char c = name.ptr[i];
-        if (c == '<' || c == '&') { /* all that text must not have */
+        if (c == '<' || c == '&') { /* the only characters that XML text must escape */
             tt_buf_c(text, c == '<' ? "&lt;" : "&amp;");
         } else {
             tt_buf_char(text, c);
@@ -246,11 +246,10 @@ static void write_svg(const struct graph *graph, struct tt_buf *text)
     tt_buf_c(text, "</svg>\n");
 }
 
-/* ---- the front door ---- */
+/* ---- public functions ---- */
 
 static const struct {
-    const char *name; /* of -o */
-    /* Appends it. */
+    const char *name;
     void (*write)(const struct graph *graph, struct tt_buf *text);
 } forms[] = {{"text", write_table}, {"dot", write_dot}, {"svg", write_svg}};
 

@@ -1,9 +1,12 @@
-/* Graphs of things that need others: as a table, for Graphviz, or as a picture.
+/* Renders a dependency graph as a table, in Graphviz DOT, or as SVG.
  *
- * A node is an object {stack, resource, kind, name, needs, mark}: resource is its name within the
- * stack, needs lists such names, name and mark may miss; mark: done, running or failed.
- * Ownership: borrows. Thread: one. Errors: TT_EBADREQUEST for another form than text, dot and svg.
- */
+ * A node is a JSON object {stack, resource, kind, name, needs, mark}. `resource` is the node's name
+ * within its stack, and `needs` lists the names of its dependencies. `name` and `mark` are
+ * optional; `mark` is "done", "running" or "failed".
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: TT_EBADREQUEST for a format other than text, dot or svg. */
 #ifndef CTL_COMMON_GRAPH_H
 #define CTL_COMMON_GRAPH_H
 
@@ -11,12 +14,13 @@
 
 #include "base/buf.h"
 
-/* Headings of the table. */
+/* Column headers of the table format. */
 struct ctl_graph_words {
-    const char *node, *kind, *needs; /* of the three columns */
-    const char *mark;                /* of a fourth; NULL: none */
+    const char *node, *kind, *needs;
+    const char *mark;                /* optional fourth column; NULL omits it */
 };
-/* Appends it to text. */
+/* ctl_graph_write appends the graph to `text` in the given format. ctl_graph_print writes it to
+ * standard output. */
 int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_words *words, const char *form,
                     struct tt_buf *text, struct tt_err *err) TT_MUST_USE;
 int ctl_graph_print(yyjson_val *nodes, const struct ctl_graph_words *words, const char *form,

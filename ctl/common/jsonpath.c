@@ -1,16 +1,17 @@
-/* Templates are text and tags; the body of a range is filled once for each value of its path. */
+/* A template consists of text and tags. The body of a range is rendered once for each match of its
+ * path. */
 #include "ctl/common/jsonpath.h"
 
 #include "lib/json/path.h"
 
 enum { RANGES_MAX = 8, VALUES_MAX = 1000000, MEMORY_MAX = 256 << 20 };
 
-/* One template or path being filled. */
+/* The state of one template or path evaluation. */
 struct filling {
-    struct tt_arena *arena; /* owned; the document, paths and what they lead to */
-    size_t budget;          /* values that may still be looked at */
-    struct tt_buf *buf;     /* borrowed; receives the text */
-    struct tt_err *err;     /* the caller's; may be NULL */
+    struct tt_arena *arena; /* owned; holds the document, paths and matches */
+    size_t budget;          /* number of values that may still be visited */
+    struct tt_buf *buf;     /* borrowed; receives the output */
+    struct tt_err *err;     /* borrowed; may be NULL */
 };
 
 static int begin(struct filling *f, yyjson_val *root, yyjson_mut_val **ret_root)
@@ -23,7 +24,7 @@ static int begin(struct filling *f, yyjson_val *root, yyjson_mut_val **ret_root)
     return r;
 }
 
-/* kubectl lets the root and the first dot be left out: "$.a", "@", ".", "a.b". */
+/* Parses a path. As in kubectl, the root and the first dot are optional: "$.a", "@", ".", "a.b". */
 static int parse(struct filling *f, struct tt_str path, const struct tt_json_path **ret)
 {
     struct tt_str rest = path;
@@ -89,7 +90,8 @@ static int find_values(struct filling *f, yyjson_mut_val *root, struct tt_str pa
                : r;
 }
 
-/* Cuts "HEAD['a','b.c']TAIL" behind the head; false: there are no such brackets. */
+/* Splits "HEAD['a','b.c']TAIL" into its three parts. Returns false if the path has no such
+ * union. */
 static bool cut_names(struct tt_str path, struct tt_str *ret_head, struct tt_str *ret_names,
                       struct tt_str *ret_tail)
 {
@@ -118,7 +120,7 @@ static bool cut_names(struct tt_str path, struct tt_str *ret_head, struct tt_str
     return false;
 }
 
-/* kubectl takes ['a','b.c'] for two ways, .a and .b.c, that are gone one after the other. */
+/* Appends the matches of `path`. As in kubectl, ['a','b.c'] evaluates .a and then .b.c. */
 static int write_values(struct filling *f, yyjson_mut_val *root, struct tt_str path, bool is_first)
 {
     struct tt_str head, names, tail, name;
@@ -160,7 +162,8 @@ static void write_quoted(struct tt_str text, struct tt_buf *buf)
     }
 }
 
-/* The text before the next tag, and the tag without its braces; ret_tag->ptr NULL: none is left. */
+/* Consumes the text before the next tag, and the tag, which is returned without braces.
+ * ret_tag->ptr is NULL if no tag remains. */
 static int cut_tag(struct tt_str *rest, struct tt_str *ret_text, struct tt_str *ret_tag,
                    struct tt_err *err)
 {
@@ -190,7 +193,7 @@ static int cut_tag(struct tt_str *rest, struct tt_str *ret_text, struct tt_str *
     return TT_FAIL(err, TT_EBADREQUEST, "\"%.*s\": a brace without its end", TT_STR_ARG(*rest));
 }
 
-/* Cuts up to the {end} that belongs to a {range} just cut. */
+/* Consumes the body of the {range} that was just read, including its matching {end}. */
 static int cut_body(struct tt_str *rest, struct tt_str *ret_body, struct tt_err *err)
 {
     const char *begin = rest->ptr;
@@ -222,7 +225,7 @@ static int fill_range(struct filling *f, yyjson_mut_val *root, struct tt_str pat
         r = fill(f, values.items[i], body, depth + 1);
     }
     if (r == TT_OK && root == NULL) {
-        r = fill(f, NULL, body, depth + 1); /* only to find its mistakes */
+        r = fill(f, NULL, body, depth + 1); /* validation only */
     }
     return r;
 }

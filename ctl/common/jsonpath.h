@@ -1,8 +1,10 @@
-/* Paths and templates as kubectl writes them, over the JSONPath of lib/json/path.h:
- * {.a.b[0]['key.with.dots'].c} with or without the braces; in templates also text around the
- * braces, {"\n"} and {range .items[*]}…{end}.
+/* Evaluates kubectl-style JSONPath expressions and templates, using lib/json/path.h. A path is
+ * {.a.b[0]['key.with.dots'].c}, with or without the braces. A template may also contain literal
+ * text, {"\n"} and {range .items[*]}...{end}.
  *
- * Ownership: borrows. Thread: any. Errors: TT_EBADREQUEST for a path or template that is none. */
+ * Ownership: arguments are borrowed.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST for a malformed path or template. */
 #ifndef CTL_COMMON_JSONPATH_H
 #define CTL_COMMON_JSONPATH_H
 
@@ -10,13 +12,13 @@
 
 #include "base/buf.h"
 
-/* Appends the one value that path leads to, a string without its quotes; *ret_is_there is false
- * when it leads nowhere. Without a root (NULL) it only looks for mistakes. */
+/* Appends the single value that `path` selects; strings are written without quotes. Sets
+ * *ret_exists to false if nothing matches. If `root` is NULL, only validates the path. */
 int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool *ret_is_there,
                  struct tt_err *err) TT_MUST_USE;
-/* Appends the template filled from root, as kubectl's -o jsonpath does: several values of one path
- * with a space between them, objects and lists as JSON, nothing for what is not there. Without a
- * root (NULL) it only looks for mistakes. */
+/* Renders the template `text` against `root` as kubectl's -o jsonpath does: multiple matches are
+ * separated by spaces, objects and lists are written as JSON, and missing values produce no output.
+ * If `root` is NULL, only validates the template. */
 int ctl_template(yyjson_val *root, struct tt_str text, struct tt_buf *buf,
                  struct tt_err *err) TT_MUST_USE;
 

@@ -5,7 +5,8 @@
 
 enum { PAGE_SIZE = 500, TOKEN_SIZE_MAX = 16 << 10 };
 
-/* token: of the page before, and then of this one; "" at either end. */
+/* Fetches the page after `token` and replaces `token` with the next continue token. The token is
+ * empty before the first page and after the last. */
 static int list_page(struct ctl_session *session, const struct ctl_listing *listing,
                      struct tt_buf *token, struct tt_err *err)
 {
@@ -40,11 +41,11 @@ int ctl_list_pages(struct ctl_session *session, const struct ctl_listing *listin
     return r;
 }
 
-/* ---- one list ---- */
+/* ---- merging pages ---- */
 
 struct joining {
     yyjson_mut_doc *doc;   /* owned; its root is the first page */
-    yyjson_mut_val *items; /* of that; NULL before it came */
+    yyjson_mut_val *items; /* the root's items; NULL before the first page */
 };
 
 static int join_page(void *ctx, yyjson_val *root, struct tt_err *err)
@@ -55,7 +56,7 @@ static int join_page(void *ctx, yyjson_val *root, struct tt_err *err)
     if (joining->items == NULL) {
         yyjson_mut_val *first = yyjson_val_mut_copy(joining->doc, root);
         yyjson_mut_doc_set_root(joining->doc, first);
-        (void)tt_json_remove_path(first, "metadata.continue"); /* there may be no more pages */
+        (void)tt_json_remove_path(first, "metadata.continue"); /* absent if this is the only page */
         (void)tt_json_remove_path(first, "metadata.remainingItemCount");
         joining->items = yyjson_mut_obj_get(first, "items");
         return joining->items != NULL ? TT_OK : TT_FAIL(err, TT_EPROTO, "the answer is no list");

@@ -1,22 +1,25 @@
-/* A collection, page by page: all at once may be more than a site's link takes.
+/* Lists a collection page by page, because a whole list may exceed the size limit of a site's
+ * connection to the hub.
  *
- * Ownership: borrows all until return. Thread: one. Errors: those of the session, and of `page`,
- * whichever comes first ends it. */
+ * Ownership: arguments are borrowed until the call returns.
+ * Thread: one at a time.
+ * Errors: the first error of the session or of `page` ends the listing. */
 #ifndef CTL_COMMON_LISTING_H
 #define CTL_COMMON_LISTING_H
 
 #include "ctl/common/session.h"
 
 struct ctl_listing {
-    struct tt_str path; /* of the collection, ready for more parameters: "…?" or "…&" */
+    struct tt_str path; /* collection path, ending in "?" or "&" */
     const char *accept; /* NULL: JSON */
-    /* Each page, valid until it returns: a List, or a Table. */
+    /* Receives each page, a List or a Table. `root` is valid only during the call. */
     int (*page)(void *ctx, yyjson_val *root, struct tt_err *err);
-    void *ctx; /* of page */
+    void *ctx;
 };
 int ctl_list_pages(struct ctl_session *session, const struct ctl_listing *listing,
                    struct tt_err *err) TT_MUST_USE;
-/* The pages as one List, for who needs all of it. path: as above; the answer has no body. */
+/* Fetches all pages and merges them into one List in ret->doc; ret->body is not set. `path` must
+ * end in "?" or "&". */
 int ctl_list(struct ctl_session *session, struct tt_str path, struct ctl_answer *ret,
              struct tt_err *err) TT_MUST_USE;
 

@@ -1,5 +1,6 @@
-/* Sources → texts → documents → objects. Text that begins with '{' or '[' is read as JSON, one
- * value after the other (lines only of where a value begins); all else as YAML. */
+/* Reads each source as text, splits it into documents and extracts the objects. Text that starts
+ * with '{' or '[' is a sequence of JSON values, for which only the first line of each is recorded.
+ * All other text is YAML. */
 #include "ctl/common/manifest.h"
 
 #include <dirent.h>
@@ -115,7 +116,7 @@ static int add_document(struct ctl_manifest *manifest, const struct ctl_object *
                         struct tt_err *err)
 {
     if (yyjson_mut_is_null(object->root)) {
-        return TT_OK; /* an empty document, as between two separators */
+        return TT_OK; /* an empty document, such as between two separators */
     }
     int r = check_object(object, err);
     if (r != TT_OK) {
@@ -124,7 +125,7 @@ static int add_document(struct ctl_manifest *manifest, const struct ctl_object *
     return is_list(object) ? add_items(manifest, object, err) : add_object(manifest, object, err);
 }
 
-/* ---- texts ---- */
+/* ---- parsing ---- */
 
 static int parse_yaml(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                       struct tt_err *err)
@@ -154,7 +155,7 @@ static int parse_yaml(struct ctl_manifest *manifest, struct tt_str text, const c
     }
 }
 
-/* Newlines in text[from, to). */
+/* Returns the number of newlines in text[from, to). */
 static unsigned lines_in(struct tt_str text, size_t from, size_t to)
 {
     unsigned count = 0;
@@ -164,7 +165,7 @@ static unsigned lines_in(struct tt_str text, size_t from, size_t to)
     return count;
 }
 
-/* Bytes of the JSON value that text begins with. */
+/* Finds the size of the JSON value at the start of `text`, or the offset of a syntax error. */
 static int json_extent(struct tt_str text, size_t *ret_size, size_t *ret_bad_at)
 {
     yyjson_read_err why;
@@ -184,7 +185,7 @@ static int parse_json(struct ctl_manifest *manifest, struct tt_str text, const c
                       struct tt_err *err)
 {
     size_t at = 0;
-    unsigned line = 1; /* at `at` */
+    unsigned line = 1; /* line number at offset `at` */
     struct tt_str rest;
     while ((rest = tt_str_trim(tt_str_skip(text, at))).len > 0) {
         size_t begin = (size_t)(rest.ptr - text.ptr);
@@ -338,7 +339,7 @@ static int read_path(struct ctl_manifest *manifest, const char *path, unsigned d
                   : read_file(manifest, path, err);
 }
 
-/* Everything may lie in a Namespace, and a Stack may refer to everything. */
+/* Returns the apply order. A Namespace may contain any object, and a Stack may refer to any. */
 static int rank_of(const struct ctl_object *object)
 {
     struct tt_str kind = ctl_object_str(object, "kind");
@@ -347,7 +348,7 @@ static int rank_of(const struct ctl_object *object)
     return tt_str_eq_c(kind, "Namespace") ? 0 : is_stack ? 2 : 1;
 }
 
-/* What others need comes first; the order is kept otherwise. */
+/* Sorts the objects stably so that dependencies come first. */
 static void needs_first(struct ctl_manifest *manifest)
 {
     if (manifest->count == 0) {
@@ -386,9 +387,10 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
     return TT_OK;
 }
 
-/* ---- lines ---- */
+/* ---- line numbers ---- */
 
-/* Cuts the next part off *field: a name, or [key] / [index] (*ret_is_index). */
+/* Consumes the next segment of *field: a name, or a [key] or [index], which sets
+ * *ret_in_brackets. */
 static bool next_part(struct tt_str *field, struct tt_str *ret_part, bool *ret_in_brackets)
 {
     if (field->len > 0 && field->ptr[0] == '.') {

@@ -1,12 +1,15 @@
-/* Manifests: files, directories and standard input, in YAML (several documents each) or JSON, as
- * objects that know where they stand.
+/* Reads manifests from files, directories and standard input, in multi-document YAML or JSON, and
+ * records the source location of each object.
  *
- * All is read and checked before anything is used: a mistake in the last document changes nothing.
- * Lists (kind List) are taken apart. Input is outside input: sizes, depth, values and objects are
- * bounded, aliases count as what they stand for, and what YAML readers understand differently
- * (yes/no/on/off, merge keys, own tags) is refused with a line and a way out.
- * Ownership: a manifest owns its objects. Thread: one. Errors: "FILE:LINE: what".
- * Source of the number forms: YAML 1.2.2, 10.3, and the octal form of YAML 1.1 (0644). */
+ * All input is read and checked before any is used, so an error in the last document changes
+ * nothing. Lists (kind List) are expanded. Input is untrusted: sizes, depth, values and objects are
+ * bounded, and aliases count at their expanded size. Constructs on which YAML parsers disagree
+ * (yes/no/on/off, merge keys, custom tags) are rejected with a line number and a remedy. Numbers
+ * follow YAML 1.2.2, section 10.3, plus the octal form of YAML 1.1 (0644).
+ *
+ * Ownership: a manifest owns its objects.
+ * Thread: one at a time.
+ * Errors: messages have the form "FILE:LINE: message". */
 #ifndef CTL_COMMON_MANIFEST_H
 #define CTL_COMMON_MANIFEST_H
 
@@ -19,29 +22,30 @@ enum {
 };
 
 struct ctl_object {
-    const char *source;         /* file name, "standard input" */
-    unsigned line;              /* where its document begins; from 1 */
+    const char *source;         /* file name, or "standard input" */
+    unsigned line;              /* first line of the document, 1-based */
     yyjson_mut_doc *doc;        /* in the manifest's arena */
     yyjson_mut_val *root;       /* an object with apiVersion, kind and metadata */
-    struct tt_yaml_mark *marks; /* of the whole document, in its order */
-    size_t mark_count;          /* of marks; 0 when read from JSON */
+    struct tt_yaml_mark *marks; /* source lines of the whole document, in order */
+    size_t mark_count;          /* 0 for JSON input */
 };
 struct ctl_manifest {
-    struct tt_arena *arena;   /* owned; documents, marks and names of files */
-    struct ctl_object *items; /* in the order read; Namespaces first, Stacks last */
-    size_t count;             /* of items */
-    size_t capacity;          /* of items */
+    struct tt_arena *arena;   /* owned; documents, marks and file names */
+    struct ctl_object *items; /* in input order; Namespaces first, Stacks last */
+    size_t count;
+    size_t capacity;
 };
 void ctl_manifest_init(struct ctl_manifest *manifest);
 void ctl_manifest_fini(struct ctl_manifest *manifest);
-/* sources: paths and "-". Directories: their *.yaml, *.yml and *.json in order of names, with
- * `recursive` also those below. */
+/* Reads the manifests in `sources`, which are paths or "-" for standard input. For a directory,
+ * reads its *.yaml, *.yml and *.json files in name order, and with `recursive` also its
+ * subdirectories. */
 int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_values *sources,
                       bool recursive, struct tt_err *err) TT_MUST_USE;
-/* Adds what one text holds; source is kept. */
+/* Parses `text` and adds its objects. `source` must outlive the manifest. */
 int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                        struct tt_err *err) TT_MUST_USE;
-/* The line of a field ("spec.containers[0].image"), or of the nearest part that is there. */
+/* Returns the line of `field` ("spec.containers[0].image"), or of its nearest existing ancestor. */
 unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field);
 
 struct tt_str ctl_object_str(const struct ctl_object *object, const char *dotted);

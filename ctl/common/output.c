@@ -1,4 +1,4 @@
-/* Standard output and the formats that come straight from JSON values. */
+/* Implements standard output and the formats that are generated directly from JSON values. */
 #include "ctl/common/output.h"
 
 #include <stdio.h>
@@ -11,8 +11,8 @@ enum { VALUE_SIZE_MAX = 1 << 30 };
 int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err)
 {
     static const struct {
-        const char *name;       /* what -o calls it */
-        enum ctl_format format; /* what that means */
+        const char *name;       /* the value of -o */
+        enum ctl_format format;
     } formats[] = {{"wide", CTL_FORMAT_WIDE},
                    {"json", CTL_FORMAT_JSON},
                    {"yaml", CTL_FORMAT_YAML},
@@ -40,10 +40,11 @@ void ctl_write_json(struct tt_buf *buf, const yyjson_val *val)
     }
     tt_buf_append(buf, text, size);
     tt_buf_char(buf, '\n');
-    tt_free(text); /* the library's default allocator is that of libc, as ours */
+    tt_free(text); /* yyjson's default allocator is libc's, like ours */
 }
 
-/* Appends one printable character of the text; returns how many bytes of it that was. */
+/* Appends the first character of `rest`, or '?' if it is unprintable. Returns the bytes
+ * consumed. */
 static size_t add_character(struct tt_buf *buf, struct tt_str rest)
 {
     size_t size = tt_utf8_sequence(rest);
@@ -82,7 +83,7 @@ void ctl_print_value(enum ctl_format format, yyjson_val *val)
 void ctl_print_buf(const struct tt_buf *buf)
 {
     if (buf->len > 0) {
-        (void)fwrite(buf->ptr, 1, buf->len, stdout); /* ctl_output_end sees a failure */
+        (void)fwrite(buf->ptr, 1, buf->len, stdout); /* ctl_output_end detects failures */
     }
 }
 

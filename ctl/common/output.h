@@ -1,6 +1,8 @@
-/* What commands print: formats, JSON and YAML, standard output that is checked.
+/* Output formats, JSON and YAML printing, and error checking for standard output. JSON output is
+ * stable: fields are only ever added.
  *
- * JSON output is stable: fields are only ever added. Ownership: borrows. Thread: one.
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
  * Errors: TT_EBADREQUEST for an unknown format. */
 #ifndef CTL_COMMON_OUTPUT_H
 #define CTL_COMMON_OUTPUT_H
@@ -16,20 +18,22 @@ enum ctl_format {
     CTL_FORMAT_YAML,
     CTL_FORMAT_NAME,
 };
-/* text NULL: the table. */
+/* Parses the value of -o. NULL selects the table format. */
 int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err) TT_MUST_USE;
-/* Indented by two; ends with a newline. */
+/* Appends `val` as JSON, indented by two spaces and followed by a newline. */
 void ctl_write_json(struct tt_buf *buf, const yyjson_val *val);
-/* Block style, as kubectl prints it; ends with a newline. Reading it gives the same values. */
+/* Appends `val` as block-style YAML, as kubectl prints it, followed by a newline. The output parses
+ * back to the same values. */
 void ctl_write_yaml(struct tt_buf *buf, yyjson_val *val);
-/* Control characters and what is no UTF-8 as '?'. Returns how many code points that is. */
+/* Appends `text` with control characters and invalid UTF-8 replaced by '?'. Returns the number of
+ * code points written. */
 size_t ctl_write_printable(struct tt_buf *buf, struct tt_str text);
-/* Either of the two. */
+/* Prints `val` to standard output, as YAML for CTL_FORMAT_YAML and as JSON otherwise. */
 void ctl_print_value(enum ctl_format format, yyjson_val *val);
 void ctl_print_buf(const struct tt_buf *buf);
-/* Standard output took everything? Called once at the end. */
+/* Flushes standard output and returns TT_EIO if any write failed. Call it once before exiting. */
 int ctl_output_end(struct tt_err *err) TT_MUST_USE;
-/* Standard error is a terminal: progress may be shown there. */
+/* Reports whether standard error is a terminal, on which progress may be shown. */
 bool ctl_is_interactive(void);
 
 #endif

@@ -1,5 +1,5 @@
-/* Columns are fixed by the first Table that names any; a later Table of a watch may leave them
- * out. */
+/* The first Table with column definitions fixes the columns; later Tables of a watch may omit
+ * them. */
 #include "ctl/common/printer.h"
 
 #include "ctl/common/output.h"
@@ -8,13 +8,13 @@
 enum { TEXT_SIZE_MAX = 1 << 30, SOURCE_COLUMNS_MAX = CTL_TABLE_COLUMNS_MAX - 3 };
 
 struct ctl_printer {
-    struct ctl_printer_config config;   /* as given; never changes */
-    struct ctl_table *table;            /* NULL before the header */
-    size_t columns[SOURCE_COLUMNS_MAX]; /* of the Table, which are shown */
-    size_t column_count;                /* of columns in use */
-    size_t name_column;                 /* of the Table */
-    const char *site;                   /* kept; of the next rows */
-    size_t row_count;                   /* since the start, without the header */
+    struct ctl_printer_config config;   /* immutable */
+    struct ctl_table *table;            /* NULL until the header is known */
+    size_t columns[SOURCE_COLUMNS_MAX]; /* indexes of the Table columns shown */
+    size_t column_count;
+    size_t name_column;                 /* index in the Table */
+    const char *site;                   /* borrowed; applies to subsequent rows */
+    size_t row_count;                   /* total, excluding the header */
 };
 
 struct ctl_printer *ctl_printer_new(const struct ctl_printer_config *config)

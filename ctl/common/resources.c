@@ -1,5 +1,4 @@
-/* Two requests (/api and /apis, aggregated discovery) tell everything; strings stay in the answers'
- * documents. */
+/* Aggregated discovery takes two requests, /api and /apis. All strings point into the responses. */
 #include "ctl/common/resources.h"
 
 #include "lib/http/uri.h"
@@ -9,9 +8,9 @@
 enum { RESOURCES_MAX = 4096, NAME_SIZE_MAX = 128, DISTANCE_MAX = 2 };
 
 struct ctl_resources {
-    struct ctl_answer answers[2]; /* hold the strings */
-    struct ctl_resource *items;   /* owned; room for RESOURCES_MAX */
-    size_t count;                 /* of items in use; further ones are dropped */
+    struct ctl_answer answers[2]; /* backing storage of the strings */
+    struct ctl_resource *items;   /* owned; capacity RESOURCES_MAX */
+    size_t count;                 /* excess resources are dropped */
 };
 
 static void read_resource(struct ctl_resources *resources, struct tt_str group,
@@ -107,7 +106,7 @@ const struct ctl_resource *ctl_resources_at(const struct ctl_resources *resource
     return &resources->items[index];
 }
 
-/* ---- looking up ---- */
+/* ---- lookup ---- */
 
 static bool has_name(const struct ctl_resource *resource, struct tt_str name)
 {
@@ -123,7 +122,8 @@ static bool has_name(const struct ctl_resource *resource, struct tt_str name)
     return false;
 }
 
-/* rest: "" or what stood behind the first dot: GROUP or VERSION.GROUP. */
+/* Reports whether the resource matches `rest`, the text after the first dot of a name: "", GROUP or
+ * VERSION.GROUP. */
 static bool has_group(const struct ctl_resource *resource, struct tt_str rest)
 {
     struct tt_str group = rest;
@@ -133,7 +133,7 @@ static bool has_group(const struct ctl_resource *resource, struct tt_str rest)
             tt_str_eq(group, resource->group));
 }
 
-/* Edits (insert, drop, change) between two names, with the rows of the usual table. */
+/* Returns the Levenshtein distance between two names. */
 static size_t distance(struct tt_str a, struct tt_str b)
 {
     size_t row[NAME_SIZE_MAX + 1];
@@ -181,7 +181,7 @@ int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name
 {
     struct tt_str rest = name;
     struct tt_str first = name;
-    (void)tt_str_cut(&rest, '.', &first); /* without a dot: all of it */
+    (void)tt_str_cut(&rest, '.', &first); /* without a dot, the whole name */
     for (size_t i = 0; i < resources->count; i++) {
         if (has_name(&resources->items[i], first) && has_group(&resources->items[i], rest)) {
             *ret = &resources->items[i];
@@ -197,7 +197,7 @@ int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_
     struct tt_str version = api_version;
     struct tt_str group = TT_STR("");
     if (tt_str_find(api_version, '/') >= 0) {
-        (void)tt_str_cut(&version, '/', &group); /* the slash is there */
+        (void)tt_str_cut(&version, '/', &group); /* cannot fail: there is a slash */
     }
     for (size_t i = 0; i < resources->count; i++) {
         const struct ctl_resource *resource = &resources->items[i];

@@ -1,5 +1,5 @@
-/* See selector.h. Requirements are separated by commas from each other, and from what the buffer
- * holds already only when that is a selector too. */
+/* Requirements are separated by commas. No comma is written between the buffer's existing contents
+ * and the first requirement. */
 #include "ctl/common/selector.h"
 
 #include "lib/json/json.h"

@@ -1,7 +1,8 @@
-/* Label selectors as text: what a workload's or a Service's selector asks of labels, in the words
- * that a list request takes.
+/* Formats the selector of a workload or Service as the labelSelector of a list request.
  *
- * Ownership: borrows. Thread: one. Errors: those of the buffer. */
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: recorded in the buffer. */
 #ifndef CTL_COMMON_SELECTOR_H
 #define CTL_COMMON_SELECTOR_H
 
@@ -9,8 +10,8 @@
 
 #include "base/buf.h"
 
-/* Appends "app=web,tier in (a,b),!old" for a LabelSelector, or for the plain labels of a Service;
- * nothing for one that is empty. */
+/* Appends a LabelSelector, or the plain label map of a Service, in the form "app=web,tier in
+ * (a,b),!old". Appends nothing for an empty selector. */
 void ctl_selector_write(struct tt_buf *buf, yyjson_val *selector);
 
 #endif

@@ -1,6 +1,6 @@
-/* Happy path: load the kubeconfig, open a blocking client, ask. Failure: no kubeconfig, no
- * reachable server and refused credentials each get a next step; an answer that is an error keeps
- * the code and the words of the server. */
+/* Loads the kubeconfig, opens a blocking client and sends requests. A missing kubeconfig, an
+ * unreachable server and rejected credentials each get a hint. An error response keeps the server's
+ * code and message. */
 #include "ctl/common/session.h"
 
 #include <stdio.h>
@@ -15,7 +15,7 @@ enum { TIMEOUT_MS_DEFAULT = 30000 };
 struct ctl_session {
     struct tt_kubeconfig *kubeconfig; /* owned; NULL until loaded */
     struct tt_api_blocking *client;   /* owned; NULL until connected */
-    char *namespace;                  /* owned; of the option, else of the context */
+    char *namespace;                  /* owned; from --namespace, else from the context */
 };
 
 static int connect_with(struct ctl_session *session, const struct ctl_common *common,
@@ -29,7 +29,7 @@ static int connect_with(struct ctl_session *session, const struct ctl_common *co
     return tt_api_blocking_new(&config, &session->client, err);
 }
 
-/* What is asked of the cluster goes on to the site. */
+/* Routes all requests through the hub's proxy to `site`. */
 static int lead_to_site(struct tt_kubeconfig *kubeconfig, const char *site, struct tt_err *err)
 {
     if (kubeconfig->path != NULL) {
@@ -121,12 +121,12 @@ void ctl_answer_fini(struct ctl_answer *answer)
     answer->doc = NULL;
 }
 
-/* A call with the caller's consumer of pieces. */
+/* An API call that streams its body to the request's `data` callback. */
 struct stream_call {
-    struct tt_api_call call;                      /* what the client runs; its data is on_data */
-    bool (*data)(void *ctx, struct tt_str bytes); /* the request's; NULL: collected */
-    void *ctx;                                    /* of data */
-    bool is_enough;                               /* data said so: the cancellation is no error */
+    struct tt_api_call call;
+    bool (*data)(void *ctx, struct tt_str bytes); /* NULL: collect the body */
+    void *ctx;
+    bool is_enough;                               /* `data` returned false; cancellation is expected */
 };
 
 static void on_data(struct tt_api_call *call, struct tt_str bytes)
@@ -138,7 +138,7 @@ static void on_data(struct tt_api_call *call, struct tt_str bytes)
     }
 }
 
-/* What we can see ourselves. */
+/* Overwrites `reason` if the client certificate has expired, which can be detected locally. */
 static void say_ended(const struct tt_kubeconfig *kubeconfig, char *why, size_t why_size)
 {
     struct tt_pki_info info;
@@ -164,8 +164,8 @@ static int explain(const struct ctl_session *session, int r, struct tt_err *err)
         return TT_WRAP(err, r, "%s:%u takes too long: does a server lead? (next: tuttictl doctor)",
                        first->host, first->port);
     }
-    /* A server that refuses a certificate says so in an alert; all else that fails in TLS is our
-     * own doubt about the server. */
+    /* A server that rejects the client certificate sends a TLS alert. Any other TLS failure means
+     * that the client could not verify the server. */
     bool is_refused = r == TT_EUNAUTHORIZED || (err != NULL && strstr(tt_err_cause(err), "alert"));
     if ((r == TT_ETLS || r == TT_EUNAUTHORIZED) && is_refused) {
         char why[96] = "revoked, or of another cluster";
@@ -186,7 +186,7 @@ static int explain(const struct ctl_session *session, int r, struct tt_err *err)
 
 static void on_warning(struct tt_api_call *call, struct tt_str text)
 {
-    (void)call; /* which request it was about is clear to the user */
+    (void)call; /* the user knows which request this is about */
     (void)fprintf(stderr, "Warning: %.*s\n", TT_STR_ARG(text));
 }
 
@@ -219,7 +219,7 @@ int ctl_send(struct ctl_session *session, const struct ctl_request *request, str
         if (err != NULL) {
             *err = cause;
         }
-        bool is_over = r == TT_ETIMEOUT && request->data != NULL; /* a watch: as long as wanted */
+        bool is_over = r == TT_ETIMEOUT && request->data != NULL; /* a watch reached its timeout */
         bool is_unclear = (result.status == 0 && !is_over) || r == TT_EUNAUTHORIZED;
         return is_unclear ? explain(session, r, err) : r;
     }

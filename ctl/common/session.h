@@ -1,9 +1,8 @@
-/* A command's connection to the cluster. Sends one request at a time and adds the next step to
- * each error.
+/* A command's connection to the cluster. Sends one request at a time and adds a hint to errors.
  *
- * Ownership: a session owns its connection; answers are the caller's (ctl_answer_fini). Thread:
- * one, but `data` of a stream runs on the client's thread while the caller waits. Errors: those of
- * api/client; a non-2xx answer becomes the error its Status names. */
+ * Ownership: a session owns its connection; the caller releases responses with ctl_response_fini.
+ * Thread: one at a time. A request's `data` runs on the client's thread while the caller waits.
+ * Errors: those of api/client; a non-2xx response becomes the error that its Status specifies. */
 #ifndef CTL_COMMON_SESSION_H
 #define CTL_COMMON_SESSION_H
 
@@ -15,40 +14,43 @@
 struct ctl_session;
 int ctl_session_open(const struct ctl_common *common, struct ctl_session **ret,
                      struct tt_err *err) TT_MUST_USE;
-/* The same credentials, but this server ("host:port") only. */
+/* Opens a session with the kubeconfig's credentials to the single server at `address`
+ * ("host:port"). */
 int ctl_session_open_at(const struct ctl_common *common, struct tt_str address,
                         struct ctl_session **ret, struct tt_err *err) TT_MUST_USE;
-void ctl_session_free(struct ctl_session *session); /* NULL is fine */
+void ctl_session_free(struct ctl_session *session); /* accepts NULL */
 TT_DEFINE_AUTO(ctl_session)
 struct tt_str ctl_session_namespace(const struct ctl_session *session);
 const struct tt_kubeconfig *ctl_session_kubeconfig(const struct ctl_session *session);
 
 struct ctl_request {
-    const char *method;       /* "GET" … */
-    struct tt_str path;       /* with the query */
+    const char *method;       /* "GET", "POST", ... */
+    struct tt_str path;       /* including the query string */
     struct tt_str body;       /* empty: none */
     const char *content_type; /* NULL: application/json */
     const char *accept;       /* NULL: application/json */
-    uint64_t timeout_ms;      /* 0: the session's; UINT64_MAX: none */
-    /* Pieces of a 2xx body as they come, on another thread; NULL: collected. False: enough. */
+    uint64_t timeout_ms;      /* 0: the session's timeout; UINT64_MAX: none */
+    /* Receives chunks of a 2xx body on another thread, and returns false to stop. If NULL, the body
+     * is collected in the response. */
     bool (*data)(void *ctx, struct tt_str bytes);
-    void *ctx; /* of data */
+    void *ctx;
 };
 struct ctl_answer {
-    int status;         /* HTTP status; 0: none came */
-    struct tt_buf body; /* also of errors */
-    yyjson_doc *doc;    /* of a JSON body, by ctl_ask; NULL otherwise */
+    int status;         /* HTTP status; 0 if no response arrived */
+    struct tt_buf body; /* also set for error responses */
+    yyjson_doc *doc;    /* parsed body, set by ctl_send_json; else NULL */
 };
-void ctl_answer_fini(struct ctl_answer *answer); /* zeroed is fine */
+void ctl_answer_fini(struct ctl_answer *answer); /* accepts a zeroed response */
 static inline void ctl_answer_auto_(struct ctl_answer *answer)
 {
     ctl_answer_fini(answer);
 }
 #define CTL_AUTO_ANSWER __attribute__((cleanup(ctl_answer_auto_)))
-/* Sends it; a 2xx answer's body as it came. */
+/* Sends the request and stores the unparsed response body in `ret`. */
 int ctl_send(struct ctl_session *session, const struct ctl_request *request, struct ctl_answer *ret,
              struct tt_err *err) TT_MUST_USE;
-/* Sends it; a 2xx answer's body parsed: ret->doc is never NULL on success. */
+/* ctl_send_json sends the request and parses the 2xx response body; ret->doc is never NULL on
+ * success. ctl_get does this for a GET of `path`. */
 int ctl_ask(struct ctl_session *session, const struct ctl_request *request, struct ctl_answer *ret,
             struct tt_err *err) TT_MUST_USE;
 int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_answer *ret,

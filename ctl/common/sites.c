@@ -1,9 +1,9 @@
-/* Happy path: names → ASKED_MAX sites are asked at a time, page after page → what they said is told
- * in the order of the names → changes, as they come. Failure: a site that says nothing within a
- * second, or refuses, is missing; nobody else waits for it.
+/* Resolves the site names, lists up to CONCURRENCY_MAX sites at a time page by page, delivers the
+ * results in the order of the names, and then streams changes. A site that rejects the request or
+ * does not respond within a second is marked unavailable, and does not delay the others.
  *
- * A watch ends by itself after a while, or with the link. Then the site waits for the next tick and
- * goes on from what was seen last; one that does not remember that is listed anew. */
+ * A watch ends when it times out or the site disconnects. It resumes at the next tick from the last
+ * resourceVersion seen, and the site is relisted if that version has expired. */
 #include "ctl/common/sites.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@
 
 enum {
     SITES_MAX = 10000,
-    ASKED_MAX = 24, /* a server lets one user ask 32 */
+    ASKED_MAX = 24, /* a server allows 32 per user */
     TIMEOUT_MS = 1000,
     PAGE_SIZE = 500,
     PATH_SIZE_MAX = 32 << 10,
@@ -28,39 +28,39 @@ struct page {
     yyjson_doc *doc;   /* owned */
 };
 struct site {
-    struct asking *asking;    /* kept */
+    struct asking *asking;    /* borrowed */
     char *name;               /* owned */
-    struct tt_api_call call;  /* for one page */
-    struct tt_buf path;       /* of call */
-    struct page *pages;       /* owned; in the order they came */
-    struct page **end;        /* where the next one goes */
-    struct ctl_events events; /* behind them; once `listed` */
-    struct tt_buf version;    /* of what was seen last; empty: it has to be listed */
-    bool is_waiting;          /* for the next tick, to be followed */
-    bool is_missing;          /* and people were told */
-    struct tt_err failure;    /* of the last list; code 0: none */
+    struct tt_api_call call;  /* the current page or watch request */
+    struct tt_buf path;       /* path of `call` */
+    struct page *pages;       /* owned; in order of arrival */
+    struct page **end;        /* tail pointer of `pages` */
+    struct ctl_events events; /* decodes the watch that follows the list */
+    struct tt_buf version;    /* last resourceVersion seen; empty: must list */
+    bool is_waiting;          /* resumes at the next tick */
+    bool is_missing;          /* already reported on standard error */
+    struct tt_err failure;    /* error of the last list; code 0 if none */
 };
 struct asking {
-    const struct ctl_sites_question *question; /* kept */
-    const struct tt_kubeconfig *kubeconfig;    /* kept */
-    struct tt_loop *loop;                      /* owned; run by this thread */
-    struct tt_api_client *client;              /* owned; NULL: not open */
+    const struct ctl_sites_question *question; /* borrowed */
+    const struct tt_kubeconfig *kubeconfig;    /* borrowed */
+    struct tt_loop *loop;                      /* owned; runs on the calling thread */
+    struct tt_api_client *client;              /* owned; NULL until opened */
     struct site *sites;                        /* owned */
-    size_t count, next;                        /* of sites; the first that was not asked yet */
-    size_t running;                            /* are being asked */
-    size_t missing;                            /* did not answer, or no longer */
-    struct tt_timer tick;                      /* resumes what waits; while `is_following` */
-    bool is_following;                         /* all have been listed, and changes are wanted */
-    struct tt_err failure;                     /* of the client */
+    size_t count, next;                        /* next: index of the next site to request */
+    size_t running;                            /* lists in progress */
+    size_t missing;                            /* number of unavailable sites */
+    struct tt_timer tick;                      /* resumes waiting sites while `is_watching` */
+    bool is_following;                         /* the initial lists are complete */
+    struct tt_err failure;                     /* error from creating the client */
 };
 
-/* ---- asking ---- */
+/* ---- listing ---- */
 
 static void answered(struct tt_api_call *call, const struct tt_err *err);
 static void all_listed(struct asking *asking);
 static void listed_again(struct site *site);
 
-/* Up to where parameters begin. */
+/* Writes the site's request path up to where further parameters are appended. */
 static void write_path(struct site *site)
 {
     struct tt_buf *path = &site->path;
@@ -70,7 +70,7 @@ static void write_path(struct site *site)
     tt_buf_printf(path, "/proxy%.*s", TT_STR_ARG(site->asking->question->path));
 }
 
-/* token: of the page before; "" for the first. */
+/* Requests the page after the continue token `token`, which is "" for the first page. */
 static int ask_page(struct site *site, struct tt_str token, struct tt_err *err)
 {
     const struct ctl_sites_question *question = site->asking->question;
@@ -104,7 +104,7 @@ static void ask_more(struct asking *asking)
     }
 }
 
-/* Returns the token of the next page; "" behind the last. */
+/* Stores a page and returns its continue token, which is "" after the last page. */
 static struct tt_str keep_page(struct site *site, struct tt_str text)
 {
     yyjson_doc *doc =
@@ -140,14 +140,14 @@ static void answered(struct tt_api_call *call, const struct tt_err *err)
     ask_more(asking);
 }
 
-/* ---- telling ---- */
+/* ---- reporting ---- */
 
-/* Once, until it is back. */
+/* Marks the site as unavailable and reports that once per outage. */
 static void miss(struct site *site, const struct tt_err *why)
 {
     char text[1024];
     if (!site->is_missing) {
-        (void)tt_err_format(why, text, sizeof text); /* cut is fine */
+        (void)tt_err_format(why, text, sizeof text); /* truncation is acceptable */
         (void)fprintf(stderr, "%s is missing: %s\n", site->name, text);
         site->is_missing = true;
         site->asking->missing++;
@@ -185,7 +185,7 @@ static void free_pages(struct site *site)
     site->end = &site->pages;
 }
 
-/* ---- following ---- */
+/* ---- watching ---- */
 
 static void keep_version(struct site *site, yyjson_val *seen)
 {
@@ -223,7 +223,7 @@ static void followed(struct tt_api_call *call, const struct tt_err *err)
     site->is_waiting = true;
     if (why != NULL && why->code == TT_EEXPIRED) {
         tt_buf_reset(&site->version);
-    } else if (why != NULL && why->code != TT_ECANCELED) { /* else we leave */
+    } else if (why != NULL && why->code != TT_ECANCELED) { /* cancellation means shutdown */
         miss(site, why);
     }
     ctl_events_fini(&site->events);
@@ -245,7 +245,7 @@ static void follow(struct site *site)
     site->call = (struct tt_api_call){.method = "GET",
                                       .path = tt_buf_view(&site->path),
                                       .accept = site->asking->question->accept,
-                                      .is_once = true, /* a site that is gone is told */
+                                      .is_once = true, /* no retry, so that an outage is reported */
                                       .timeout_ms = UINT64_MAX,
                                       .started = follow_started,
                                       .data = on_data,
@@ -258,7 +258,7 @@ static void follow(struct site *site)
     }
 }
 
-/* What the last page says, the watch goes on from: at a tick, when it has its turn. */
+/* Schedules a watch from the resourceVersion of the last page. A later tick starts it. */
 static void follow_list(struct site *site)
 {
     const struct page *last = site->pages;
@@ -279,7 +279,7 @@ static void listed_again(struct site *site)
         see_again(site);
         tell_site(site);
         question->listed(question->ctx);
-    } else if (site->failure.code != TT_ECANCELED) { /* else we leave */
+    } else if (site->failure.code != TT_ECANCELED) { /* cancellation means shutdown */
         miss(site, &site->failure);
     }
     follow_list(site);
@@ -296,7 +296,7 @@ static void resume(struct site *site)
     }
 }
 
-/* Some at a time, each in its turn. */
+/* Resumes up to CONCURRENCY_MAX waiting sites, in round-robin order. */
 static void on_tick(struct tt_timer *timer)
 {
     struct asking *asking = TT_CONTAINER_OF(timer, struct asking, tick);
@@ -373,7 +373,7 @@ static int ask_all(struct asking *asking, struct tt_err *err)
     return asking->failure.code;
 }
 
-/* ---- names ---- */
+/* ---- site names ---- */
 
 static int add_site(struct asking *asking, struct tt_str name, struct tt_err *err)
 {

@@ -1,23 +1,26 @@
-/* One question to many sites at the same time, by way of the cluster that they report to.
+/* Lists, and optionally watches, a collection at many sites concurrently through their hub.
  *
- * Ownership: borrows all until return. Thread: one. Errors: that some sites are missing; the others
- * have been told by then, and each missing one is named on standard error. */
+ * Ownership: arguments are borrowed until the call returns.
+ * Thread: one at a time.
+ * Errors: TT_EUNAVAILABLE if some sites are unavailable. Each of them is named on standard error,
+ * and the results of the other sites have been delivered by then. */
 #ifndef CTL_COMMON_SITES_H
 #define CTL_COMMON_SITES_H
 
 #include "ctl/common/watch.h"
 
 struct ctl_sites_question {
-    const char *names;  /* "all", or a list with commas */
-    struct tt_str path; /* of a collection, ready for more parameters: "…?" or "…&" */
+    const char *names;  /* "all", or a comma-separated list */
+    struct tt_str path; /* collection path, ending in "?" or "&" */
     const char *accept; /* NULL: JSON */
-    /* Each page of an answer, site after site. */
+    /* Receives each page of the results, one site after another. */
     void (*page)(void *ctx, const char *site, yyjson_val *root);
-    void (*listed)(void *ctx); /* behind the last page, and that of one listed anew; with event */
-    /* Then each change, also of sites that were missing and come back: their list first, if they do
-     * not know what was seen. NULL: the lists are all. False: enough. */
+    void (*listed)(void *ctx); /* Called after the last page of the initial list and of each relist. Required with `event`. */
+    /* Receives each change after the lists, including from sites that become available again. A
+     * site that cannot resume its watch is relisted first. Returns false to stop. NULL disables the
+     * watch. */
     bool (*event)(void *ctx, const char *site, const struct ctl_event *event);
-    void *ctx; /* of all three */
+    void *ctx;
 };
 int ctl_sites_ask(struct ctl_session *session, const struct ctl_sites_question *question,
                   struct tt_err *err) TT_MUST_USE;

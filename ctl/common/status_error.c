@@ -1,5 +1,5 @@
-/* A Status names fields in details.causes (validation), or in its message (strict decoding: unknown
- * field "spec.x"). */
+/* A Status names fields either in details.causes (validation) or in its message (strict decoding:
+ * unknown field "spec.x"). */
 #include "ctl/common/status_error.h"
 
 enum { ARENA_MAX = 16 << 20, CAUSES_MAX = 100, FORMAT_SIZE = 2048 };
@@ -28,7 +28,8 @@ static size_t add_causes(struct tt_buf *buf, const struct ctl_object *object, st
     return count;
 }
 
-/* unknown field "A", duplicate field "B" … */
+/* Appends a line for each `unknown field "A"` or `duplicate field "B"` in the message. Returns the
+ * number of lines. */
 static size_t add_fields(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
                          struct tt_str message)
 {
@@ -48,8 +49,8 @@ static size_t add_fields(struct tt_buf *buf, const struct ctl_object *object, st
     return count;
 }
 
-/* "… cannot unmarshal number into field data[a] of type string": the field; "" when none is named.
- */
+/* Returns the field named in "... cannot unmarshal number into field data[a] of type string", or ""
+ * if the message names none. */
 static struct tt_str mistyped_field(struct tt_str message)
 {
     const struct tt_str before = TT_STR(" into field ");

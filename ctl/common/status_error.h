@@ -1,13 +1,16 @@
-/* What a refusal of the server says about a manifest: each cause with the line it is about.
+/* Explains why the server rejected a manifest, with the source line of each cause.
  *
- * Ownership: borrows. Thread: one. Errors: none. */
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: none. */
 #ifndef CTL_COMMON_STATUS_ERROR_H
 #define CTL_COMMON_STATUS_ERROR_H
 
 #include "ctl/common/manifest.h"
 
-/* Appends lines "FILE:LINE: LABEL: message", one per cause (one in all when the Status has none),
- * then what to do next. status is the answer's body, may be empty; err the error made of it. */
+/* Appends one line "FILE:LINE: LABEL: message" per cause, or a single line if the Status has no
+ * causes, followed by a hint. `status` is the response body and may be empty; `err` is the error
+ * derived from it. */
 void ctl_explain_refusal(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
                          struct tt_str status, const struct tt_err *err);
 

@@ -1,5 +1,5 @@
-/* Cells are kept one after the other in one buffer, with their lengths; widths count code points
- * (good enough for names; wide characters are rare in them). */
+/* Cells are stored contiguously in one buffer, and their sizes in another. Widths count code
+ * points, which is adequate for names because they rarely contain wide characters. */
 #include "ctl/common/table.h"
 
 #include <stdio.h>
@@ -10,11 +10,11 @@ enum { TEXT_SIZE_MAX = 1 << 30, GAP = 3 };
 
 struct ctl_table {
     struct tt_buf text;  /* cells without separators */
-    struct tt_buf sizes; /* uint32_t each */
+    struct tt_buf sizes; /* one uint32_t per cell */
     size_t column_count; /* 1 to CTL_TABLE_COLUMNS_MAX */
     size_t cell_count;   /* since the last write */
-    size_t dropped;      /* cells beyond the maximum, since the last write */
-    /* Code points of the widest cell of each column, of written rows too. */
+    size_t dropped;      /* cells over the limit since the last write */
+    /* Width of each column in code points, including rows already written. */
     size_t width[CTL_TABLE_COLUMNS_MAX];
 };
 

@@ -1,4 +1,4 @@
-/* Words are either all TYPE/NAME, or TYPE[,TYPE…] followed by names. */
+/* The arguments are either all TYPE/NAME, or TYPE[,TYPE...] followed by names. */
 #include "ctl/common/targets.h"
 
 #include "lib/http/uri.h"

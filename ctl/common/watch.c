@@ -1,6 +1,6 @@
-/* A watch answers lines of JSON; a line may come in pieces. Following lists the one object by its
- * name, checks it, then watches from the list's version; when the watch ends without an answer
- * (server restart, compaction, time slice) it starts over until the deadline. */
+/* A watch response consists of JSON lines, which may arrive in several chunks. ctl_follow lists the
+ * object by name, checks it, and then watches from the list's resourceVersion. If the watch ends
+ * early (server restart, compaction, server-side timeout), it starts over until the deadline. */
 #include "ctl/common/watch.h"
 
 #include <time.h>
@@ -26,7 +26,7 @@ void ctl_events_fini(struct ctl_events *events)
     tt_buf_fini(&events->pending);
 }
 
-/* False: enough. */
+/* Decodes and delivers one event. Returns false to stop the watch. */
 static bool take_line(struct ctl_events *events, struct tt_str line)
 {
     yyjson_doc *doc = yyjson_read(line.ptr, line.len, YYJSON_READ_NUMBER_AS_RAW);
@@ -104,7 +104,7 @@ int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch, struct
     return events.err.code != TT_OK ? events.err.code : r;
 }
 
-/* ---- following ---- */
+/* ---- waiting for a condition ---- */
 
 int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadline_ms,
                        struct tt_err *err)
@@ -120,7 +120,7 @@ int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadl
 
 struct follower {
     const struct ctl_follow *follow; /* borrowed */
-    bool satisfied;                  /* what check said of the newest state */
+    bool satisfied;                  /* result of the latest check */
 };
 
 static bool on_event(void *ctx, const struct ctl_event *event)
@@ -147,13 +147,13 @@ static uint64_t left_ms(uint64_t deadline_ms)
     return now < deadline_ms ? deadline_ms - now : 0;
 }
 
-/* Waits a little, so that a watch which ends at once does not become a busy loop. */
+/* Sleeps briefly, so that a watch that ends immediately does not cause a busy loop. */
 static void pause_before(uint64_t deadline_ms)
 {
     uint64_t ms = left_ms(deadline_ms);
     ms = ms < PAUSE_MS ? ms : PAUSE_MS;
     const struct timespec pause = {.tv_sec = 0, .tv_nsec = (long)ms * 1000000};
-    (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+    (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
 }
 
 static int follow_once(struct ctl_session *session, const struct ctl_target *target,

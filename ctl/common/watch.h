@@ -1,8 +1,10 @@
-/* Following objects: a watch as a sequence of events, and waiting until one object satisfies.
+/* Watches a collection as a sequence of events, and waits for one object to satisfy a condition.
  *
- * Ownership: events are borrowed until the callback returns. Thread: callbacks of ctl_watch run on
- * the client's thread while the caller waits; those of ctl_follow on either. Errors: TT_EEXPIRED
- * when the resume point is compacted (list again), TT_ETIMEOUT at the deadline. */
+ * Ownership: events are borrowed until the callback returns.
+ * Thread: ctl_watch calls back on the client's thread while the caller waits; ctl_follow calls back
+ * on either thread.
+ * Errors: TT_EEXPIRED if the resourceVersion was compacted (relist); TT_ETIMEOUT at the deadline.
+ */
 #ifndef CTL_COMMON_WATCH_H
 #define CTL_COMMON_WATCH_H
 
@@ -10,48 +12,51 @@
 
 struct ctl_event {
     struct tt_str type; /* ADDED, MODIFIED, DELETED, BOOKMARK */
-    yyjson_val *object; /* in the form asked for; DELETED: its last state */
+    yyjson_val *object; /* in the requested format; last state if DELETED */
 };
-/* The answer to a watch, as it comes. */
+/* An incremental decoder for the body of a watch response. */
 struct ctl_events {
-    bool (*each)(void *ctx, const struct ctl_event *event); /* false: enough */
-    void *ctx;                                              /* of each */
-    struct tt_buf pending;                                  /* the beginning of a line */
-    struct tt_err err; /* an ERROR event, or a line that is none; code 0: neither */
+    bool (*each)(void *ctx, const struct ctl_event *event); /* returns false to stop */
+    void *ctx;
+    struct tt_buf pending;                                  /* the incomplete line */
+    struct tt_err err; /* from an ERROR event or a bad line; else code 0 */
 };
 void ctl_events_init(struct ctl_events *events,
                      bool (*each)(void *ctx, const struct ctl_event *event), void *ctx);
 void ctl_events_fini(struct ctl_events *events);
-/* False: enough, or err says what is wrong. */
+/* Decodes `bytes` and calls `each` for every complete event. Returns false if `each` asked to stop
+ * or if events->err was set. */
 bool ctl_events_take(struct ctl_events *events, struct tt_str bytes);
 
-/* path: of the collection, with a query that ends in '?' or '&'. Watches after resource_version
- * until `each` returns false or the server ends the watch. timeout_ms 0: none. */
+/* A watch request. It runs until `each` returns false or the server ends the watch. */
 struct ctl_watch {
-    struct tt_str path;             /* borrowed, as the texts below */
-    struct tt_str resource_version; /* what is newer is told */
+    struct tt_str path;             /* borrowed; collection path ending in '?' or '&' */
+    struct tt_str resource_version; /* borrowed; only newer changes are delivered */
     const char *accept;             /* NULL: application/json */
-    uint64_t timeout_ms;            /* of the whole watch */
-    /* On the client's thread; false: enough. */
+    uint64_t timeout_ms;            /* for the whole watch; 0: none */
+    /* Receives each event on the client's thread. Returns false to stop. */
     bool (*each)(void *ctx, const struct ctl_event *event);
-    void *ctx; /* of each */
+    void *ctx;
 };
 int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch,
               struct tt_err *err) TT_MUST_USE;
 
-/* When --timeout=TEXT is over, from now on; text NULL: after default_s. */
+/* Parses the value of --timeout into a monotonic deadline. If `text` is NULL, the deadline is
+ * `default_s` seconds from now. */
 int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadline_ms,
                        struct tt_err *err) TT_MUST_USE;
-/* Called with the object as it is now, NULL when it is not there. True: satisfied. */
+/* Reports whether the object's current state satisfies the condition. `object` is NULL if it does
+ * not exist. */
 typedef bool (*ctl_check)(void *ctx, yyjson_val *object);
-/* Where and how long. */
+/* Parameters of ctl_follow. */
 struct ctl_follow {
-    struct tt_str ns;     /* "" for what has none */
+    struct tt_str ns;     /* "" for cluster-scoped objects */
     uint64_t deadline_ms; /* monotonic */
-    ctl_check check;      /* of the object as found, then of each change */
-    void *ctx;            /* of check */
+    ctl_check check;      /* called initially and after each change */
+    void *ctx;
 };
-/* Follows one named object until check says so or the deadline. */
+/* Watches one named object until follow->check returns true. Returns TT_ETIMEOUT at the
+ * deadline. */
 int ctl_follow(struct ctl_session *session, const struct ctl_target *target,
                const struct ctl_follow *follow, struct tt_err *err) TT_MUST_USE;
 

@@ -1,4 +1,4 @@
-/* See workload.h: opening, walking and patching, without states of its own. */
+/* Resolves, iterates over and patches workloads. All state is in struct ctl_workload. */
 #include "ctl/common/workload.h"
 
 struct ctl_workload *ctl_workload_new(void)

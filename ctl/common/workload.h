@@ -1,9 +1,8 @@
-/* What the commands about workloads have in common: a session, the objects that were named, one
- * after the other.
+/* Shared state and helpers of the commands that act on each named workload in turn.
  *
  * Ownership: a workload owns its buffers and borrows the session.
- * Thread: one.
- * Errors: those of requests. */
+ * Thread: one at a time.
+ * Errors: those of the requests. */
 #ifndef CTL_COMMON_WORKLOAD_H
 #define CTL_COMMON_WORKLOAD_H
 
@@ -12,22 +11,23 @@
 struct ctl_workload {
     struct ctl_session *session;     /* borrowed */
     struct ctl_resources *resources; /* owned; NULL until loaded */
-    struct ctl_targets targets;      /* what the words name */
-    struct tt_buf label;             /* "deployment.apps/web": of the one at hand */
+    struct ctl_targets targets;      /* parsed from the arguments */
+    struct tt_buf label;             /* current object, such as "deployment.apps/web" */
 };
 struct ctl_workload *ctl_workload_new(void);
 void ctl_workload_free(struct ctl_workload *workload);
 /* Resolves the positional arguments to objects. */
 int ctl_workload_open(struct ctl_workload *workload, const struct ctl_args *args,
                       struct tt_err *err) TT_MUST_USE;
-/* Each named object in turn, until one fails. */
+/* Calls `act` for each named object, and stops at the first error. */
 int ctl_workload_each(struct ctl_workload *workload, void *ctx,
                       int (*act)(void *ctx, const struct ctl_target *target, struct tt_err *err),
                       struct tt_err *err) TT_MUST_USE;
-/* An error for types whose pods nobody replaces by those of a new template. */
+/* Returns TT_EBADREQUEST unless the target is a Deployment, StatefulSet or DaemonSet, the kinds
+ * whose pods are replaced when the template changes. */
 int ctl_workload_check_rolls(const struct ctl_workload *workload, const struct ctl_target *target,
                              struct tt_err *err) TT_MUST_USE;
-/* Initialises path with that of the object. */
+/* Initialises `path` with the API path of the target. */
 void ctl_workload_path(const struct ctl_workload *workload, const struct ctl_target *target,
                        struct tt_buf *path);
 int ctl_workload_patch(struct ctl_workload *workload, struct tt_str path, const char *content_type,

@@ -1,7 +1,7 @@
-/* JSON values as YAML in block style. A string is written plainly only when no reader could take it
- * for something else; text of several lines becomes a literal block; anything odd is quoted the way
- * JSON does, which YAML reads alike. Depth is bounded by what a server stores (64 levels); deeper
- * parts are written in JSON, which is YAML too. */
+/* Writes JSON values as block-style YAML. A string is a plain scalar only if no parser could read
+ * it as another type. Multi-line text becomes a literal block, and any other string is quoted as in
+ * JSON, which is also valid YAML. A server stores at most 64 levels of nesting; values deeper than
+ * DEPTH_MAX are written as JSON. */
 #include "base/json.h"
 #include "base/mem.h"
 #include "ctl/common/output.h"
@@ -34,8 +34,8 @@ static bool is_word(struct tt_str s)
     return false;
 }
 
-/* Numbers and dates begin with a digit, a sign or a dot; what does and has no letter but those of
- * numbers is quoted. */
+/* Reports whether `s` may parse as a number or date: it starts with a digit, sign or dot, and
+ * contains only characters that occur in numbers and dates. */
 static bool looks_numeric(struct tt_str s)
 {
     if (strchr("0123456789+-.", s.ptr[0]) == NULL) {
@@ -49,7 +49,7 @@ static bool looks_numeric(struct tt_str s)
     return true;
 }
 
-/* Begins or ends in a way that means something to YAML. */
+/* Reports whether `s` starts or ends with characters that are significant in YAML. */
 static bool has_marked_end(struct tt_str s)
 {
     return strchr("-?:,[]{}#&*!|>'\"%@` =<", s.ptr[0]) != NULL || s.ptr[s.len - 1] == ' ' ||
@@ -72,7 +72,7 @@ static bool is_plain(struct tt_str s)
     return true;
 }
 
-/* Lines of printable text that a literal block gives back unchanged. */
+/* Reports whether `s` is multi-line printable text that a literal block preserves exactly. */
 static bool is_block(struct tt_str s)
 {
     if (s.len < 2 || tt_str_find(s, '\n') < 0 || strchr(" \n\t", s.ptr[0]) != NULL ||
@@ -83,7 +83,7 @@ static bool is_block(struct tt_str s)
         unsigned char c = (unsigned char)s.ptr[i];
         if ((c < 0x20 && c != '\n' && c != '\t') || c == 0x7f || c == 0xc2 || c == 0xe2 ||
             c == 0xef) {
-            return false; /* C1 controls, line separators and byte order marks begin so */
+            return false; /* lead bytes of C1 controls, line separators, BOM */
         }
     }
     return true;
@@ -105,7 +105,7 @@ static void write_block(struct tt_buf *buf, struct tt_str s, unsigned indent)
     }
 }
 
-/* Ends its line. */
+/* Writes a string and the newline that ends it. */
 static void write_string(struct tt_buf *buf, struct tt_str s, unsigned indent)
 {
     if (is_block(s)) {
@@ -147,7 +147,8 @@ static void write_scalar(struct tt_buf *buf, yyjson_val *val, unsigned indent)
     }
 }
 
-/* The first member follows "- " or stands at its own indentation; the others are indented. */
+/* Writes an object. The first member starts at the cursor, after "- " or the indentation; the
+ * others are indented. */
 static void write_object(struct tt_buf *buf, yyjson_val *obj, unsigned depth, unsigned indent)
 {
     yyjson_obj_iter iter = yyjson_obj_iter_with(obj);
@@ -197,7 +198,7 @@ static void write_array(struct tt_buf *buf, yyjson_val *arr, unsigned depth, uns
     }
 }
 
-/* The cursor stands where the value begins, at column `indent`. */
+/* Writes a value. The cursor must be at its start, in column `indent`. */
 static void write_value(struct tt_buf *buf, yyjson_val *val, unsigned depth, unsigned indent)
 {
     if (yyjson_is_obj(val) && is_container(val)) {

@@ -1,6 +1,5 @@
-/* tuttictl describe and events: what one object is, and what happened to it.
- *
- * describe reads an object, what belongs on its page (ctl/describe/describe.h), and its events. */
+/* tuttictl describe and events. describe reads an object, its related objects (describe.h) and its
+ * events. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -12,14 +11,14 @@
 
 enum { TEXT_SIZE_MAX = 64 << 20 };
 
-/* What the two have in common. */
+/* State shared by both commands. */
 struct look {
     const char *output;              /* events only */
     bool watch;                      /* events only */
     struct ctl_selection selection;  /* -l (describe only) and -A */
     struct ctl_session *session;     /* borrowed */
-    struct ctl_resources *resources; /* owned; NULL without words */
-    struct ctl_targets targets;      /* what the words name; may be empty */
+    struct ctl_resources *resources; /* owned; NULL without arguments */
+    struct ctl_targets targets;      /* parsed from the arguments; may be empty */
 };
 
 static void look_fini(struct look *look)
@@ -67,7 +66,7 @@ static int add_events(struct look *look, const struct ctl_description *d, struct
     return TT_OK;
 }
 
-/* The list that belongs on the page; without it the page says what is unknown. */
+/* Lists the related objects. If that fails, the page shows them as <unknown>. */
 static int read_related(struct look *look, yyjson_val *object, struct ctl_answer *ret,
                         struct tt_err *err)
 {
@@ -81,7 +80,7 @@ static int read_related(struct look *look, yyjson_val *object, struct ctl_answer
     return ctl_list(look->session, tt_buf_view(&path), ret, err);
 }
 
-/* What could be read is shown in any case; the first thing that could not be is the error. */
+/* Prints everything that could be read, and returns the first error. */
 static int describe(struct look *look, yyjson_val *object, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer related = {0};
@@ -163,7 +162,7 @@ static bool show_event(void *ctx, const struct ctl_event *event)
         ctl_event_line(query, event->object, &text);
         ctl_print_buf(&text);
     }
-    return fflush(stdout) == 0; /* a reader that went away ends the watch */
+    return fflush(stdout) == 0; /* a closed pipe ends the watch */
 }
 
 static int print_events_value(struct look *look, const struct ctl_event_query *query,

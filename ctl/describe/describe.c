@@ -1,4 +1,4 @@
-/* Which page a kind has, and the page of those that have none of their own: its fields as YAML. */
+/* Selects the layout for a kind, and implements the generic layout, which shows fields as YAML. */
 #include "ctl/describe/describe.h"
 
 #include "ctl/common/output.h"
@@ -10,10 +10,10 @@ enum { TEXT_SIZE_MAX = 64 << 20, SELECTOR_SIZE_MAX = 8192 };
 
 enum beside { BESIDE_NOTHING, BESIDE_SETS, BESIDE_PODS, BESIDE_PODS_OF_NODE };
 struct page_kind {
-    const char *api_version;                          /* of the kind */
-    const char *kind;                                 /* its name */
-    void (*describe)(const struct ctl_description *); /* its page */
-    enum beside beside;                               /* what else is read for it */
+    const char *api_version;
+    const char *kind;
+    void (*describe)(const struct ctl_description *);
+    enum beside beside;                               /* related objects to list */
 };
 static void describe_with_pods(const struct ctl_description *d);
 static const struct page_kind page_kinds[] = {
@@ -59,9 +59,9 @@ void ctl_describe_related(yyjson_val *object, struct tt_buf *path)
     }
 }
 
-/* ---- any other kind ---- */
+/* ---- generic layout ---- */
 
-/* Sizes instead of values. */
+/* Shows the size of each value instead of its content. */
 static void describe_secret(const struct ctl_description *d, yyjson_val *data)
 {
     TT_AUTO_BUF struct tt_buf text;

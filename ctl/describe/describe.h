@@ -1,8 +1,11 @@
-/* What one object is, for people: a page of its fields. Pure: JSON in, a page out.
+/* Formats an object as a human-readable page. Performs no I/O.
  *
- * Deployments, ReplicaSets, Pods and Nodes have pages of their own, with the words that users of
- * kubectl know; any other kind shows its stored fields as YAML, values of Secrets by their size
- * only. Ownership: borrows. Thread: one. Errors: none; what is missing is shown as missing. */
+ * Deployments, ReplicaSets, Pods and Nodes have their own layouts, with kubectl's labels. Other
+ * kinds show their stored fields as YAML; for Secret values, only the size is shown.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: none; missing data is shown as missing. */
 #ifndef CTL_DESCRIBE_DESCRIBE_H
 #define CTL_DESCRIBE_DESCRIBE_H
 
@@ -11,13 +14,13 @@
 #include "ctl/describe/page.h"
 
 struct ctl_description {
-    struct ctl_page *page; /* borrowed; what is written to */
-    yyjson_val *object;    /* borrowed; the object itself */
-    yyjson_val *related;   /* borrowed; the list ctl_describe_related names; NULL: unknown */
+    struct ctl_page *page; /* borrowed; receives the output */
+    yyjson_val *object;    /* borrowed */
+    yyjson_val *related;   /* borrowed; see ctl_describe_related; NULL: unknown */
     uint64_t now_ms;       /* wall clock, for ages */
 };
-/* Appends the path of a list that belongs on the object's page: ReplicaSets of a Deployment, Pods
- * of a ReplicaSet or Node. Nothing for others. */
+/* Appends the list path of the object's related objects: the ReplicaSets of a Deployment, or the
+ * Pods of a Node or another workload. Appends nothing for other kinds. */
 void ctl_describe_related(yyjson_val *object, struct tt_buf *path);
 void ctl_describe(const struct ctl_description *d);
 

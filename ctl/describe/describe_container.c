@@ -1,7 +1,5 @@
-/* Containers: what the spec asks for, and in a Pod what became of them.
- *
- * Names are unique among all containers of a Pod, so that a status is found by its name alone;
- * objects that hold a template have no such statuses. */
+/* Describes containers: their spec and, in a Pod, their status. Container names are unique within a
+ * Pod, so a status is found by name alone. Pod templates have no statuses. */
 #include "ctl/describe/describe_parts.h"
 
 enum { TEXT_SIZE_MAX = 4 << 20 };
@@ -22,9 +20,10 @@ static yyjson_val *find_status(const struct ctl_description *d, struct tt_str na
     return NULL;
 }
 
-/* ---- what is asked for ---- */
+/* ---- spec ---- */
 
-/* "8080/TCP (http), 53/UDP"; with host: "80 -> 8080/TCP", of those that have one. */
+/* Writes "8080/TCP (http), 53/UDP". With `host`, writes "80 -> 8080/TCP" for each port that has a
+ * hostPort. */
 static void write_ports(struct tt_buf *buf, yyjson_val *ports, bool host)
 {
     yyjson_arr_iter iter = yyjson_arr_iter_with(ports);
@@ -66,7 +65,7 @@ static void show_host_ports(const struct ctl_description *d, const char *label, 
     }
 }
 
-/* How a probe asks: "http-get http://:8080/ok". */
+/* Writes a probe's handler, such as "http-get http://:8080/ok". */
 static void write_probe_way(struct tt_buf *buf, yyjson_val *probe)
 {
     yyjson_val *http = yyjson_obj_get(probe, "httpGet");
@@ -118,7 +117,7 @@ static const char *optional_of(yyjson_val *reference)
     return yyjson_get_bool(yyjson_obj_get(reference, "optional")) ? ", optional" : "";
 }
 
-/* "every key of ConfigMap settings, optional, names prefixed with X_" */
+/* Shows one line per source, such as "all keys of ConfigMap settings, optional, with prefix X_". */
 static void show_env_from(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -208,9 +207,9 @@ static void show_mounts(const struct ctl_description *d, const char *label, yyjs
     ctl_page_field(d->page, label, tt_buf_view(&text));
 }
 
-/* ---- what became of it ---- */
+/* ---- status ---- */
 
-/* val: {"running": {…}}, or waiting, or terminated. */
+/* Shows a ContainerState: running, waiting or terminated. */
 static void show_state(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     static const struct describe_field fields[] = {
@@ -219,8 +218,8 @@ static void show_state(const struct ctl_description *d, const char *label, yyjso
         {"Started", "startedAt", describe_time},    {"Finished", "finishedAt", describe_time},
     };
     static const struct {
-        const char *member; /* of the state */
-        struct tt_str name; /* as it is shown */
+        const char *member; /* JSON member of the state */
+        struct tt_str name; /* display name */
     } states[] = {{"running", {"Running", 7}},
                   {"waiting", {"Waiting", 7}},
                   {"terminated", {"Terminated", 10}}};
@@ -285,7 +284,7 @@ void describe_containers(const struct ctl_description *d, const char *label, yyj
     yyjson_arr_iter iter = yyjson_arr_iter_with(val);
     yyjson_val *container;
     if (yyjson_arr_size(val) == 0) {
-        return; /* of init containers; every Pod has others */
+        return; /* only the optional container lists can be empty */
     }
     ctl_page_open(d->page, tt_str_c(label), TT_STR(""));
     while ((container = yyjson_arr_iter_next(&iter)) != NULL) {

@@ -1,7 +1,7 @@
-/* Nodes: what they are and have, and what the Pods on them take of it.
+/* Describes a Node, its capacity, and the resources allocated to its Pods.
  *
- * A Pod takes the sum of its containers' requests or the most that one of its init containers takes
- * alone, whichever is more; init containers that stay count as containers. */
+ * A Pod's effective request is the greater of the sum over its containers and the largest single
+ * init container. Sidecars (restartable init containers) count as containers. */
 #include "ctl/describe/describe_parts.h"
 
 #include "ctl/describe/events.h"
@@ -81,9 +81,10 @@ static void show_system(const struct ctl_description *d, const char *label, yyjs
     ctl_page_close(d->page);
 }
 
-/* ---- what Pods take ---- */
+/* ---- allocated resources ---- */
 
-/* What is unreadable or too much to add counts as nothing: this is for reading only. */
+/* Adds a quantity to `sum`. Unparsable and overflowing values are ignored, because the result is
+ * only displayed. */
 static void add(struct tt_quantity *sum, yyjson_val *amounts, const char *resource)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -124,7 +125,7 @@ static struct tt_quantity taken_by(yyjson_val *pod, const char *use, const char 
     return taken;
 }
 
-/* "500m (12%)" of what the node can give. */
+/* Adds a cell with the amount and its share of the node's allocatable, such as "500m (12%)". */
 static void add_share(const struct ctl_description *d, struct ctl_table *table,
                       const struct tt_quantity *taken, const char *resource)
 {
@@ -154,7 +155,7 @@ static void add_pod(const struct ctl_description *d, struct ctl_table *table, yy
             if (sums[i][use].nano == 0) {
                 sums[i][use].format = taken.format;
             }
-            (void)tt_quantity_add(&sums[i][use], &taken); /* too much: shown as it was */
+            (void)tt_quantity_add(&sums[i][use], &taken); /* on overflow, the sum is unchanged */
         }
     }
     ctl_age(tt_json_get_str(pod, "metadata.creationTimestamp"), d->now_ms, &age);

@@ -1,4 +1,4 @@
-/* See describe_parts.h: tables of fields, and the ways single values are shown. */
+/* Implements field tables and the formatters that several layouts share. */
 #include "ctl/describe/describe_parts.h"
 
 #include "ctl/common/selector.h"
@@ -110,7 +110,7 @@ void describe_owner(const struct ctl_description *d, const char *label, yyjson_v
     }
 }
 
-/* ---- several values, one to a line ---- */
+/* ---- multiple values, one per line ---- */
 
 static void show_map(const struct ctl_description *d, const char *label, yyjson_val *map,
                      const char *between)
@@ -142,7 +142,7 @@ void describe_notes(const struct ctl_description *d, const char *label, yyjson_v
     while ((key = yyjson_obj_iter_next(&iter)) != NULL) {
         struct tt_str name = tt_json_str_of(key);
         struct tt_str value = tt_json_str_of(yyjson_obj_iter_get_val(key));
-        if (!tt_str_ends(name, TT_STR("last-applied-configuration"))) { /* the object once more */
+        if (!tt_str_ends(name, TT_STR("last-applied-configuration"))) { /* a copy of the object */
             tt_buf_printf(&text, "%.*s: %.*s%s\n", TT_STR_ARG(name),
                           TT_STR_ARG(tt_str_head(value, NOTE_SIZE_MAX)),
                           value.len > NOTE_SIZE_MAX ? "…" : "");
@@ -173,7 +173,7 @@ void describe_words(const struct ctl_description *d, const char *label, yyjson_v
     }
 }
 
-/* Resources with their quantities, a section of its own. */
+/* Shows resource names and their quantities as a section. */
 void describe_amounts(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     TT_AUTO_BUF struct tt_buf text;

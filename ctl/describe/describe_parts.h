@@ -1,7 +1,9 @@
-/* The parts that pages of several kinds are made of, inside ctl/describe*.c.
+/* Building blocks for the layouts in ctl/describe/. A layout is a table of fields, each with a
+ * label, the path of its value and a formatter.
  *
- * A page is tables of fields: a label, where the value is, how it is shown. Ownership: borrows.
- * Thread: one. Errors: none. */
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: none. */
 #ifndef CTL_DESCRIBE_DESCRIBE_PARTS_H
 #define CTL_DESCRIBE_DESCRIBE_PARTS_H
 
@@ -11,15 +13,15 @@
 
 typedef void (*describe_show)(const struct ctl_description *d, const char *label, yyjson_val *val);
 struct describe_field {
-    const char *label;  /* as it is shown, without a colon */
-    const char *path;   /* from the value the table is about; "": that value itself */
-    describe_show show; /* how; gets NULL for a missing value */
+    const char *label;  /* without the colon */
+    const char *path;   /* relative to the root; "": the root itself */
+    describe_show show; /* receives NULL for a missing value */
 };
 #define DESCRIBE_COUNT(fields) (sizeof(fields) / sizeof((fields)[0]))
 void describe_fields(const struct ctl_description *d, yyjson_val *root,
                      const struct describe_field *fields, size_t count);
 
-/* Ways to show a value. */
+/* Formatters for describe_field.show. Each adds `val` to the page under `label`. */
 void describe_text(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_time(const struct ctl_description *d, const char *label, yyjson_val *val);
@@ -34,23 +36,23 @@ void describe_conditions(const struct ctl_description *d, const char *label, yyj
 void describe_containers(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_volumes(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_tolerations(const struct ctl_description *d, const char *label, yyjson_val *val);
-/* A Pod template: labels, annotations, and what its Pods run. */
+/* Shows a Pod template: its labels, annotations and Pod spec. */
 void describe_template(const struct ctl_description *d, const char *label, yyjson_val *val);
 
-/* How many of the Pods beside it an object has, by phase. */
+/* Shows how many of the related Pods the object `val` owns, by phase. */
 void describe_phases(const struct ctl_description *d, const char *label, yyjson_val *val);
 
-/* Text, number, truth value or JSON as text. */
+/* Appends a string without quotes, or any other value as JSON. Appends nothing for null. */
 void describe_scalar(struct tt_buf *buf, yyjson_val *val);
-/* A field of printf'ed text, cut at 64 KiB. */
+/* Adds a field with formatted text, truncated to 64 KiB. */
 void describe_printf(const struct ctl_description *d, const char *label, const char *fmt, ...)
     TT_PRINTF(3, 4);
-/* A section of the table's rows, the header first; takes the table. */
+/* Adds a section that contains the table's rows, header first, and frees the table. */
 void describe_rows(const struct ctl_description *d, struct tt_str label, struct ctl_table *table);
-/* metadata.ownerReferences has the object's uid as the controller. */
+/* Reports whether the controller reference of `owned` has the UID of `owner`. */
 bool describe_is_owned(yyjson_val *owned, yyjson_val *owner);
 
-/* The pages. */
+/* Layouts of the kinds that have their own. */
 void describe_deployment(const struct ctl_description *d);
 void describe_replicaset(const struct ctl_description *d);
 void describe_pod(const struct ctl_description *d);

@@ -1,4 +1,4 @@
-/* Pods: where they run, what runs in them, how that goes. */
+/* Describes a Pod: its node, containers and status. */
 #include "ctl/describe/describe_parts.h"
 
 enum { TEXT_SIZE_MAX = 64 << 10 };
@@ -11,7 +11,7 @@ static void show_node(const struct ctl_description *d, const char *label, yyjson
                     TT_STR_ARG(address));
 }
 
-/* The phase, unless it is on its way out. */
+/* Shows the phase, or "Terminating" if the Pod is being deleted. */
 static void show_status(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     bool is_leaving = tt_json_get(val, "metadata.deletionTimestamp") != NULL;
@@ -32,7 +32,7 @@ static void show_addresses(const struct ctl_description *d, const char *label, y
     ctl_page_field(d->page, label, tt_buf_view(&text));
 }
 
-/* "key=value:NoExecute for 30s", one to a line. */
+/* Shows one toleration per line, such as "key=value:NoExecute for 30s". */
 void describe_tolerations(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     TT_AUTO_BUF struct tt_buf text;

@@ -1,5 +1,5 @@
-/* Volumes: where each comes from, by a table of the sources people use most; any other source shows
- * its plain members. */
+/* Describes volumes. The common sources have a table of fields; any other source shows its raw
+ * members. */
 #include "ctl/describe/describe_parts.h"
 
 enum { SOURCE_FIELDS_MAX = 4, TEXT_SIZE_MAX = 1 << 20 };
@@ -8,9 +8,9 @@ static void show_items(const struct ctl_description *d, const char *label, yyjso
 static void show_projected(const struct ctl_description *d, const char *label, yyjson_val *val);
 
 struct source {
-    const char *member;                                  /* of the volume */
-    const char *type;                                    /* what it is, for people */
-    struct describe_field fields[SOURCE_FIELDS_MAX + 1]; /* ends with an empty label */
+    const char *member;                                  /* JSON member of the volume */
+    const char *type;                                    /* description shown as "Type" */
+    struct describe_field fields[SOURCE_FIELDS_MAX + 1]; /* terminated by a NULL label */
 };
 static const struct source sources[] = {
     {"configMap",
@@ -41,7 +41,7 @@ static const struct source sources[] = {
       {"ReadOnly", "readOnly", describe_if_any}}},
 };
 
-/* "key -> path" or "field -> path" of each. */
+/* Shows each item as "key -> path" or "field -> path". */
 static void show_items(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     static const char *const origins[] = {"key", "fieldRef.fieldPath", "resourceFieldRef.resource"};

@@ -1,7 +1,7 @@
-/* Deployments, ReplicaSets, and the Pod template both have.
+/* Describes Deployments, ReplicaSets and their Pod template.
  *
- * Which ReplicaSet is the new one is told by the revision: the controller writes that of the
- * template it rolls out on the set and on the Deployment. */
+ * The new ReplicaSet is identified by its revision annotation: the controller writes the revision
+ * of the template that it rolls out to both the ReplicaSet and the Deployment. */
 #include "ctl/describe/describe_parts.h"
 
 #define REVISION "deployment.kubernetes.io/revision"
@@ -68,7 +68,8 @@ static bool is_revision_of(yyjson_val *set, yyjson_val *deployment)
            tt_str_eq(wanted, tt_json_str_of(yyjson_obj_get(tt_json_get(set, path), REVISION)));
 }
 
-/* "web-5d8 (2/3 replicas created)" of each that is the new set, or is not. */
+/* Shows the new ReplicaSet or, without `is_new`, the old ones, as "web-5d8 (2/3 replicas
+ * created)". */
 static void show_sets(const struct ctl_description *d, const char *label, bool is_new)
 {
     TT_AUTO_BUF struct tt_buf text;

@@ -1,4 +1,5 @@
-/* An event's time is that of its series, else lastTimestamp, else eventTime, else its creation. */
+/* An Event's time is the first of series.lastObservedTime, lastTimestamp, eventTime and
+ * creationTimestamp that is set. */
 #include "ctl/describe/events.h"
 
 #include <stdlib.h>
@@ -13,7 +14,7 @@
 
 struct item {
     uint64_t at_ms;    /* wall clock; 0: unknown */
-    yyjson_val *event; /* borrowed from the answer */
+    yyjson_val *event; /* borrowed from the response */
 };
 
 void ctl_age(struct tt_str time, uint64_t now_ms, struct tt_buf *buf)
@@ -127,7 +128,7 @@ static void write_sorted(const struct ctl_event_query *query, yyjson_val *events
     yyjson_val *event;
     for (size_t i = 0; (event = yyjson_arr_iter_next(&iter)) != NULL; i++) {
         items[i].event = event;
-        (void)tt_time_parse(time_of(event), &items[i].at_ms); /* unknown: first */
+        (void)tt_time_parse(time_of(event), &items[i].at_ms); /* unknown times sort first */
     }
     qsort(items, count, sizeof *items, by_time);
     TT_AUTO(ctl_table) table = table_for(query, true);
@@ -146,7 +147,7 @@ yyjson_val *ctl_events_last(yyjson_val *events)
     yyjson_arr_foreach(events, i, n, event)
     {
         struct item item = {0, event};
-        (void)tt_time_parse(time_of(event), &item.at_ms); /* unknown: before all others */
+        (void)tt_time_parse(time_of(event), &item.at_ms); /* unknown times sort first */
         last = last.event == NULL || by_time(&item, &last) > 0 ? item : last;
     }
     return last.event;

@@ -1,6 +1,8 @@
-/* Events as rows, oldest first, as describe and events show them.
+/* Formats Events as rows, oldest first, for the describe and events commands.
  *
- * Ownership: borrows. Thread: one. Errors: those of the request. */
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: those of the request. */
 #ifndef CTL_DESCRIBE_EVENTS_H
 #define CTL_DESCRIBE_EVENTS_H
 
@@ -9,23 +11,23 @@
 struct ctl_event_query {
     struct tt_str ns;     /* "": all namespaces */
     struct tt_str fields; /* a field selector; may be empty */
-    bool with_namespace;  /* a first column */
-    bool with_object;     /* a column that says what about */
+    bool with_namespace;  /* leading NAMESPACE column */
+    bool with_object;     /* OBJECT column */
 };
-/* Appends a table, or nothing when there are none. ret_version (may be NULL): where a watch goes
- * on.
- */
+/* Lists the matching Events and appends them as a table, or appends nothing if there are none.
+ * Unless it is NULL, `ret_version` receives the resourceVersion from which to watch. */
 int ctl_events_write(struct ctl_session *session, const struct ctl_event_query *query,
                      struct tt_buf *buf, struct tt_buf *ret_version,
                      struct tt_err *err) TT_MUST_USE;
-/* Appends "/api/v1/…/events?fieldSelector=…&". */
+/* Appends the list path of the query, "/api/v1/.../events?fieldSelector=...&". */
 void ctl_events_path(const struct ctl_event_query *query, struct tt_buf *path);
-yyjson_val *ctl_events_last(yyjson_val *events); /* the newest; NULL: there is none */
-/* Appends "FailedMount, 12s ago: no such volume". */
+yyjson_val *ctl_events_last(yyjson_val *events); /* the newest Event, or NULL */
+/* Appends a summary of the Event, such as "FailedMount, 12s ago: no such volume". */
 void ctl_event_write(yyjson_val *event, uint64_t now_ms, struct tt_buf *buf);
-/* Appends one event as a line without a header. */
+/* Appends one Event as a table row without a header. */
 void ctl_event_line(const struct ctl_event_query *query, yyjson_val *event, struct tt_buf *buf);
-/* "5m12s" since an RFC 3339 time; "<unknown>" when it is none. now_ms: wall clock. */
+/* Appends the age of an RFC 3339 time, such as "5m12s", or "<unknown>" if `time` is invalid.
+ * `now_ms` is wall-clock time. */
 void ctl_age(struct tt_str time, uint64_t now_ms, struct tt_buf *buf);
 
 #endif

@@ -1,5 +1,6 @@
-/* Lines are collected first: how wide the labels of a section are is known only at its end. Every
- * section has a number; the widest label of it that a value stands behind makes the column. */
+/* Lines are collected before they are written, because a section's label width is known only at its
+ * end. Sections are numbered, and the widest label that has a value determines a section's
+ * column. */
 #include "ctl/describe/page.h"
 
 #include "ctl/common/output.h"
@@ -7,18 +8,18 @@
 enum { INDENT = 2, GAP = 2, TEXT_SIZE_MAX = CTL_PAGE_SIZE_MAX };
 
 struct line {
-    size_t label_size; /* bytes of the text; 0: none */
-    size_t value_size; /* bytes of the text behind the label; 0: none */
-    size_t width;      /* columns of the label, with its colon */
-    uint32_t section;  /* which one the line belongs to */
-    uint32_t depth;    /* sections it lies in */
+    size_t label_size; /* in bytes; 0: no label */
+    size_t value_size; /* in bytes; 0: no value */
+    size_t width;      /* label width, including the colon */
+    uint32_t section;  /* section number */
+    uint32_t depth;    /* nesting depth */
 };
 struct ctl_page {
-    struct tt_buf text;                        /* labels and values one after the other */
-    struct tt_buf lines;                       /* struct line each */
-    struct tt_buf widths;                      /* size_t of each section: columns of its labels */
-    uint32_t depth;                            /* open sections */
-    uint32_t sections[CTL_PAGE_DEPTH_MAX + 1]; /* the numbers of the open ones, the page's first */
+    struct tt_buf text;                        /* labels and values, concatenated */
+    struct tt_buf lines;                       /* array of struct line */
+    struct tt_buf widths;                      /* label width of each section, as size_t */
+    uint32_t depth;                            /* number of open sections */
+    uint32_t sections[CTL_PAGE_DEPTH_MAX + 1]; /* open sections, outermost first */
 };
 
 static void begin_section(struct ctl_page *page)
@@ -62,7 +63,7 @@ static void add_line(struct ctl_page *page, struct tt_str label, struct tt_str v
         tt_buf_char(&page->text, ':');
     }
     line.label_size = page->text.len - before;
-    (void)ctl_write_printable(&page->text, value); /* nothing stands behind it: no width */
+    (void)ctl_write_printable(&page->text, value); /* the last column needs no width */
     line.value_size = page->text.len - before - line.label_size;
     tt_buf_append(&page->lines, &line, sizeof line);
     if (line.value_size == 0 || is_full(page)) {
@@ -112,7 +113,7 @@ void ctl_page_lines(struct ctl_page *page, struct tt_str text)
 {
     uint32_t section = page->sections[page->depth];
     struct tt_str line;
-    begin_section(page); /* one of their own: no column moves them */
+    begin_section(page); /* a separate section, so the lines are not padded */
     while (text.len > 0 && tt_str_cut(&text, '\n', &line)) {
         add_line(page, TT_STR(""), line);
     }
@@ -126,7 +127,7 @@ static void pad(struct tt_buf *buf, size_t count)
     }
 }
 
-/* Takes the line's bytes off the text. */
+/* Writes one line and consumes its bytes from *text. */
 static void write_line(const struct ctl_page *page, const struct line *line, struct tt_str *text,
                        struct tt_buf *buf)
 {

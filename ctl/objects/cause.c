@@ -1,6 +1,6 @@
-/* Most kinds tell what is missing by their state (model/object/ready.h). Those made of others lead to
- * the first of these that is not ready; a Pod tells what its scheduler or its containers wait for,
- * and when it has nothing to tell, its node may. */
+/* For most kinds, the cause is the result of the readiness check (model/object/ready.h). A kind
+ * that consists of other objects also points to a dependent that is not ready. A Pod reports what
+ * the scheduler or its containers are waiting for, and otherwise points to its node. */
 #include "ctl/objects/cause.h"
 
 #include "lib/json/json.h"
@@ -28,7 +28,7 @@ static struct tt_str group_of(yyjson_val *object)
     return has_group ? group : TT_STR("");
 }
 
-/* "REASON: message", as far as there are any. */
+/* Writes "REASON: message", omitting whichever part is empty. */
 static void write_reason(struct tt_buf *text, yyjson_val *of)
 {
     struct tt_str reason = tt_json_get_str(of, "reason");
@@ -40,7 +40,7 @@ static void write_reason(struct tt_buf *text, yyjson_val *of)
 
 /* ---- pods ---- */
 
-/* It is on its way, and nothing is wrong so far. */
+/* Reports whether a waiting reason is a normal part of startup. */
 static bool is_beginning(struct tt_str reason)
 {
     return tt_str_eq_c(reason, "ContainerCreating") || tt_str_eq_c(reason, "PodInitializing");
@@ -114,7 +114,7 @@ static void find_in_pod(yyjson_val *pod, yyjson_val *related, struct ctl_cause *
     }
 }
 
-/* ---- what is made of others ---- */
+/* ---- workloads ---- */
 
 static bool is_owned_by(yyjson_val *object, struct tt_str uid)
 {
@@ -137,7 +137,8 @@ static int64_t revision_of(yyjson_val *set)
     return tt_str_to_i64(text, &revision) ? revision : 0;
 }
 
-/* Items of lists do not say their kind. */
+/* Reports whether a Pod or ReplicaSet is ready. `is_pod` is needed because list items have no
+ * kind. */
 static bool is_fine(bool is_pod, yyjson_val *item)
 {
     char missing[TT_MISSING_SIZE];
@@ -152,7 +153,7 @@ static bool is_fine(bool is_pod, yyjson_val *item)
     return is_fine;
 }
 
-/* Leads to the newest of the dependents that is not ready. */
+/* Sets cause->next to the newest dependent that is not ready. */
 static void lead_to(yyjson_val *owner, yyjson_val *related, const char *kind,
                     struct ctl_cause *cause)
 {
@@ -233,13 +234,13 @@ static void find_in_claim(yyjson_val *claim, yyjson_val *related, struct ctl_cau
 
 /* ---- stacks ---- */
 
-/* The object of a line of status.resources. */
+/* Returns the object that an entry of status.resources refers to. */
 static struct ctl_object_id object_of(yyjson_val *stack, yyjson_val *entry)
 {
     struct tt_str name = tt_json_get_str(entry, "object");
     struct tt_str ns = tt_json_get_str(stack, "metadata.namespace");
     if (tt_str_find(name, '/') >= 0) {
-        (void)tt_str_cut(&name, '/', &ns); /* the slash is there */
+        (void)tt_str_cut(&name, '/', &ns); /* cannot fail: there is a slash */
     }
     return (struct ctl_object_id){TT_STR(""), tt_json_get_str(entry, "kind"), ns, name};
 }
@@ -249,7 +250,7 @@ static bool is_at(yyjson_val *entry, const char *step)
     return tt_str_eq_c(tt_json_get_str(entry, "step"), step);
 }
 
-/* What failed weighs most; what waits for others least. */
+/* Finds the cause in a Stack. Failed resources are preferred, and waiting ones are chosen last. */
 static void find_in_stack(yyjson_val *stack, yyjson_val *related, struct ctl_cause *cause)
 {
     yyjson_val *entry, *best = NULL;
@@ -262,7 +263,7 @@ static void find_in_stack(yyjson_val *stack, yyjson_val *related, struct ctl_cau
                          (is_at(best, "Waiting") && !is_at(entry, "Waiting"));
         if (!is_at(entry, "Ready")) {
             best = is_better ? entry : best;
-            count += !is_at(entry, "Waiting"); /* those are like that because of the others */
+            count += !is_at(entry, "Waiting"); /* waiting is caused by other resources */
         }
     }
     if (cause->text.len > 0 && best != NULL) {
@@ -316,22 +317,23 @@ bool ctl_cause_ask_stack(yyjson_val *stack, const struct ctl_object_id *id, stru
     return false;
 }
 
-/* ---- pools of servers ---- */
+/* ---- server pools ---- */
 
-/* Where a member can be; those steps first that the others wait for. */
+/* The steps of a pool member. A step that blocks others is listed before them. */
 static const struct {
-    const char *step; /* as the status has it */
-    const char *kind; /* of the object whose words say more */
+    const char *step; /* value in the status */
+    const char *kind; /* kind of the object that has the details */
 } pool_steps[] = {{"Creating", "Server"},
                   {"Installing", "Software"},
                   {"Joining", "LoadBalancerBackend"},
                   {"Failed", "LoadBalancerBackend"},
                   {"Failing", "LoadBalancerBackend"},
                   {"Leaving", "Server"},
-                  {"Serving", "DNSRecordSet"}}; /* which has yet to lead to others */
+                  {"Serving", "DNSRecordSet"}}; /* until the records point to other members */
 enum { POOL_STEPS = sizeof pool_steps / sizeof pool_steps[0] };
 
-/* POOL_STEPS: it serves, and is to stay. */
+/* Returns the index of the member's step, or POOL_STEPS if it is serving and is not to be
+ * removed. */
 static size_t pool_step_of(yyjson_val *member)
 {
     size_t step = 0;
@@ -342,7 +344,8 @@ static size_t pool_step_of(yyjson_val *member)
     return step == POOL_STEPS - 1 && is_to_stay ? POOL_STEPS : step;
 }
 
-/* The parts of a member have its name, the records that of the pool. */
+/* Returns the object that blocks a member. A member's objects are named after it, and the DNS
+ * records after the pool. */
 static struct ctl_object_id part_of(yyjson_val *pool, yyjson_val *member)
 {
     struct tt_str kind = tt_str_c(pool_steps[pool_step_of(member)].kind);
@@ -383,11 +386,11 @@ static void find_in_pool(yyjson_val *pool, yyjson_val *related, struct ctl_cause
     }
 }
 
-/* ---- any object ---- */
+/* ---- dispatch ---- */
 
 static const struct {
-    const char *group, *kind; /* whose own way it is */
-    /* As ctl_cause_find. */
+    const char *group, *kind;
+    /* Implements ctl_cause_find for the kind. */
     void (*find)(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause);
 } finders[] = {{"", "Pod", find_in_pod},
                {"", "PersistentVolumeClaim", find_in_claim},

@@ -1,7 +1,9 @@
-/* What is wrong with one object, and which other object that hinges on: one link of the chain that
- * tuttictl why follows. Pure: JSON in, a sentence out.
+/* Determines why one object is not ready and which other object blocks it. This is one link of the
+ * chain that `tuttictl why` follows. Performs no I/O.
  *
- * Ownership: the cause owns its text; names borrow from the objects. Thread: one. Errors: none. */
+ * Ownership: a cause owns its text; names are borrowed from the objects.
+ * Thread: one at a time.
+ * Errors: none. */
 #ifndef CTL_OBJECTS_CAUSE_H
 #define CTL_OBJECTS_CAUSE_H
 
@@ -10,21 +12,23 @@
 #include "base/buf.h"
 
 struct ctl_object_id {
-    struct tt_str api_version; /* "": whichever has this kind */
-    struct tt_str kind;        /* "": there is no object */
-    struct tt_str ns;          /* "" for what has none */
-    struct tt_str name;        /* of the object */
+    struct tt_str api_version; /* "": any group that has this kind */
+    struct tt_str kind;        /* "": no object */
+    struct tt_str ns;          /* "" for cluster-scoped objects */
+    struct tt_str name;
 };
 struct ctl_cause {
-    struct tt_buf text;        /* what is wrong; empty: nothing */
-    struct ctl_object_id next; /* the object that it hinges on */
-    size_t more;               /* others that are like that one */
+    struct tt_buf text;        /* the problem; empty if there is none */
+    struct ctl_object_id next; /* the blocking object */
+    size_t more;               /* number of other objects in the state of `next` */
 };
 void ctl_cause_init(struct ctl_cause *cause);
 void ctl_cause_fini(struct ctl_cause *cause);
-/* related: the list that ctl_describe_related names for the object; NULL: unknown. */
+/* Fills `cause` for the object. `related` holds the items listed at the path from
+ * ctl_describe_related, or is NULL if they are unknown. */
 void ctl_cause_find(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause);
-/* What a stack says of an object, which may not be there; false: the stack does not list it. */
+/* Fills `cause` from the Stack's status entry for the object `id`, which need not exist. Returns
+ * false if the Stack does not list the object. */
 bool ctl_cause_ask_stack(yyjson_val *stack, const struct ctl_object_id *id,
                          struct ctl_cause *cause);
 

@@ -1,12 +1,12 @@
-/*   Stack default/shop: 2 of 3 resources …
+/* Example output:
+ *   Stack default/shop: 2 of 3 resources ...
  *   └ Deployment default/web: 0 of 3 pods are available
  *     └ ReplicaSet default/web-5d9: 0 of 3 pods are ready
- *       └ Pod default/web-5d9-x (and 2 more): has no node: …
- *         last warning: FailedScheduling: …
- *   It is there for Stack default/shop.
- *
- * An object that is not there yet may be a resource of a stack in its namespace: then the stack
- * says what it waits for. One that is there may say nothing, and its stack does. */
+ *       └ Pod default/web-5d9-x (and 2 more): is not scheduled: ...
+ *         last warning: FailedScheduling: ...
+ *   Created for Stack default/shop.
+ * An object that does not exist yet may belong to a Stack in its namespace, whose status then gives
+ * the reason. The Stack is also consulted for an existing object that reports no problem. */
 #include "ctl/objects/chain.h"
 
 #include "ctl/common/output.h"
@@ -20,9 +20,9 @@ enum { LINKS_MAX = 16, PATH_MAX_SIZE = 16 << 10 };
 
 struct chain {
     const struct ctl_chain_reader *reader; /* borrowed */
-    struct tt_buf *text;                   /* borrowed; what is written to */
-    size_t depth;                          /* links written */
-    struct ctl_object_id last; /* the object of the last one; kind "": nothing is wrong */
+    struct tt_buf *text;                   /* borrowed; receives the output */
+    size_t depth;                          /* number of links written */
+    struct ctl_object_id last; /* object of the last link; kind "" if none */
 };
 
 static void write_object(struct tt_buf *text, const struct ctl_object_id *id)
@@ -58,7 +58,7 @@ static void write_link(struct chain *chain, const struct ctl_object_id *id, size
     chain->depth++;
 }
 
-/* ---- what stacks say ---- */
+/* ---- Stack status ---- */
 
 static int ask_own_stack(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
                          struct ctl_cause *cause, struct tt_err *err)
@@ -70,11 +70,11 @@ static int ask_own_stack(struct chain *chain, yyjson_val *object, const struct c
         return TT_OK;
     }
     int r = chain->reader->get(chain->reader->ctx, &owner, &stack, err);
-    (void)(r == TT_OK && ctl_cause_ask_stack(stack, id, cause)); /* not listed: nothing to add */
+    (void)(r == TT_OK && ctl_cause_ask_stack(stack, id, cause)); /* nothing to add if it is not listed */
     return r;
 }
 
-/* It is not there: a stack of its namespace may be about to make it. */
+/* Searches the Stacks in the namespace of a missing object for one that is about to create it. */
 static int ask_stacks(struct chain *chain, const struct ctl_object_id *id, struct ctl_cause *cause,
                       struct tt_err *err)
 {
@@ -107,7 +107,7 @@ static int read_related(struct chain *chain, yyjson_val *object, yyjson_val **re
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, PATH_MAX_SIZE);
     bool is_node = tt_str_eq_c(tt_json_get_str(object, "kind"), "Node");
-    if (!is_node) { /* its pods do not hold it up */
+    if (!is_node) { /* a Node is not blocked by its Pods */
         ctl_describe_related(object, &path);
     }
     return path.len > 0
@@ -130,7 +130,8 @@ static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_
     return r == TT_OK && cause->text.len == 0 ? ask_own_stack(chain, object, id, cause, err) : r;
 }
 
-/* What the last object complained of: the end of the chain, in its own words. */
+/* Appends the newest warning Event of the chain's last object, unless its message is already
+ * shown. */
 static int write_warning(struct chain *chain, struct tt_err *err)
 {
     const struct ctl_object_id *id = &chain->last;
@@ -159,7 +160,7 @@ static int write_warning(struct chain *chain, struct tt_err *err)
     return r != TT_OK ? TT_WRAP(err, r, "events") : r;
 }
 
-/* cause->next says where it goes on. */
+/* Writes the link for one object. cause->next receives the next object of the chain. */
 static int follow(struct chain *chain, const struct ctl_object_id *id, size_t more,
                   struct ctl_cause *cause, struct tt_err *err)
 {
@@ -169,7 +170,7 @@ static int follow(struct chain *chain, const struct ctl_object_id *id, size_t mo
     if (r != TT_OK) {
         return r;
     }
-    if (cause->text.len == 0) { /* what hinges on it only has to wait a little */
+    if (cause->text.len == 0) { /* its dependents will be ready shortly */
         if (chain->depth == 0) {
             write_link(chain, id, 0, TT_STR("it is there and ready"));
         }
@@ -180,7 +181,7 @@ static int follow(struct chain *chain, const struct ctl_object_id *id, size_t mo
     return TT_OK;
 }
 
-/* ---- on whose behalf ---- */
+/* ---- owners ---- */
 
 static bool find_owner(yyjson_val *object, const struct ctl_object_id *id,
                        struct ctl_object_id *ret_owner)
@@ -208,7 +209,7 @@ static void write_owners(struct chain *chain, const struct ctl_object_id *id)
     struct ctl_object_id at = *id, owner;
     yyjson_val *object = NULL;
     size_t count = 0;
-    /* What cannot be read is left out: it explains nothing that went wrong. */
+    /* Unreadable owners are omitted, because they do not explain the problem. */
     while (count < LINKS_MAX &&
            chain->reader->get(chain->reader->ctx, &at, &object, NULL) == TT_OK &&
            find_owner(object, &at, &owner)) {

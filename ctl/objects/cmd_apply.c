@@ -1,11 +1,12 @@
-/* tuttictl apply: makes the cluster's objects what the manifests say.
+/* tuttictl apply: creates or updates objects to match the manifests.
  *
- * Per object: read what is there → absent: create; present: three-way merge (model/patch/three_way.h) →
- * nothing to change: "unchanged"; else update with the version that was read, so that a concurrent
- * change is a conflict and the whole is done again, at most 5 times; with a saved plan, which many
- * objects concern, as long as it holds, for a minute. All manifests are read before
- * the first request. One object's failure does not keep the others from being applied; the exit
- * code is that of the first. */
+ * Each object is read first. If it is absent, it is created. Otherwise a three-way merge
+ * (model/patch/three_way.h) yields either "unchanged" or an update at the resourceVersion that was
+ * read. A concurrent change causes a conflict, and the object is tried up to 5 times. A saved plan
+ * depends on many objects, so it is retried for a minute as long as it stays valid.
+ *
+ * All manifests are read before the first request. A failed object does not stop the others; the
+ * first failure determines the exit code. */
 #include <stdio.h>
 #include <time.h>
 
@@ -22,7 +23,7 @@
 enum {
     TRIES_MAX = 5,
     PLAN_TRIES_MS = 60000,
-    PLAN_PAUSE_MS = 100, /* between those beyond TRIES_MAX */
+    PLAN_PAUSE_MS = 100, /* between tries beyond TRIES_MAX */
     ARENA_CHUNK = 256 << 10,
     ARENA_MAX = 256 << 20,
     BODY_SIZE_MAX = 8 << 20,
@@ -34,40 +35,40 @@ enum {
 enum dry_run { DRY_NONE, DRY_CLIENT, DRY_SERVER };
 
 struct apply {
-    const char *namespace;               /* --namespace; NULL: not given */
+    const char *namespace;               /* --namespace, or NULL */
     struct tt_option_values files;       /* -f: paths and "-"; at least one */
-    struct ctl_saved_plan plan;          /* owned; its doc NULL: there is none */
-    uint64_t planned_at;                 /* revision at which it was last found to hold */
-    const char *dry_text;                /* --dry-run as given; NULL: none */
-    const char *validate_text;           /* --validate as given; NULL: strict */
-    const char *output_text;             /* -o as given; NULL: lines */
-    const char *labels;                  /* of what may be pruned */
-    bool wants_prune;                    /* --prune; goes with labels only */
-    bool recursive;                      /* -R: directories below too */
-    bool wants_wait;                     /* --wait: until all is ready */
-    const char *timeout_text;            /* --timeout as given; NULL: TIMEOUT_S_DEFAULT */
-    struct ctl_progress progress;        /* of --wait */
-    enum dry_run dry;                    /* of dry_text */
+    struct ctl_saved_plan plan;          /* owned; doc is NULL without a saved plan */
+    uint64_t planned_at;                 /* revision at which the plan was last verified */
+    const char *dry_text;                /* --dry-run, or NULL */
+    const char *validate_text;           /* --validate; NULL: strict */
+    const char *output_text;             /* -o; NULL: one line per object */
+    const char *labels;                  /* -l: selects the objects to prune */
+    bool wants_prune;                    /* --prune; requires `labels` */
+    bool recursive;                      /* -R */
+    bool wants_wait;                     /* --wait */
+    const char *timeout_text;            /* --timeout; NULL: TIMEOUT_S_DEFAULT */
+    struct ctl_progress progress;        /* state of --wait */
+    enum dry_run dry;                    /* parsed from dry_text */
     const char *validation;              /* Strict, Warn or Ignore */
-    enum ctl_format format;              /* of output_text */
+    enum ctl_format format;              /* parsed from output_text */
     struct ctl_session *session;         /* borrowed */
     struct ctl_resources *resources;     /* owned; NULL until loaded */
     const struct ctl_manifest *manifest; /* borrowed; set when the first object is applied */
-    struct ctl_prune *prune;             /* NULL: nothing is pruned */
-    struct tt_kinds *kinds;              /* referenced; tells how lists are merged */
-    struct tt_arena *arena;              /* of the object at hand */
-    struct ctl_answer answer;            /* the last one */
-    yyjson_mut_doc *results;             /* for -o json and yaml: a List */
-    yyjson_mut_val *items;               /* the List's array, in results */
+    struct ctl_prune *prune;             /* NULL without --prune */
+    struct tt_kinds *kinds;              /* referenced; defines how lists are merged */
+    struct tt_arena *arena;              /* reset for each object */
+    struct ctl_answer answer;            /* the most recent response */
+    yyjson_mut_doc *results;             /* a List, for -o json and -o yaml */
+    yyjson_mut_val *items;               /* the items array of `results` */
 };
 
-/* One object on its way. */
+/* The object being applied. */
 struct subject {
     const struct ctl_object *object;     /* borrowed from the manifest */
-    const struct ctl_resource *resource; /* its type; NULL before prepare */
-    struct tt_str ns, name;              /* borrowed; ns is "" for what has none */
+    const struct ctl_resource *resource; /* NULL before prepare */
+    struct tt_str ns, name;              /* borrowed; ns is "" if cluster-scoped */
     struct tt_buf label;                 /* "deployment.apps/hello" */
-    yyjson_mut_doc *next_doc;            /* copy of the object, with the annotation */
+    yyjson_mut_doc *next_doc;            /* copy with the last-applied annotation */
     yyjson_mut_val *next;                /* root of next_doc; NULL before prepare */
     const char *verdict;                 /* "created", "configured", "unchanged" */
 };
@@ -102,8 +103,8 @@ static int send_object(struct apply *apply, const struct subject *subject, bool 
     return ctl_ask(apply->session, &request, &apply->answer, err);
 }
 
-/* A failed write whose outcome is not known is looked at again by the next try: creating what is
- * there becomes a merge without changes. */
+/* Reports whether a failed write may be retried. This is safe when the outcome is unknown: the next
+ * try reads the object again, so a create that succeeded becomes a merge without changes. */
 static bool is_worth_retrying(int code)
 {
     return code == TT_ECONFLICT || code == TT_EEXISTS || code == TT_ECLOSED;
@@ -115,7 +116,7 @@ static int create(struct apply *apply, struct subject *subject, struct tt_err *e
     return apply->dry == DRY_CLIENT ? TT_OK : send_object(apply, subject, true, subject->next, err);
 }
 
-/* NULL when this version does not know it. */
+/* Returns the object's kind, or NULL if this version of tuttictl does not know it. */
 static const struct tt_kind *kind_of(const struct apply *apply, const struct subject *subject)
 {
     const struct ctl_object *object = subject->object;
@@ -123,9 +124,9 @@ static const struct tt_kind *kind_of(const struct apply *apply, const struct sub
                          ctl_object_str(object, "kind"));
 }
 
-/* A stack that has gone back to its last good spec is left alone until its spec changes, and
- * whoever applies that again means it: then the spec says which attempt it is. False: it is none.
- */
+/* Increments spec.attempt of a Stack whose current generation failed, and returns whether it did. A
+ * Stack that was rolled back stays idle until its spec changes, and applying the same spec again is
+ * a request to retry. */
 static bool try_again(yyjson_mut_doc *doc, yyjson_mut_val *object)
 {
     int64_t generation = tt_json_mut_get_i64(object, "metadata.generation", 0);
@@ -136,7 +137,7 @@ static bool try_again(yyjson_mut_doc *doc, yyjson_mut_val *object)
                        yyjson_mut_sint(doc, attempt < INT32_MAX ? attempt + 1 : 1));
 }
 
-/* Writes the object as it is to be. */
+/* Writes the merged object and sets the outcome. */
 static int put_once(struct apply *apply, struct subject *subject, yyjson_mut_val *merged,
                     struct tt_err *err)
 {
@@ -146,13 +147,13 @@ static int put_once(struct apply *apply, struct subject *subject, yyjson_mut_val
     if (r == TT_OK && apply->dry == DRY_NONE) {
         struct tt_str after =
             tt_json_get_str(yyjson_doc_get_root(apply->answer.doc), "metadata.resourceVersion");
-        /* Defaulting and normalising may have made it what it was. */
+        /* Defaulting and normalisation may have made the update a no-op. */
         subject->verdict = tt_str_eq(before, after) ? "unchanged" : "configured";
     }
     return r;
 }
 
-/* is_same: it is so already, as far as can be seen from here. */
+/* Updates the object if necessary. `is_same` means that the merge on the client changed nothing. */
 static int put(struct apply *apply, struct subject *subject, yyjson_mut_doc *doc, bool is_same,
                struct tt_err *err)
 {
@@ -166,7 +167,7 @@ static int put(struct apply *apply, struct subject *subject, yyjson_mut_doc *doc
     return is_left && try_again(doc, merged) ? put_once(apply, subject, merged, err) : r;
 }
 
-/* live: what the server has, as a document of the arena. */
+/* Merges the manifest into `live_doc`, the server's object in the arena, and writes the result. */
 static int update(struct apply *apply, struct subject *subject, yyjson_mut_doc *live_doc,
                   struct tt_err *err)
 {
@@ -227,7 +228,8 @@ static int find_namespace(const struct apply *apply, struct subject *subject, st
     return TT_OK;
 }
 
-/* A copy that says its namespace and carries the annotation. */
+/* Resolves the object's type and makes a copy that has its namespace and the last-applied
+ * annotation. */
 static int prepare(struct apply *apply, struct subject *subject, struct tt_err *err)
 {
     const struct ctl_object *object = subject->object;
@@ -256,14 +258,14 @@ static int prepare(struct apply *apply, struct subject *subject, struct tt_err *
     return tt_applied_set(subject->next_doc, subject->next, err);
 }
 
-/* Something has changed that the plan looked at: does it still hold? */
+/* Verifies that the saved plan is still valid after an object that it depends on has changed. */
 static int check_plan(struct apply *apply, const struct ctl_object *object, struct tt_err *err)
 {
     if (apply->plan.doc == NULL) {
         return TT_OK;
     }
     tt_err_init(err);
-    ctl_answer_fini(&apply->answer); /* the refusal is not the last word */
+    ctl_answer_fini(&apply->answer); /* the conflict is not the error to report */
     apply->answer.status = 0;
     return ctl_plan_check_object(&apply->plan, apply->manifest, object, apply->session,
                                  &apply->planned_at, err);
@@ -283,7 +285,7 @@ static int apply_object(struct apply *apply, struct subject *subject, struct tt_
         }
         if (i >= TRIES_MAX) {
             const struct timespec pause = {.tv_nsec = PLAN_PAUSE_MS * 1000000L};
-            (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+            (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
         }
         r = check_plan(apply, subject->object, err);
     }
@@ -300,7 +302,7 @@ static void keep_result(struct apply *apply, const struct subject *subject)
     } else if (apply->answer.doc != NULL) {
         copy = yyjson_val_mut_copy(apply->results, yyjson_doc_get_root(apply->answer.doc));
     }
-    (void)yyjson_mut_arr_append(apply->items, copy); /* NULL is refused: memory is out */
+    (void)yyjson_mut_arr_append(apply->items, copy); /* rejects NULL, which means out of memory */
 }
 
 static const char *dry_suffix(const struct apply *apply)
@@ -321,7 +323,8 @@ static void report(struct apply *apply, const struct subject *subject)
     }
 }
 
-/* Documents hold what was applied; what went is told beside them. */
+/* Reports a pruned object. With -o json or yaml, the line goes to standard error, because the
+ * document holds only the applied objects. */
 static void report_pruned(void *ctx, struct tt_str label)
 {
     const struct apply *apply = ctx;

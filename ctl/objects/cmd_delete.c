@@ -1,11 +1,11 @@
-/* tuttictl delete: removes objects by name, by label or as the manifests name them.
+/* tuttictl delete: deletes objects by name, by selector or from manifests.
  *
- * What will go is named line by line; with --wait (the default) the command returns once the
- * objects are gone, finalizers and dependents included.
+ * Each deleted object is reported on its own line. With --wait (the default), the command returns
+ * once the objects no longer exist, which includes waiting for finalizers and dependents.
  *
- *   list page by page → at ROUND_MAX objects: remove them, wait, forget them → list on → the rest
- * A failure stops no round, but no later one waits; the first failure is the command's. A round
- * whose waiting outlives the server's history ends the list with its error. */
+ * Objects are listed page by page and deleted in batches of BATCH_MAX, with a wait after each
+ * batch. After a failure, later batches are still deleted but not waited for, and the first failure
+ * is returned. If a wait outlasts the server's revision history, the listing fails. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -19,37 +19,37 @@
 
 enum { WAIT_S_DEFAULT = 300, ROUND_MAX = 10000 };
 
-/* One object that was asked to go. */
+/* An object to delete. */
 struct doomed {
-    const struct ctl_resource *resource; /* its type; borrowed from resources */
-    char *ns;                            /* owned; without meaning for types that have none */
+    const struct ctl_resource *resource; /* borrowed */
+    char *ns;                            /* owned; ignored if cluster-scoped */
     char *name;                          /* owned */
-    char *uid;                           /* NULL until the answer told it */
+    char *uid;                           /* from the delete response; NULL until then */
 };
 struct removal {
     struct ctl_selection selection;    /* -l, --field-selector and -A */
-    struct tt_option_values files;     /* -f: paths and "-"; none when words are given */
+    struct tt_option_values files;     /* -f: paths and "-"; empty with arguments */
     const char *cascade;               /* --cascade: background, foreground or orphan */
-    const char *dry_text;              /* --dry-run: "server"; NULL: not given */
-    const char *output_text;           /* -o as given; NULL: lines */
-    uint64_t grace_s;                  /* UINT64_MAX: the object's own */
-    uint64_t timeout_s;                /* of a round's waiting, for all together */
-    bool recursive;                    /* -R: directories below too */
-    bool all;                          /* a type alone means all of it in the namespace */
-    bool wait;                         /* until they are gone; not with dry */
-    bool ignore_not_found;             /* what is not there is no failure */
-    bool dry;                          /* the server checks and keeps them */
+    const char *dry_text;              /* --dry-run: "server", or NULL */
+    const char *output_text;           /* -o; NULL: one line per object */
+    uint64_t grace_s;                  /* UINT64_MAX: the object's own grace period */
+    uint64_t timeout_s;                /* total wait for one batch */
+    bool recursive;                    /* -R */
+    bool all;                          /* --all */
+    bool wait;                         /* --wait; ignored in a dry run */
+    bool ignore_not_found;
+    bool dry;                          /* server-side dry run */
     bool by_name;                      /* -o name */
     const char *policy;                /* Background, Foreground, Orphan */
     struct ctl_session *session;       /* borrowed */
     struct ctl_resources *resources;   /* owned; NULL until loaded */
-    struct ctl_targets targets;        /* what the words name; empty with files */
-    const struct ctl_resource *listed; /* whose objects are listed; borrowed */
-    struct doomed *doomed;             /* owned; in the order of removal */
-    size_t count;                      /* of doomed */
-    size_t total;                      /* of all rounds so far, with doomed */
-    int result;                        /* of the first removal that failed */
-    struct tt_err failure;             /* tells of result */
+    struct ctl_targets targets;        /* parsed from the arguments; empty with -f */
+    const struct ctl_resource *listed; /* borrowed; the type being listed */
+    struct doomed *doomed;             /* owned; the batch, in deletion order */
+    size_t count;
+    size_t total;                      /* objects in all batches so far */
+    int result;                        /* code of the first failure */
+    struct tt_err failure;             /* the first failure */
 };
 
 static void add_doomed(struct removal *removal, const struct ctl_resource *resource,
@@ -74,7 +74,7 @@ static void forget_doomed(struct removal *removal)
     removal->count = 0;
 }
 
-/* ---- removing ---- */
+/* ---- deleting ---- */
 
 static void write_options(const struct removal *removal, struct tt_buf *buf)
 {
@@ -161,7 +161,7 @@ static int wait_gone(struct removal *removal, struct doomed *doomed, uint64_t de
     return r;
 }
 
-/* The first failure is the command's own, the others are told here. */
+/* Records the first failure as the command's result, and prints later ones. */
 static void note_failure(struct removal *removal, int r, const struct tt_err *cause)
 {
     if (r == TT_OK) {
@@ -175,7 +175,7 @@ static void note_failure(struct removal *removal, int r, const struct tt_err *ca
     }
 }
 
-/* Removes what is doomed so far and forgets it. */
+/* Deletes the current batch, waits for it if requested, and clears it. */
 static void remove_round(struct removal *removal)
 {
     bool waits = removal->wait && !removal->dry && removal->result == TT_OK;
@@ -194,14 +194,14 @@ static void remove_round(struct removal *removal)
         int r = removal->doomed[i].uid != NULL
                     ? wait_gone(removal, &removal->doomed[i], deadline_ms, &cause)
                     : TT_OK;
-        if (removal->result == TT_OK) { /* one that stays is enough to tell */
+        if (removal->result == TT_OK) { /* report only the first wait that fails */
             note_failure(removal, r, &cause);
         }
     }
     forget_doomed(removal);
 }
 
-/* ---- which ---- */
+/* ---- selecting objects ---- */
 
 static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
 {
@@ -238,7 +238,7 @@ static int from_manifests(struct removal *removal, struct tt_err *err)
     struct ctl_manifest manifest;
     ctl_manifest_init(&manifest);
     int r = ctl_manifest_read(&manifest, &removal->files, removal->recursive, err);
-    /* In reverse: namespaces and what others need go last. */
+    /* Delete in reverse order, so that namespaces and other dependencies are deleted last. */
     for (size_t i = manifest.count; r == TT_OK && i > 0; i--) {
         const struct ctl_object *object = &manifest.items[i - 1];
         const struct ctl_resource *resource = NULL;

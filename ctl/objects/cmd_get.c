@@ -1,7 +1,8 @@
 /* tuttictl get, api-resources and workflow list: list objects and resource types.
  *
- * Tables are the server's own, so columns are right for every kind. Lists come in pages of 500 and
- * are shown once complete (columns line up); with --watch rows are shown as they come. */
+ * The server renders the tables, so the columns are correct for every kind. Lists are fetched in
+ * pages of 500 and printed when complete, so that columns line up. With --watch, rows are printed
+ * as they arrive. */
 #include <stdio.h>
 
 #include "ctl/common/jsonpath.h"
@@ -19,24 +20,24 @@ enum { TEMPLATE_SIZE_MAX = 256 << 20 };
 
 struct get {
     struct ctl_selection selection;      /* -l, --field-selector and -A */
-    const char *output_text;             /* -o as given; NULL: a table */
-    const char *template;                /* of -o jsonpath=…; NULL: none */
+    const char *output_text;             /* -o; NULL: a table */
+    const char *template;                /* from -o jsonpath=..., or NULL */
     const char *sites;                   /* --sites; NULL: this cluster */
-    bool watch;                          /* -w; then there is one target */
-    bool show_labels;                    /* tables: a last column for them */
-    bool no_headers;                     /* tables: rows only */
-    bool ignore_not_found;               /* what is not there is no failure */
-    enum ctl_format format;              /* of output_text; JSON with a template */
+    bool watch;                          /* -w; requires a single target */
+    bool show_labels;
+    bool no_headers;
+    bool ignore_not_found;
+    enum ctl_format format;              /* parsed from output_text; JSON with a template */
     struct ctl_session *session;         /* borrowed */
     struct ctl_resources *resources;     /* owned; NULL until loaded */
-    struct ctl_targets targets;          /* what the words name */
-    yyjson_mut_doc *objects;             /* for -o json, yaml: what was found */
-    yyjson_mut_val *items;               /* the List's array, in objects */
-    bool is_list;                        /* the output is a List even of one */
-    struct ctl_printer *printer;         /* of the resource at hand */
-    const struct ctl_resource *resource; /* likewise; borrowed */
-    struct tt_buf version;               /* of the last list: where a watch begins */
-    size_t found;                        /* objects, and rows of tables that are shown */
+    struct ctl_targets targets;          /* parsed from the arguments */
+    yyjson_mut_doc *objects;             /* the List for -o json and -o yaml */
+    yyjson_mut_val *items;               /* the items array of `objects` */
+    bool is_list;                        /* print a List even for one object */
+    struct ctl_printer *printer;         /* printer of the current resource type */
+    const struct ctl_resource *resource; /* borrowed; the current resource type */
+    struct tt_buf version;               /* of the last list; a watch starts here */
+    size_t found;                        /* number of objects and printed table rows */
 };
 
 static bool is_value_format(const struct get *get)
@@ -57,7 +58,7 @@ static void print_name(const struct ctl_resource *resource, yyjson_val *object)
     ctl_print("%.*s\n", TT_STR_ARG(tt_buf_view(&label)));
 }
 
-/* Items of a List carry no kind of their own. */
+/* Adds a copy of the object to the output List. Adds apiVersion and kind, which list items lack. */
 static void keep_object(struct get *get, const struct ctl_resource *resource, yyjson_val *object)
 {
     yyjson_mut_doc *doc = get->objects;
@@ -71,7 +72,7 @@ static void keep_object(struct get *get, const struct ctl_resource *resource, yy
                yyjson_mut_obj_insert(copy, yyjson_mut_str(doc, "apiVersion"),
                                      yyjson_mut_strcpy(doc, version), 0));
     }
-    (void)yyjson_mut_arr_append(get->items, copy); /* NULL is refused: memory is out */
+    (void)yyjson_mut_arr_append(get->items, copy); /* rejects NULL, which means out of memory */
 }
 
 static void take_object(struct get *get, const struct ctl_resource *resource, yyjson_val *object)
@@ -161,7 +162,7 @@ static void print_value(struct get *get, yyjson_val *val)
         ctl_print_value(get->format, val);
         return;
     }
-    if (ctl_template(val, tt_str_c(get->template), &text, NULL) == TT_OK) { /* was tried before */
+    if (ctl_template(val, tt_str_c(get->template), &text, NULL) == TT_OK) { /* already validated */
         ctl_print_buf(&text);
     }
 }
@@ -185,7 +186,7 @@ static bool show_event(void *ctx, const struct ctl_event *event)
         }
         print_value(get, event->object);
     }
-    return fflush(stdout) == 0; /* a reader that went away ends the watch */
+    return fflush(stdout) == 0; /* a closed pipe ends the watch */
 }
 
 static int watch(struct get *get, struct tt_err *err)
@@ -204,7 +205,7 @@ static int watch(struct get *get, struct tt_err *err)
 
 /* ---- sites ---- */
 
-/* The newest object says where it is from, as its other annotations say what it is. */
+/* Annotates the most recently added object with the site that it came from. */
 static void mark_site(struct get *get, const char *site)
 {
     yyjson_mut_doc *doc = get->objects;
@@ -213,7 +214,7 @@ static void mark_site(struct get *get, const char *site)
     if (marks == NULL) {
         marks = yyjson_mut_obj_add_obj(doc, metadata, "annotations");
     }
-    (void)yyjson_mut_obj_add_strcpy(doc, marks, SITE_MARK, site); /* NULL is refused, too */
+    (void)yyjson_mut_obj_add_strcpy(doc, marks, SITE_MARK, site); /* rejects NULL, which means out of memory */
 }
 
 static void take_site(void *ctx, const char *site, yyjson_val *root)
@@ -241,7 +242,7 @@ static void show_lists(void *ctx)
 {
     struct get *get = ctx;
     ctl_printer_flush(get->printer);
-    (void)fflush(stdout); /* shown before the first change comes */
+    (void)fflush(stdout); /* before the first event arrives */
 }
 
 static bool take_site_event(void *ctx, const char *site, const struct ctl_event *event)
@@ -307,7 +308,8 @@ static void end_table(struct get *get)
     ctl_printer_free(TT_TAKE(get->printer));
 }
 
-/* Names of one resource share a table. Failures are told at once; the others still come. */
+/* Fetches all targets; consecutive targets of one type share a table. A failure does not stop the
+ * others: the first is returned, and later ones are printed. */
 static int get_all(struct get *get, struct tt_err *err)
 {
     bool several = are_several(&get->targets);
@@ -375,7 +377,7 @@ static int show(struct get *get, struct tt_err *err)
         } else if (is_value_format(get)) {
             print_objects(get);
         }
-        (void)fflush(stdout); /* shown before the first change comes */
+        (void)fflush(stdout); /* before the first event arrives */
         r = watch(get, err);
         ctl_printer_free(TT_TAKE(get->printer));
         return r;

@@ -1,10 +1,9 @@
-/* tuttictl rollout history, rollout undo: the revisions of a workload and the way back to one.
+/* tuttictl rollout history and rollout undo: list a workload's revisions and roll back to one.
  *
- * A revision is a template: that of a ReplicaSet which a Deployment controls, or what a
- * ControllerRevision keeps for a StatefulSet or DaemonSet. Going back puts the template, and with a
- * Deployment the annotations it was rolled out with, into the workload, on the condition that
- * nobody changed it meanwhile; a change of its status alone is no reason to give up: it is done
- * again, at most TRIES_MAX times. */
+ * A revision is a Pod template, stored in a ReplicaSet for a Deployment and in a ControllerRevision
+ * for a StatefulSet or DaemonSet. A rollback patches the template into the workload, together with
+ * the revision's annotations for a Deployment. The patch requires an unchanged resourceVersion. A
+ * mere status update can cause a conflict, so it is tried up to TRIES_MAX times. */
 #include <stdio.h>
 
 #include "ctl/common/selector.h"
@@ -25,8 +24,8 @@ enum {
 #define REVISION     "deployment.kubernetes.io/revision"
 #define CHANGE_CAUSE "kubernetes.io/change-cause"
 
-/* Annotations that are the Deployment's own and stay when it goes back. StatefulSets and DaemonSets
- * keep all of theirs. */
+/* Annotations that a Deployment keeps during a rollback. StatefulSets and DaemonSets keep all of
+ * theirs. */
 static const char *const own_annotations[] = {
     "kubectl.kubernetes.io/last-applied-configuration",
     REVISION,
@@ -36,20 +35,20 @@ static const char *const own_annotations[] = {
 };
 
 struct revision {
-    int64_t number;       /* the larger, the newer */
-    yyjson_val *keeper;   /* the object that keeps it; borrowed from the answer */
-    yyjson_val *template; /* likewise */
+    int64_t number;       /* higher is newer */
+    yyjson_val *keeper;   /* borrowed; the ReplicaSet or ControllerRevision */
+    yyjson_val *template; /* borrowed from the response */
 };
 /* A workload and its revisions, oldest first. */
 struct history {
-    struct ctl_answer workload;           /* owned; the object itself */
-    struct ctl_answer keepers;            /* owned; those with its labels, others' too */
-    struct revision items[REVISIONS_MAX]; /* of keepers that it owns, by number */
-    size_t count;                         /* of items in use */
+    struct ctl_answer workload;           /* owned */
+    struct ctl_answer keepers;            /* owned; all that match the selector */
+    struct revision items[REVISIONS_MAX]; /* those that the workload owns, sorted by number */
+    size_t count;
 };
 struct revisions {
     struct ctl_workload *workload; /* owned; freed by run */
-    uint64_t wanted;               /* 0: the one before the newest */
+    uint64_t wanted;               /* --to-revision; 0: the previous revision */
 };
 
 static void history_free(struct history *history)
@@ -78,7 +77,8 @@ static bool is_owned(yyjson_val *keeper, struct tt_str uid)
     return false;
 }
 
-/* ReplicaSets have the number in an annotation; false: it is no revision. */
+/* Reads a revision from a ControllerRevision, or from a ReplicaSet, which has the number in an
+ * annotation. Returns false if the object holds no revision. */
 static bool read_revision(yyjson_val *keeper, struct revision *ret)
 {
     yyjson_val *kept = tt_json_get(keeper, "data.spec.template");
@@ -96,7 +96,7 @@ static void add_keeper(struct history *history, yyjson_val *keeper)
     struct revision revision;
     if (!is_owned(keeper, tt_json_get_str(workload, "metadata.uid")) ||
         !read_revision(keeper, &revision) ||
-        history->count == REVISIONS_MAX) { /* the controllers keep fewer */
+        history->count == REVISIONS_MAX) { /* the controllers keep fewer revisions */
         return;
     }
     size_t at = history->count++;
@@ -212,7 +212,8 @@ static bool is_own(struct tt_str name)
     return false;
 }
 
-/* Those of `from` that are the Deployment's own, or those that are not. */
+/* Copies the annotations of `from` that are in preserved_annotations or, if `preserved` is false,
+ * those that are not. */
 static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from, bool own)
 {
     yyjson_val *key;
@@ -237,7 +238,7 @@ static bool add_step(yyjson_mut_doc *doc, yyjson_mut_val *steps, const char *pat
            tt_json_put(doc, step, TT_STR("value"), value) && yyjson_mut_arr_append(steps, step);
 }
 
-/* The annotations the workload had when the revision was rolled out, with its own of now. */
+/* Adds an operation that sets the revision's annotations plus the workload's preserved ones. */
 static bool add_annotations(yyjson_mut_doc *doc, yyjson_mut_val *steps, yyjson_val *workload,
                             yyjson_val *set)
 {
@@ -247,7 +248,8 @@ static bool add_annotations(yyjson_mut_doc *doc, yyjson_mut_val *steps, yyjson_v
            add_step(doc, steps, "/metadata/annotations", annotations);
 }
 
-/* The JSON Patch that makes the workload what the revision was; *ret_same: it is that already. */
+/* Writes the JSON Patch that restores the revision. Sets *ret_same if the template already
+ * matches. */
 static bool write_patch(struct tt_arena *arena, yyjson_val *workload,
                         const struct revision *revision, struct tt_buf *body, bool *ret_same)
 {
@@ -259,8 +261,8 @@ static bool write_patch(struct tt_arena *arena, yyjson_val *workload,
     if (steps == NULL || now == NULL || template == NULL) {
         return false;
     }
-    /* What the controllers add: to the labels of a ReplicaSet, and to a ControllerRevision, which
-     * is a patch. Neither has both. */
+    /* Remove what the controllers add: a ReplicaSet's hash label, and the directive of a
+     * ControllerRevision, which is stored as a patch. Each has only one of the two. */
     (void)tt_json_remove(tt_json_mut_get(template, "metadata.labels"), TT_STR("pod-template-hash"));
     (void)tt_json_remove(template, TT_STR("$patch"));
     *ret_same = tt_json_equal(now, template);

@@ -1,7 +1,7 @@
-/* tuttictl scale, rollout status, rollout restart: the size of workloads and how far they are.
+/* tuttictl scale, rollout status and rollout restart.
  *
- * Scaling goes through the scale subresource, so that it needs no knowledge of the kind. A roll-out
- * is followed by a watch; each step is told once. */
+ * Scaling uses the scale subresource, so it needs no knowledge of the kind. `rollout status`
+ * watches the workload and prints each change of progress once. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -18,12 +18,12 @@ enum { TIMEOUT_S_DEFAULT = 600, BODY_SIZE_MAX = 1024 };
 
 struct scaling {
     struct ctl_workload *workload; /* borrowed */
-    uint64_t replicas;             /* wanted; UINT64_MAX: not given */
-    uint64_t current;              /* must be so now; UINT64_MAX: whatever it is */
+    uint64_t replicas;             /* desired count; UINT64_MAX: not given */
+    uint64_t current;              /* precondition; UINT64_MAX: none */
 };
 
-/* Only types that can be scaled have the subresource: the server's 404 would not say which of the
- * two is missing. */
+/* Replaces a 404 from the scale subresource with a clearer error if the object exists, which means
+ * that its type cannot be scaled. Returns other codes unchanged. */
 static int explain(const struct scaling *scaling, const struct ctl_target *target, int code,
                    struct tt_err *err)
 {
@@ -39,7 +39,7 @@ static int explain(const struct scaling *scaling, const struct ctl_target *targe
                    scaling->workload->label.ptr);
 }
 
-/* The Scale's version as a precondition, once it has the wanted number. */
+/* Checks --current-replicas, and writes the Scale's resourceVersion as a precondition. */
 static int check_current(const struct scaling *scaling, struct tt_str path,
                          struct tt_json_writer *w, struct tt_err *err)
 {
@@ -117,12 +117,12 @@ static int run_scale(const struct ctl_args *args, struct tt_err *err)
 struct rollout {
     const char *timeout_text;        /* --timeout; NULL: TIMEOUT_S_DEFAULT */
     struct ctl_workload *workload;   /* borrowed */
-    const struct ctl_target *target; /* the one at hand; borrowed */
-    uint64_t deadline_ms;            /* monotonic; one for all that are named */
-    bool watch;                      /* until it is done; false: one look */
-    bool is_failed;                  /* it has not progressed in time, says its condition */
-    bool is_gone;                    /* the last look found no object */
-    char step[TT_MISSING_SIZE];      /* what is told, and was told last */
+    const struct ctl_target *target; /* borrowed; the current workload */
+    uint64_t deadline_ms;            /* monotonic; shared by all workloads */
+    bool watch;                      /* false: check only once */
+    bool is_failed;                  /* its condition is ProgressDeadlineExceeded */
+    bool is_gone;                    /* the last check found no object */
+    char step[TT_MISSING_SIZE];      /* the progress printed last */
 };
 
 static void tell(struct rollout *rollout, const char *step)

@@ -1,7 +1,7 @@
-/* tuttictl wait: returns when objects are as wanted.
+/* tuttictl wait: blocks until objects meet a condition.
  *
- * Each object is followed by a watch, so the answer comes when the change does. On a terminal the
- * present state is told every 2 s. */
+ * Each object is watched, so the command returns as soon as the condition is met. On a terminal,
+ * the current state is printed every 2 s. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -18,20 +18,20 @@ enum goal { GOAL_DELETE, GOAL_CREATE, GOAL_CONDITION, GOAL_JSONPATH };
 
 struct waiting {
     struct ctl_selection selection;  /* -l only */
-    const char *goal_text;           /* --for as given */
-    const char *timeout_text;        /* --timeout as given; NULL: 30 s */
-    bool all;                        /* a type alone means all of it */
-    enum goal goal;                  /* of goal_text, as the next three */
-    struct tt_str subject;           /* condition's type or path */
-    struct tt_str value;             /* wanted; a path without one: any */
+    const char *goal_text;           /* --for */
+    const char *timeout_text;        /* --timeout; NULL: 30 s */
+    bool all;                        /* --all */
+    enum goal goal;                  /* parsed from goal_text, as are the next three */
+    struct tt_str subject;           /* condition type, or JSONPath */
+    struct tt_str value;             /* expected value; optional for a JSONPath */
     bool has_value;                  /* "=VALUE" or "=STATUS" was given */
     struct ctl_session *session;     /* borrowed */
     struct ctl_resources *resources; /* owned; NULL until loaded */
-    struct ctl_targets targets;      /* what the words name */
-    uint64_t deadline_ms;            /* monotonic; one for all objects */
-    bool was_there;                  /* the object at hand, at any time */
-    bool is_absent;                  /* it was not there when last looked at */
-    char seen[SEEN_SIZE];            /* its present state, for people */
+    struct ctl_targets targets;      /* parsed from the arguments */
+    uint64_t deadline_ms;            /* monotonic; shared by all objects */
+    bool was_there;                  /* the current object existed at some point */
+    bool is_absent;                  /* the last check found no object */
+    char seen[SEEN_SIZE];            /* current state, for messages */
 };
 
 static void see(struct waiting *waiting, struct tt_str text)
@@ -63,7 +63,7 @@ static bool check_path(struct waiting *waiting, yyjson_val *object)
     bool is_there = false;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 20);
-    /* The path was checked when it was read. */
+    /* The path was validated when it was parsed. */
     TT_IGNORE(ctl_jsonpath(object, waiting->subject, &text, &is_there, NULL));
     see(waiting, is_there ? tt_buf_view(&text) : TT_STR("not set"));
     return is_there && (!waiting->has_value || tt_str_eq(tt_buf_view(&text), waiting->value));
@@ -76,7 +76,7 @@ static bool check(void *ctx, yyjson_val *object)
     waiting->is_absent = object == NULL;
     if (object == NULL) {
         see(waiting, TT_STR("not there"));
-        /* An object that vanishes ends the waiting: it will not come to be as wanted. */
+        /* A missing object ends the wait, because it can no longer meet the condition. */
         return waiting->goal != GOAL_CREATE;
     }
     switch (waiting->goal) {
@@ -156,7 +156,7 @@ static int wait_for(struct waiting *waiting, const struct ctl_target *target, st
     return TT_OK;
 }
 
-/* All that the selection names now. */
+/* Waits for each object that currently matches the selection. */
 static int wait_for_listed(struct waiting *waiting, const struct ctl_target *target,
                            struct tt_err *err)
 {
@@ -181,7 +181,7 @@ static int wait_for_listed(struct waiting *waiting, const struct ctl_target *tar
 
 /* ---- the command ---- */
 
-/* condition=TYPE[=STATUS], jsonpath=PATH[=VALUE] */
+/* Parses --for: delete, create, condition=TYPE[=STATUS] or jsonpath=PATH[=VALUE]. */
 static int parse_goal(struct waiting *waiting, struct tt_err *err)
 {
     struct tt_str rest = tt_str_c(waiting->goal_text);
@@ -209,7 +209,7 @@ static int parse_goal(struct waiting *waiting, struct tt_err *err)
     return is_path ? ctl_jsonpath(NULL, waiting->subject, NULL, &unused, err) : TT_OK;
 }
 
-/* "30s", "5m", or plain seconds. */
+/* Parses --timeout: a duration such as "30s" or "5m", or a number of seconds. */
 static int parse_timeout(struct waiting *waiting, struct tt_err *err)
 {
     uint64_t seconds = TIMEOUT_S_DEFAULT;

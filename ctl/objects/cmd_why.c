@@ -1,9 +1,9 @@
-/* tuttictl why OBJECT: what holds it up (ctl/objects/chain.h).
- * tuttictl why --can USER VERB KIND: which binding and role allow it, or what would.
+/* tuttictl why OBJECT explains what blocks an object (chain.h). tuttictl why --can USER VERB KIND
+ * shows the binding and role that grant a permission, or how to grant it.
  *
- * Happy path of the second: one SubjectAccessReview; the server's reason names the rows. When the
- * answer is no, the commands that would grant exactly that are printed, in the namespace when there
- * is one. Failure: who may not ask about others is told so by the server. */
+ * --can sends one SubjectAccessReview, whose reason names the binding and role. If the request is
+ * denied, the command prints the kubectl commands that would grant exactly that permission, within
+ * the namespace if there is one. The server rejects callers who may not review other users. */
 #include "base/clock.h"
 #include "base/json.h"
 #include "ctl/common/output.h"
@@ -16,14 +16,14 @@ enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, ANSWERS_MAX = 128 };
 #define ACCOUNT "system:serviceaccount:"
 
 struct why {
-    bool can;                            /* the one question so far */
-    bool everywhere;                     /* not in a namespace */
-    struct tt_option_values groups;      /* of the user */
-    const char *subresource;             /* NULL: none */
-    const char *user, *verb;             /* words */
-    struct tt_str what, name;            /* KIND/NAME; a path has no name */
-    const struct ctl_resource *resource; /* NULL: what is a path */
-    struct tt_str ns;                    /* "" for the whole cluster */
+    bool can;                            /* --can */
+    bool everywhere;                     /* -A: check cluster-wide */
+    struct tt_option_values groups;      /* the user's groups */
+    const char *subresource;             /* may be NULL */
+    const char *user, *verb;
+    struct tt_str what, name;            /* KIND/NAME, or a URL path without a name */
+    const struct ctl_resource *resource; /* NULL if `what` is a URL path */
+    struct tt_str ns;                    /* "": cluster-wide */
 };
 
 static void write_groups(const struct why *why, struct tt_json_writer *w)
@@ -38,7 +38,7 @@ static void write_groups(const struct why *why, struct tt_json_writer *w)
         user = tt_str_skip(user, sizeof ACCOUNT - 1);
         TT_AUTO_BUF struct tt_buf group;
         tt_buf_init(&group, BODY_SIZE_MAX);
-        (void)tt_str_cut(&user, ':', &ns); /* never NULL here */
+        (void)tt_str_cut(&user, ':', &ns); /* cannot fail here */
         tt_buf_printf(&group, "system:serviceaccounts:%.*s", TT_STR_ARG(ns));
         tt_json_c(w, NULL, "system:serviceaccounts");
         tt_json_str(w, NULL, tt_buf_view(&group));
@@ -71,7 +71,7 @@ static void write_review(const struct why *why, struct tt_buf *body)
     tt_json_object_end(&w);
 }
 
-/* "alice may delete deployments.apps in namespace shop". */
+/* Prints the decision, such as "yes: alice may delete deployments.apps in namespace shop". */
 static void print_question(const struct why *why, bool allowed)
 {
     ctl_print("%s: %s %s %s ", allowed ? "yes" : "no", why->user, allowed ? "may" : "may not",
@@ -91,7 +91,7 @@ static void print_question(const struct why *why, bool allowed)
     }
 }
 
-/* A subject as kubectl takes it. */
+/* Prints the subject as a kubectl flag. */
 static void print_subject(const struct why *why)
 {
     struct tt_str user = tt_str_c(why->user);
@@ -149,13 +149,13 @@ static int ask(struct why *why, struct ctl_session *session, struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- why an object is as it is ---- */
+/* ---- explaining an object ---- */
 
 struct reading {
     struct ctl_session *session;            /* borrowed */
     const struct ctl_resources *resources;  /* borrowed */
-    struct ctl_answer answers[ANSWERS_MAX]; /* owned; objects that were handed out live here */
-    size_t count;                           /* of answers in use */
+    struct ctl_answer answers[ANSWERS_MAX]; /* owned; backing storage of the returned objects */
+    size_t count;
 };
 
 static int read_path(struct reading *reading, struct tt_str path, yyjson_val **ret_root,
@@ -243,7 +243,7 @@ static int ask_right(struct why *why, struct ctl_session *session, struct tt_err
     }
     struct tt_str name = why->what;
     struct tt_str kind;
-    (void)tt_str_cut(&name, '/', &kind); /* never NULL here */
+    (void)tt_str_cut(&name, '/', &kind); /* cannot fail here */
     why->name = name.ptr ? name : TT_STR("");
     int r = ctl_resources_load(session, &resources, err);
     if (r == TT_OK) {

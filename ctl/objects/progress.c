@@ -1,5 +1,5 @@
-/* Whether something is ready is decided by the rule that stacks go by (model/object/ready.h). A large
- * stack tells only how many of its resources are. */
+/* Readiness is defined as it is for Stacks (model/object/ready.h). For a large Stack, only the
+ * number of ready resources is printed. */
 #include "ctl/objects/progress.h"
 
 #include <stdio.h>
@@ -15,13 +15,13 @@ struct following {
     const struct ctl_progress *progress; /* borrowed */
     const struct ctl_target *target;     /* borrowed */
     struct tt_str label;                 /* "stack.infra.tutti.dev/shop" */
-    yyjson_doc *told;                    /* owned; the state that was told last; NULL: none */
-    char missing[TT_MISSING_SIZE];       /* what it is not ready for */
-    bool is_gone;                        /* somebody deleted it */
-    bool is_back;                        /* it has failed, and is as it was before */
+    yyjson_doc *told;                    /* owned; the state printed last, or NULL */
+    char missing[TT_MISSING_SIZE];       /* why the object is not ready */
+    bool is_gone;
+    bool is_back;                        /* failed and was rolled back */
 };
 
-/* depth: how many others stand between it and what is being done. */
+/* Prints one progress line. `depth` is the length of the chain of resources that it waits for. */
 static void print_line(const struct following *following, unsigned depth, struct tt_str what,
                        struct tt_str step, struct tt_str message)
 {
@@ -39,7 +39,7 @@ static void print_line(const struct following *following, unsigned depth, struct
     ctl_print_buf(&line);
 }
 
-/* NULL: none. */
+/* Returns the status entry of the resource `name`, or NULL. */
 static yyjson_val *find(yyjson_val *resources, struct tt_str name)
 {
     yyjson_val *entry;
@@ -53,7 +53,7 @@ static yyjson_val *find(yyjson_val *resources, struct tt_str name)
     return NULL;
 }
 
-/* A resource stands below the one that it waits for. */
+/* Returns the indentation level. A resource is shown below the one that it waits for. */
 static unsigned depth_of(yyjson_val *resources, yyjson_val *entry)
 {
     unsigned depth = 0;
@@ -85,7 +85,8 @@ static void tell_resources(const struct following *following, yyjson_val *resour
     }
 }
 
-/* Steps of the spec that was applied, not of the one before. */
+/* Prints what changed since the last call. Ignores a status that predates the applied
+ * generation. */
 static void tell(struct following *following, yyjson_val *object)
 {
     yyjson_val *resources = tt_json_get(object, "status.resources");

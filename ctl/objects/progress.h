@@ -1,8 +1,9 @@
-/* Following what was applied until it is ready: a line for each step on the way, with the time
- * since it was applied, for a stack those of its resources.
+/* Waits for applied objects to become ready. Prints a line for each step, with the time since the
+ * apply; for a Stack, prints the steps of its resources.
  *
- * Ownership: borrows. Thread: one. Errors: TT_ETIMEOUT at the deadline, with what is missing;
- * TT_EINVALID when a stack has gone back to what it was before. */
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: TT_ETIMEOUT at the deadline, with the reason; TT_EINVALID if a Stack was rolled back. */
 #ifndef CTL_OBJECTS_PROGRESS_H
 #define CTL_OBJECTS_PROGRESS_H
 
@@ -10,10 +11,10 @@
 
 struct ctl_progress {
     struct ctl_session *session; /* borrowed */
-    uint64_t began_ms;           /* monotonic; as the next */
-    uint64_t deadline_ms;        /* of all that is followed */
+    uint64_t began_ms;           /* monotonic */
+    uint64_t deadline_ms;        /* monotonic; shared by all objects */
 };
-/* target: one object, in the namespace ns. */
+/* Waits until the named object `target` in namespace `ns` is ready, and prints its progress. */
 int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_target *target,
                         struct tt_str ns, struct tt_err *err) TT_MUST_USE;
 

@@ -1,9 +1,9 @@
-/* Pruning: list by labels, keep what the manifests name, delete the rest by uid.
+/* Lists each type in each namespace by label, page by page, and collects the applied objects that
+ * no manifest names. Each is then deleted with its UID as a precondition, so that an object
+ * recreated in the meantime is kept.
  *
- * Happy path: one list per type and namespace, page by page; what was applied once and is not kept
- * is remembered; then each is deleted with its uid as a precondition, so that an object that was
- * made anew meanwhile stays. Failure: what is gone already is no failure; the first other one ends
- * it, and the next apply goes on. */
+ * An object that is already deleted is not an error. Any other failure ends the run, and the next
+ * apply prunes the rest. */
 #include "ctl/objects/prune.h"
 
 #include "base/json.h"
@@ -23,19 +23,19 @@ enum {
 #define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 
 struct doomed {
-    const struct ctl_resource *resource; /* its type; borrowed */
-    const char *ns;                      /* all three in the arena */
-    const char *name;                    /* for the path of the request */
-    const char *uid;                     /* the precondition of its removal */
+    const struct ctl_resource *resource; /* borrowed */
+    const char *ns;                      /* in the arena, as are name and uid */
+    const char *name;
+    const char *uid;                     /* precondition of the delete */
 };
 struct ctl_prune {
-    struct tt_arena *arena; /* owned; holds the selector, and the texts of doomed */
-    const char *labels;     /* the selector as text; kept */
-    const struct tt_label_selector *selector; /* labels parsed; never empty */
-    struct tt_map *kept;                      /* "group/plural/ns/name" */
-    struct tt_map *namespaces;                /* those of the manifests */
-    struct doomed *doomed;                    /* owned; filled before the first is removed */
-    size_t count;                             /* of doomed; at most DOOMED_MAX */
+    struct tt_arena *arena; /* owned; holds the selector and victims' strings */
+    const char *labels;     /* borrowed; the selector as text */
+    const struct tt_label_selector *selector; /* parsed from `labels`; never empty */
+    struct tt_map *kept;                      /* keys are "group/plural/ns/name" */
+    struct tt_map *namespaces;                /* namespaces of the manifests */
+    struct doomed *doomed;                    /* owned; complete before the first delete */
+    size_t count;                             /* at most VICTIMS_MAX */
 };
 
 int ctl_prune_new(const char *labels, struct ctl_prune **ret, struct tt_err *err)
@@ -104,7 +104,7 @@ int ctl_prune_keep(struct ctl_prune *prune, const struct ctl_resource *resource,
     return r;
 }
 
-/* ---- what is left ---- */
+/* ---- collecting ---- */
 
 static int consider(struct ctl_prune *prune, const struct ctl_resource *resource, yyjson_val *item,
                     struct tt_err *err)
@@ -179,7 +179,7 @@ static int list_all(struct ctl_prune *prune, const struct ctl_prune_run *run, st
     return r;
 }
 
-/* ---- removing ---- */
+/* ---- deleting ---- */
 
 static int remove_one(const struct ctl_prune_run *run, const struct doomed *doomed,
                       struct tt_err *err)

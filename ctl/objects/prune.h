@@ -1,11 +1,14 @@
-/* What `apply --prune` removes: objects that were applied before, match the labels and are in no
- * manifest any more.
+/* Implements `apply --prune`: deletes previously applied objects that match a label selector and
+ * are no longer in any manifest.
  *
- * Looked for in the namespaces of the manifests, among all types that live in namespaces; only what
- * carries the annotation of an apply is taken, so that pods, ReplicaSets and what was made by other
- * means stays, whatever its labels. Namespaces and Nodes are never removed.
- * Ownership: owns what it collects; borrows the session. Thread: one. Errors: those of requests;
- * TT_EBADREQUEST for labels that cannot be read or a manifest that they do not select. */
+ * All namespaced types are searched in the namespaces of the manifests. Only objects with the
+ * last-applied annotation are deleted, so Pods, ReplicaSets and objects created by other means are
+ * kept whatever their labels. Namespaces and Nodes are never deleted.
+ *
+ * Ownership: a pruner owns what it collects and borrows the session.
+ * Thread: one at a time.
+ * Errors: those of the requests; TT_EBADREQUEST for an invalid selector, or for a manifest object
+ * that does not match it. */
 #ifndef CTL_OBJECTS_PRUNE_H
 #define CTL_OBJECTS_PRUNE_H
 
@@ -13,26 +16,27 @@
 #include "ctl/common/resources.h"
 
 struct ctl_prune;
-/* labels: a selector that selects something; kept. */
+/* Creates a pruner. `labels` is a non-empty selector and must outlive it. */
 int ctl_prune_new(const char *labels, struct ctl_prune **ret, struct tt_err *err) TT_MUST_USE;
-void ctl_prune_free(struct ctl_prune *prune); /* NULL is fine */
-/* All objects match the labels: what they do not select would never be found again. */
+void ctl_prune_free(struct ctl_prune *prune); /* accepts NULL */
+/* Verifies that every object of the manifest matches the selector. A later prune could not find an
+ * object that does not. */
 int ctl_prune_check(const struct ctl_prune *prune, const struct ctl_manifest *manifest,
                     struct tt_err *err) TT_MUST_USE;
-/* This one is in a manifest: it stays, and its namespace is looked through. */
+/* Marks an object as present in a manifest, so that it is kept and its namespace is searched. */
 int ctl_prune_keep(struct ctl_prune *prune, const struct ctl_resource *resource, struct tt_str ns,
                    struct tt_str name, struct tt_err *err) TT_MUST_USE;
 
 struct ctl_prune_run {
     struct ctl_session *session;           /* borrowed */
-    const struct ctl_resources *resources; /* borrowed; types in namespaces are looked through */
-    bool look;                             /* nothing is asked to go */
-    bool server_only;                      /* the server is asked, and keeps it */
-    /* Called for each object that went. */
+    const struct ctl_resources *resources; /* borrowed; namespaced types are searched */
+    bool look;                             /* client dry run: send no delete requests */
+    bool server_only;                      /* server dry run */
+    /* Called for each pruned object. */
     void (*gone)(void *ctx, struct tt_str label);
-    void *ctx; /* of gone */
+    void *ctx;
 };
-/* Removes what is left; stops at the first failure. */
+/* Deletes the matching objects that were not marked as kept. Stops at the first failure. */
 int ctl_prune_run(struct ctl_prune *prune, const struct ctl_prune_run *run,
                   struct tt_err *err) TT_MUST_USE;
 

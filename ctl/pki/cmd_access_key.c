@@ -1,12 +1,12 @@
-/* tuttictl access-key create: a key for clients that sign their requests, such as `aws`. It is a
- * Secret; deleting that ends it. */
+/* tuttictl access-key create: creates a key for clients that sign their requests, such as `aws`.
+ * The key is stored in a Secret, and deleting the Secret revokes it. */
 #include "base/json.h"
 #include "base/rng.h"
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
 #include "lib/json/json.h"
 
-enum { BODY_SIZE_MAX = 16 << 10, SECRET_SIZE = 30 /* bytes; 40 characters */ };
+enum { BODY_SIZE_MAX = 16 << 10, SECRET_SIZE = 30 /* bytes; 40 characters in base64 */ };
 
 static void write_secret(struct tt_buf *body, const char *account, const char *name,
                          const char *secret)

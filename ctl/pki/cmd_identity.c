@@ -1,10 +1,10 @@
-/* tuttictl pki token, renew, revoke: identities of a running cluster, through its API.
+/* tuttictl pki token, renew and revoke: manage the identities of a running cluster through its API.
  *
- * A token lets one new server or agent get its first certificate; it is printed once and never
- * stored. Renewing makes a new key here and sends only a request for a certificate; the old files
- * are replaced when the new pair is complete. Revoking names an identity, whose certificates issued
- * until now are all worthless, or one certificate by its serial: handshakes with it fail and its
- * open connections are cut within seconds. */
+ * A token lets one new server or agent obtain its first certificate. It is printed once and never
+ * stored. Renewal generates a new key locally and sends only a CSR; the old files are replaced once
+ * the new pair is complete. Revocation names either an identity, which invalidates all certificates
+ * issued to it so far, or one certificate by its serial number. Handshakes with a revoked
+ * certificate fail, and its open connections are closed within seconds. */
 #include <errno.h>
 #include <stdio.h>
 
@@ -80,8 +80,8 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
 
 struct renewal {
     struct ctl_session *session;    /* borrowed */
-    const char *cert, *key;         /* files, both replaced */
-    struct tt_buf csr_pem, key_pem; /* of the new pair; key_pem is wiped in the end */
+    const char *cert, *key;         /* paths of the files to replace */
+    struct tt_buf csr_pem, key_pem; /* the new pair; key_pem is wiped after use */
 };
 
 static int ask_certificate(struct renewal *renewal, const struct tt_pki_info *info,
@@ -100,8 +100,8 @@ static int ask_certificate(struct renewal *renewal, const struct tt_pki_info *in
     return post(renewal->session, "/tutti/v1/certificates/renew", tt_buf_view(&body), ret, err);
 }
 
-/* The new certificate is on the disk as CERT.new before the old key goes, so that no crash leaves
- * one without a pair: if CERT does not fit KEY, CERT.new does. */
+/* Replaces the certificate and key files. The certificate is written to CERT.new before the key is
+ * replaced, so a crash always leaves a matching pair: if CERT does not match KEY, CERT.new does. */
 static int replace_files(const struct renewal *renewal, struct tt_str certificate,
                          struct tt_err *err)
 {
@@ -164,12 +164,12 @@ static int run_renew(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- revoke ---- */
 
-/* What `pki revoke` was given. */
+/* The parsed argument of `pki revoke`. */
 struct target {
-    const char *field; /* of the request: "serial" or "identity" */
-    const char *value; /* of that field */
-    char serial[64];   /* of a file's certificate */
-    char uri[256];     /* likewise; "" = not known */
+    const char *field; /* request field: "serial" or "identity" */
+    const char *value;
+    char serial[64];   /* read from a certificate file */
+    char uri[256];     /* read from a certificate file; "" if unknown */
 };
 
 static bool is_identity(const char *word)
@@ -184,7 +184,7 @@ static int find_target(const char *word, struct target *target, struct tt_err *e
     tt_buf_init(&pem, TT_PKI_PEM_SIZE_MAX);
     *target = (struct target){.field = is_identity(word) ? "identity" : "serial", .value = word};
     if (!tt_path_exists(word)) {
-        return TT_OK; /* the server knows what is a serial or an identity */
+        return TT_OK; /* the server validates serials and identities */
     }
     int r = tt_file_read(word, TT_PKI_PEM_SIZE_MAX, &pem, err);
     if (r == TT_OK) {
@@ -199,7 +199,8 @@ static int find_target(const char *word, struct target *target, struct tt_err *e
     return r;
 }
 
-/* `pki issue` finds the moment by itself where it reaches the cluster. */
+/* Prints how to readmit the identity. `pki issue` needs --as-of only if it cannot reach the
+ * cluster. */
 static void print_next(struct ctl_session *session)
 {
 

@@ -1,10 +1,11 @@
-/* tuttictl pki join, site join: the first certificate of a new server, agent or site, for a token.
+/* tuttictl pki join and site join: exchange a token for the first certificate of a server, agent or
+ * site.
  *
- * Happy path: read the token → make a key here → connect to a server whose CA has the fingerprint
- * in the token (nothing else is trusted yet) → send token, name and certificate request → write
- * NAME.key, NAME.crt and ca.crt. The token comes from a file or standard input, never from the
- * command line, which others can see. Failure: a refused token is not used up; after a lost answer
- * it may be, and a new one is needed. */
+ * The command reads the token, generates a key locally, and connects to a server whose CA matches
+ * the fingerprint in the token; nothing else is trusted yet. It sends the token, the name and a
+ * CSR, and writes NAME.key, NAME.crt and ca.crt. The token is read from a file or standard input,
+ * never from the command line, which other users can see. A rejected request does not consume the
+ * token. After a lost response it may be consumed, and a new one is needed. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -22,12 +23,12 @@
 enum { BODY_SIZE_MAX = 128 << 10, KEY_MODE = 0600, CERT_MODE = 0644, PATH_SIZE = 4096 };
 
 struct joining {
-    /* Options: token_file "-" is standard input; hosts NULL: none; out: a directory. */
+    /* Options. token_file "-" is standard input, hosts may be NULL, and out is a directory. */
     const char *server, *token_file, *name, *hosts, *out;
-    bool is_site;                   /* site join: tokens of other roles are refused */
-    struct tt_buf token_text;       /* the file as it is; wiped in the end */
-    struct tt_join_token token;     /* token_text parsed; wiped in the end */
-    struct tt_buf csr_pem, key_pem; /* of the new pair; key_pem is wiped in the end */
+    bool is_site;                   /* `site join`: accepts only site tokens */
+    struct tt_buf token_text;       /* file contents; wiped after use */
+    struct tt_join_token token;     /* parsed from token_text; wiped after use */
+    struct tt_buf csr_pem, key_pem; /* the new pair; key_pem is wiped after use */
 };
 
 static int read_token(struct joining *joining, struct tt_err *err)
@@ -97,8 +98,8 @@ static int write_file(const struct joining *joining, const char *name, const cha
     return tt_file_write_atomic(path, bytes, is_key ? KEY_MODE : CERT_MODE, err);
 }
 
-/* A key of the cluster that came along. One that is there and another is not written over: it may
- * be the only one. */
+/* Writes a cluster key that the response included. A different existing key is never overwritten,
+ * because it may be the only copy. */
 static int write_cluster_key(const struct joining *joining, const char *name, struct tt_str text,
                              struct tt_err *err)
 {
@@ -182,7 +183,7 @@ static int join(struct joining *joining, struct tt_err *err)
     if (r == TT_OK) {
         r = keep(joining, tt_buf_view(&result.body), err);
     }
-    tt_pki_buf_wipe(&result.body); /* there may be keys in it */
+    tt_pki_buf_wipe(&result.body); /* may contain keys */
     if (r == TT_OK) {
         ctl_print("%s/%s.crt, %s.key and ca.crt: %s %s of the cluster\n", joining->out,
                   joining->name, joining->name, tt_role_name(joining->token.role), joining->name);

@@ -1,8 +1,8 @@
-/* tuttictl kubeconfig and version: what concerns this tool itself.
+/* tuttictl kubeconfig and version.
  *
- * A kubeconfig names all servers (kubectl uses the first, tuttictl any that answers) and either
- * points to the credentials' files or embeds them. Its user is called what the certificate says.
- * With --site it leads through this cluster into another one, with the credentials at hand. */
+ * A kubeconfig lists all servers; kubectl uses the first, and tuttictl any that responds. It either
+ * refers to the credential files or embeds them, and its user is named after the certificate. With
+ * --site, it reaches that site through the hub with the current credentials. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,14 +17,14 @@
 enum { FILE_MODE = 0600, CONFIG_SIZE_MAX = 1 << 20 };
 
 struct kubeconfig {
-    struct tt_option_values servers; /* one https URL each, once normalised; at least one */
-    const char *ca, *cert, *key;     /* files; with `present` their contents */
-    const char *site;                /* NULL: of the cluster itself */
-    const char *from, *context;    /* with site: the kubeconfig in use, and its context; or NULL */
-    struct tt_kubeconfig *present; /* owned; whose credentials these are; NULL: files are given */
-    const char *namespace;         /* of the context; "default" unless given */
+    struct tt_option_values servers; /* https URLs once normalised; at least one */
+    const char *ca, *cert, *key;     /* paths; PEM contents if `source` is set */
+    const char *site;                /* NULL: the cluster itself */
+    const char *from, *context;    /* source kubeconfig and context; may be NULL */
+    struct tt_kubeconfig *present; /* owned; the loaded kubeconfig with --site, or NULL */
+    const char *namespace;         /* namespace of the context */
     const char *out;               /* NULL: standard output */
-    bool embed;                    /* contents of the files instead of their paths */
+    bool embed;                    /* embed file contents instead of paths */
 };
 
 static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
@@ -38,7 +38,7 @@ static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
     tt_buf_char(buf, '\n');
 }
 
-/* A credential: `field: path`, or `field-data: base64` of the file. */
+/* Writes a credential as `field: path`, or as `field-data: base64` if it is embedded. */
 static int write_material(struct tt_buf *buf, const struct kubeconfig *config, const char *field,
                           const char *path, struct tt_err *err)
 {
@@ -115,7 +115,8 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
     return r;
 }
 
-/* "host:port" or "https://host:port", a list with commas: one URL each. */
+/* Expands each --server value, a comma-separated list of "host:port" or "https://host:port", into
+ * one URL per server. */
 static int normalise_servers(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
 {
     struct tt_option_values given = config->servers;
@@ -158,7 +159,8 @@ static int name_servers(struct kubeconfig *config, struct tt_arena *arena, struc
     return TT_OK;
 }
 
-/* Into a site: the servers at hand, which lead there, and the credentials for them. */
+/* Takes the servers and credentials from the current kubeconfig, and points the servers at the
+ * site's proxy. */
 static int lead_to_site(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
 {
     if (config->servers.count > 0 || config->ca != NULL || config->cert != NULL ||

@@ -1,8 +1,9 @@
-/* tuttictl pki: the cluster's certificate authority and the certificates it gives, from files.
+/* tuttictl pki init and issue: manage the cluster's CA and issue certificates, using local files.
  *
- * A PKI directory holds ca.crt, ca.key, seal.key (the root key that seals Secrets), seal.salt (for
- * a passphrase in its stead) and, for each certificate issued there, NAME.crt and NAME.key. Nothing
- * here needs a server; where there is one, issuing asks it for the moment (moment.h). */
+ * A PKI directory holds ca.crt, ca.key, seal.key (the root key that encrypts Secrets), seal.salt
+ * (for a passphrase instead of that key), and NAME.crt and NAME.key for each certificate issued
+ * there. No server is needed, but `pki issue` reads the current revision from one if it can
+ * (issue_revision.h). */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -28,7 +29,7 @@ struct paths {
     char ca_cert[PATH_SIZE];   /* DIR/ca.crt */
     char ca_key[PATH_SIZE];    /* DIR/ca.key */
     char seal_key[PATH_SIZE];  /* DIR/seal.key */
-    char seal_salt[PATH_SIZE]; /* DIR/seal.salt, the longest of them */
+    char seal_salt[PATH_SIZE]; /* DIR/seal.salt, the longest path */
 };
 
 static int fill_paths(const char *dir, struct paths *paths, struct tt_err *err)
@@ -108,21 +109,21 @@ static bool parse_role(const char *text, enum tt_role *ret_role)
     return false;
 }
 
-/* What `pki issue` was told. */
+/* The options of `pki issue`. */
 struct issue {
-    const char *dir;        /* the PKI directory, with the authority */
+    const char *dir;        /* the PKI directory, which holds the CA */
     const char *out;        /* NULL: the PKI directory */
-    const char *hosts;      /* with commas; NULL: none (users) */
-    const char *groups;     /* of a user, with commas; NULL: none */
-    uint64_t hours;         /* of validity, 1 to HOURS_MAX; UINT64_MAX: not given */
-    const char *kubeconfig; /* NULL: the usual one, if it is of this authority */
-    const char *as_of;      /* NULL: the cluster is asked */
+    const char *hosts;      /* comma-separated; NULL for users */
+    const char *groups;     /* a user's groups, comma-separated, or NULL */
+    uint64_t hours;         /* validity, 1 to HOURS_MAX; UINT64_MAX: not given */
+    const char *kubeconfig; /* NULL: the default one, if it trusts this CA */
+    const char *as_of;      /* NULL: query the cluster */
     enum tt_role role;      /* server, agent or user */
-    const char *name;       /* in the identity, and of its files */
+    const char *name;       /* name of the identity and its files */
 };
 
-/* A cluster that cannot be asked keeps nobody from getting a certificate: it is said, and it may be
- * all the same. */
+/* Determines the revision to record in the certificate. An unreachable cluster causes only a
+ * warning, because the revision matters only for an identity that was revoked. */
 static int find_moment(const struct issue *issue, const struct tt_pki_ca *ca,
                        struct ctl_moment *ret, struct tt_err *err)
 {

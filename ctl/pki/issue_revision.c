@@ -1,6 +1,7 @@
-/* Happy path: the kubeconfig trusts the authority, so it leads to its cluster → one linearizable
- * read of the revocations, whose head says store, revision and time. Failure: told to the caller;
- * a certificate issued without it still counts for whoever was never revoked. */
+/* A kubeconfig that trusts the CA points to the CA's cluster. One linearizable read of the
+ * revocation list returns the store ID, the revision and the time. Failures are returned to the
+ * caller; a certificate issued without a revision is still valid for an identity that was never
+ * revoked. */
 #include "ctl/pki/issue_revision.h"
 
 #include <stdio.h>
@@ -10,8 +11,8 @@
 
 enum { ASK_S = 5 };
 
-/* Is the authority among those of the kubeconfig? Both are written anew, so spelling is no matter.
- */
+/* Reports whether the kubeconfig trusts the CA. Both bundles are re-encoded, so their formatting
+ * does not matter. */
 static bool trusts(const struct tt_kubeconfig *config, const struct tt_pki_ca *ca)
 {
     TT_AUTO_BUF struct tt_buf own = {0};
@@ -55,7 +56,7 @@ int ctl_moment_ask(const char *kubeconfig, const struct tt_pki_ca *ca, struct ct
     *ret = (struct ctl_moment){.wall_ms = tt_clock_wall_ms(tt_clock_real())};
     if (kubeconfig == NULL &&
         (tt_kubeconfig_load(NULL, NULL, &config, NULL) != TT_OK || !trusts(config, ca))) {
-        return TT_OK; /* the first certificates of a cluster, or a kubeconfig of another one */
+        return TT_OK; /* a new cluster, or another cluster's kubeconfig */
     }
     int r = ctl_session_open(&common, &session, err);
     return r == TT_OK ? ctl_moment_get(session, ret, err) : r;

@@ -1,9 +1,13 @@
-/* As of when a certificate is issued: a revision of the cluster's store.
+/* Determines the store revision as of which a certificate is issued.
  *
- * An identity that was revoked once is let in again only by a certificate that shows it was issued
- * since (lib/tls/revocation.h). No clock shows that: the cluster is asked, or told by somebody
- * who asked it ("STORE/REVISION", for an authority's machine that does not reach the cluster).
- * Ownership: plain struct. Thread: one. Errors: as named; nothing is issued here. */
+ * A revoked identity is readmitted only with a certificate that proves it was issued after the
+ * revocation (lib/tls/revocation.h). A clock cannot prove that, so the revision is read from the
+ * cluster. On a CA host that cannot reach the cluster, the user supplies it as "STORE-ID/REVISION".
+ *
+ * Ownership: plain struct.
+ * Thread: one at a time.
+ * Errors: those of the request; TT_EPROTO for an incomplete response; TT_EBADREQUEST for bad text.
+ */
 #ifndef CTL_PKI_ISSUE_REVISION_H
 #define CTL_PKI_ISSUE_REVISION_H
 
@@ -11,15 +15,16 @@
 #include "lib/tls/pki.h"
 
 struct ctl_moment {
-    char store_id[TT_STORE_ID_SIZE]; /* "": not known */
-    uint64_t revision;               /* 0: not known */
-    uint64_t wall_ms;                /* Unix time: the cluster's, else this machine's */
+    char store_id[TT_STORE_ID_SIZE]; /* "" if unknown */
+    uint64_t revision;               /* 0 if unknown */
+    uint64_t wall_ms;                /* Unix time of the cluster, else of this host */
 };
-/* Of the cluster that the kubeconfig leads to. With kubeconfig NULL the usual one is taken if it is
- * there and trusts this authority; else nobody is asked, and it is not known. */
+/* Reads the revision from the cluster of `kubeconfig`. If that is NULL, uses the default kubeconfig
+ * provided that it exists and trusts `ca`; otherwise succeeds with an unknown revision. */
 int ctl_moment_ask(const char *kubeconfig, const struct tt_pki_ca *ca, struct ctl_moment *ret,
                    struct tt_err *err) TT_MUST_USE;
-/* Of a cluster that is connected to. */
+/* ctl_issue_revision_get reads the revision through an open session. ctl_issue_revision_parse
+ * parses "STORE-ID/REVISION". */
 int ctl_moment_get(struct ctl_session *session, struct ctl_moment *ret,
                    struct tt_err *err) TT_MUST_USE;
 int ctl_moment_parse(struct tt_str text, struct ctl_moment *ret, struct tt_err *err) TT_MUST_USE;

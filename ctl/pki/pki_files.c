@@ -1,5 +1,5 @@
-/* A key that is overwritten is gone, and an authority's takes all its certificates along: looked at
- * before anything is made, and before a token is used up. */
+/* An overwritten key is lost, and a lost CA key affects all its certificates. These checks
+ * therefore run before anything is created and before a token is consumed. */
 #include "ctl/pki/pki_files.h"
 
 #include "base/file.h"

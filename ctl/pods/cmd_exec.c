@@ -1,4 +1,4 @@
-/* tuttictl exec, attach, cp, debug and port-forward: into pods, named as with logs. */
+/* tuttictl exec, attach, cp, debug and port-forward. Pods are selected as for `tuttictl logs`. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -12,24 +12,24 @@
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
-enum { QUERY_SIZE_MAX = 24 << 10, DEBUG_S = 60 /* until the container has begun */ };
+enum { QUERY_SIZE_MAX = 24 << 10, DEBUG_S = 60 /* timeout for the container to start */ };
 
 struct options {
     struct ctl_session *session; /* borrowed */
     uint64_t timeout_s;          /* --request-timeout; 0: the default */
-    struct ctl_log_wish wish;    /* which container */
+    struct ctl_log_wish wish;    /* selects the container */
     bool has_input;              /* -i */
     bool has_terminal;           /* -t */
-    const char *address;         /* of port-forward */
+    const char *address;         /* --address of port-forward */
     const char *image, *target;  /* --image and --target of debug */
 };
 
-/* The one container that was meant. */
+/* Resolves the arguments to exactly one container. */
 static int find(struct options *options, struct ctl_session *session,
                 struct ctl_log_sources *sources, struct tt_err *err)
 {
     int r = ctl_log_sources_find(session, &options->wish, sources, err);
-    TT_ASSERT(r != TT_OK || sources->count == 1); /* by name, and of a workload the first */
+    TT_ASSERT(r != TT_OK || sources->count == 1); /* a named pod, or the first pod of a workload */
     return r;
 }
 
@@ -81,31 +81,32 @@ static int run_stream(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- cp ---- */
 
-/* One end packs what is copied, the other puts it in its place when all of it is there: what was
- * there before stays whole until then, and a directory takes it in. */
+/* The receiving script. It unpacks the archive into a temporary directory and moves the result into
+ * place only when it is complete, so an existing destination stays intact until then. If the
+ * destination is a directory, the copy is placed inside it. */
 #define RECEIVER(unpack)                                                                           \
     "if [ -d \"$1\" ]; then in=$1; else in=$(dirname -- \"$1\"); fi\n"                             \
     "new=$(mktemp -d \"$in/.copy.XXXXXX\") || exit 1\n" unpack " && mv -- \"$new/$2\" \"$1\"\n"    \
     "code=$?; rm -rf -- \"$new\"; exit $code\n"
 static const char receiver_there[] = RECEIVER("tar -xmf - -C \"$new\"");
-/* What comes out of a container may want more than to be read: no links, which would lead the next
- * copy elsewhere, no devices, nothing that runs as another user. */
+/* An archive from a container is untrusted. Links, which could redirect a later copy, and devices
+ * are removed, and so are setuid and setgid bits. */
 static const char receiver_here[] =
     RECEIVER("tar -xmof - --no-same-permissions -C \"$new\" &&\n"
              "find \"$new\" ! -type d ! -type f -printf 'left out, as it is no file: %P\\n' "
              "-delete >&2 &&\n"
              "chmod -R u-s,g-s,o-t \"$new\"");
-static const char *const receivers[] = {receiver_here, receiver_there}; /* by is_up */
+static const char *const receivers[] = {receiver_here, receiver_there}; /* indexed by is_upload */
 enum { COPY_WORDS = 8 };
 
 struct copy {
-    char *pod;                        /* owned: POD or TYPE/NAME */
-    char *from;                       /* owned: directory of what is copied */
-    char *name;                       /* owned: what it is called there */
+    char *pod;                        /* owned; POD or TYPE/NAME */
+    char *from;                       /* owned; parent directory of the source */
+    char *name;                       /* owned; base name of the source */
     const char *to;                   /* borrowed */
-    bool is_up;                       /* into the container */
+    bool is_up;                       /* copies into the container */
     const char *sender[COPY_WORDS];   /* NULL-terminated; borrowed */
-    const char *receiver[COPY_WORDS]; /* likewise */
+    const char *receiver[COPY_WORDS]; /* NULL-terminated; borrowed */
 };
 
 static void copy_fini(struct copy *copy)
@@ -115,7 +116,8 @@ static void copy_fini(struct copy *copy)
     tt_free(copy->name);
 }
 
-/* "POD:PATH"; a path here that has a colon begins with "./" or "/". */
+/* Reports whether `word` has the form POD:PATH. A local path that contains a colon must start with
+ * "./" or "/". */
 static bool is_remote(const char *word)
 {
     return word[0] != '.' && word[0] != '/' && strchr(word, ':') != NULL;
@@ -129,7 +131,7 @@ static int read_copy(const char *source, const char *target, struct copy *copy, 
     }
     struct tt_str path = tt_str_c(copy->is_up ? target : source);
     struct tt_str pod;
-    (void)tt_str_cut(&path, ':', &pod); /* there is one */
+    (void)tt_str_cut(&path, ':', &pod); /* cannot fail: there is a colon */
     copy->pod = tt_str_xdup(pod);
     copy->to = copy->is_up ? path.ptr : target;
     struct tt_str from = copy->is_up ? tt_str_c(source) : path;
@@ -206,12 +208,12 @@ static int run_copy(const struct ctl_args *args, struct tt_err *err)
 /* ---- debug ---- */
 
 struct debug {
-    const char *image;  /* what it is made of */
-    const char *target; /* container whose processes it sees; NULL: none */
-    const char *name;   /* of the new container */
-    bool has_begun;     /* it runs, or it has ended */
-    bool has_ended;     /* nobody can be attached to it any more */
-    char trouble[256];  /* why it does not; "" */
+    const char *image;
+    const char *target; /* container whose processes are shared, or NULL */
+    const char *name;   /* name of the debug container */
+    bool has_begun;     /* running or terminated */
+    bool has_ended;     /* too late to attach */
+    char trouble[256];  /* why it cannot start, or "" */
 };
 
 static bool look_at_start(void *ctx, yyjson_val *pod)
@@ -254,7 +256,7 @@ static void write_debug(const struct debug *debug, const struct options *options
         tt_json_array_end(&json);
     }
     tt_json_bool(&json, "stdin", options->has_input);
-    tt_json_bool(&json, "stdinOnce", options->has_input); /* else its end cuts the output off */
+    tt_json_bool(&json, "stdinOnce", options->has_input); /* otherwise closing stdin truncates the output */
     tt_json_bool(&json, "tty", options->has_terminal);
     tt_json_object_end(&json);
     tt_json_array_end(&json);
@@ -262,7 +264,7 @@ static void write_debug(const struct debug *debug, const struct options *options
     tt_json_object_end(&json);
 }
 
-/* Adds the container and waits until it has begun. */
+/* Adds the ephemeral container and waits for it to start. */
 static int add_debug(struct options *options, struct debug *debug, struct tt_str body,
                      struct tt_err *err)
 {
@@ -289,7 +291,7 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
                : TT_FAIL(err, TT_EUNAVAILABLE, "the container does not start: %s", debug->trouble);
 }
 
-/* What a container wrote that had ended before anybody was attached. */
+/* Prints the log of a container that terminated before it could be attached. */
 static int show_log(struct options *options, struct tt_err *err)
 {
     struct ctl_session *session = options->session;
@@ -308,7 +310,8 @@ static int show_log(struct options *options, struct tt_err *err)
     return r;
 }
 
-/* It may end before anybody is there: then its words are in its log. */
+/* Attaches to the debug container. Falls back to its log, because it may already have
+ * terminated. */
 static int attach(struct options *options, struct tt_err *err)
 {
     struct tt_err cause;
@@ -362,7 +365,8 @@ static int run_debug(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- port-forward ---- */
 
-/* "8080:80", "80" (the same on both sides), ":80" (any local one). */
+/* Parses a port mapping: "8080:80", "80" (the same port on both sides) or ":80" (any local
+ * port). */
 static int parse_port(const char *word, struct ctl_forward_port *ret_port, struct tt_err *err)
 {
     struct tt_str remote = tt_str_c(word);

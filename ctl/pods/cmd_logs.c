@@ -1,7 +1,6 @@
-/* tuttictl logs: what containers write, of one pod, of a workload's, or of all with a label.
- *
- * Followed logs run side by side, others come one after the other. Errors of one do not end the
- * others. */
+/* tuttictl logs: prints the container logs of a pod, a workload or all pods that match a selector.
+ * Followed logs are streamed concurrently, and others sequentially. An error in one log does not
+ * stop the others. */
 #include <stdio.h>
 
 #include "ctl/pods/log_stream.h"
@@ -13,11 +12,11 @@ enum { FOLLOWED_MAX = 20, TAIL_SELECTED = 10, QUERY_SIZE_MAX = 4096 };
 
 struct logs {
     uint64_t timeout_s;                        /* --request-timeout; 0: the default */
-    struct ctl_log_wish wish;                  /* whose logs; its query is made of the rest */
-    const char *since, *since_time;            /* "5m", RFC 3339; one at most; NULL: not given */
+    struct ctl_log_wish wish;                  /* its query is built from the other options */
+    const char *since, *since_time;            /* "5m" or RFC 3339; at most one; may be NULL */
     uint64_t tail;                             /* lines; UINT64_MAX: all */
-    uint64_t followed_max;                     /* streams at once */
-    bool follow, previous, timestamps, prefix; /* flags; all but prefix go into the query */
+    uint64_t followed_max;                     /* maximum number of concurrent streams */
+    bool follow, previous, timestamps, prefix; /* all but `prefix` go into the query */
 };
 
 static int write_since(const struct logs *logs, struct tt_buf *query, struct tt_err *err)
@@ -43,7 +42,7 @@ static int write_since(const struct logs *logs, struct tt_buf *query, struct tt_
 static int write_query(struct logs *logs, struct tt_buf *query, struct tt_err *err)
 {
     if (logs->tail == UINT64_MAX && logs->wish.labels != NULL) {
-        logs->tail = TAIL_SELECTED; /* of many: the ends only */
+        logs->tail = TAIL_SELECTED; /* default with a selector */
     }
     tt_buf_printf(query, "follow=%s&previous=%s&timestamps=%s", logs->follow ? "true" : "false",
                   logs->previous ? "true" : "false", logs->timestamps ? "true" : "false");

@@ -22,14 +22,14 @@ static int spawn(struct ctl_companion *companion, const char *const *words, cons
         r = posix_spawnp(&companion->pid, words[0], &actions, NULL, (char **)(uintptr_t)words,
                          environ);
     }
-    (void)posix_spawn_file_actions_destroy(&actions); /* always 0 */
+    (void)posix_spawn_file_actions_destroy(&actions); /* cannot fail */
     return r;
 }
 
 int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int end,
                         struct tt_err *err)
 {
-    int ends[2]; /* to read from and to write to, as 0 and 1 */
+    int ends[2]; /* read end 0, write end 1, like stdin and stdout */
     TT_ASSERT(end == STDIN_FILENO || end == STDOUT_FILENO);
     *companion = (struct ctl_companion){.name = words[0], .end = end};
     companion->saved = fcntl(end, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
@@ -38,7 +38,7 @@ int ctl_companion_start(struct ctl_companion *companion, const char *const *word
     }
     int r = spawn(companion, words, ends);
     r = r == 0 && dup2(ends[end], end) < 0 ? errno : r;
-    (void)close(ends[0]); /* nothing was written by us */
+    (void)close(ends[0]); /* nothing was written */
     (void)close(ends[1]);
     return r == 0 ? TT_OK : TT_FAIL_ERRNO(err, r, "run %s", words[0]);
 }
@@ -47,9 +47,9 @@ int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err)
 {
     int status = 0;
     pid_t pid;
-    (void)fflush(stdout); /* who reads it tells how it went */
+    (void)fflush(stdout); /* the child's exit status reports a failure */
     int r = dup2(companion->saved, companion->end);
-    TT_ASSERT(r >= 0); /* both are open */
+    TT_ASSERT(r >= 0); /* both descriptors are open */
     (void)close(companion->saved);
     do {
         pid = waitpid(companion->pid, &status, 0);

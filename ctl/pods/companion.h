@@ -1,8 +1,9 @@
-/* A program of this machine whose output is our standard input, or whose input is our standard
- * output, while something else of ours reads or writes it.
+/* Runs a local child process that is piped to this process's standard input or standard output,
+ * while the caller reads or writes that descriptor.
  *
- * Ownership: values only. Thread: one. Errors: TT_EIO it cannot be started, or did not end well;
- * what it says itself is on standard error. */
+ * Ownership: plain struct.
+ * Thread: one at a time.
+ * Errors: TT_EIO if the child cannot start or fails. Its own messages go to standard error. */
 #ifndef CTL_PODS_COMPANION_H
 #define CTL_PODS_COMPANION_H
 
@@ -11,15 +12,16 @@
 #include "base/err.h"
 
 struct ctl_companion {
-    const char *name; /* words[0]; borrowed */
-    pid_t pid;        /* of the process */
-    int end;          /* STDIN_FILENO or STDOUT_FILENO: which of ours leads to it */
-    int saved;        /* where that led before */
+    const char *name; /* borrowed; words[0] */
+    pid_t pid;
+    int end;          /* the piped descriptor: stdin or stdout */
+    int saved;        /* duplicate of the original descriptor */
 };
-/* words: NULL-terminated; the first is looked for in $PATH. */
+/* Starts the child and pipes it to `fd`, which is STDIN_FILENO or STDOUT_FILENO. `words` is its
+ * NULL-terminated argv; words[0] is searched for in PATH. */
 int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int end,
                         struct tt_err *err) TT_MUST_USE;
-/* Gives our end back, which tells the program that there is no more, and waits for it. */
+/* Restores the original descriptor, which closes the pipe, and waits for the child to exit. */
 int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err) TT_MUST_USE;
 
 #endif

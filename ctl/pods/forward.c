@@ -1,7 +1,7 @@
-/* listeners → connections → streams of one link.
+/* Each listener accepts local connections, which become streams of one link to the pod.
  *
- * Back-pressure: while the link is full no connection is read; while a connection does not take
- * what came for it, the link is paused. */
+ * Back-pressure: no connection is read while the link is full, and the link is paused while any
+ * connection has too much unwritten data. */
 #include "ctl/pods/forward.h"
 
 #include <signal.h>
@@ -14,35 +14,35 @@
 enum { MAILBOX_MAX = 16, READ_SIZE = 32 << 10, BACKLOG = 64, WAITING_MAX = 1 << 20 };
 
 struct forwarding {
-    struct ctl_link link;              /* the connection to the pod's ports */
+    struct ctl_link link;              /* the connection to the pod */
     const struct ctl_forward *forward; /* borrowed */
     struct tt_loop *loop;              /* owned; runs on the caller's thread */
     struct listener {
-        uv_tcp_t tcp;                   /* a handle while is_open */
-        struct forwarding *forwarding;  /* whose it is */
+        uv_tcp_t tcp;                   /* valid while is_open */
+        struct forwarding *forwarding;
         uint16_t remote;                /* port in the pod */
-        bool is_open;                   /* the handle has to be closed */
-    } listeners[CTL_FORWARD_PORTS_MAX]; /* one for each port */
+        bool is_open;                   /* the handle must be closed */
+    } listeners[CTL_FORWARD_PORTS_MAX]; /* one per port */
     uv_signal_t signals[2];             /* SIGINT, SIGTERM */
-    struct tt_list connections;         /* struct connection by link */
-    uint32_t next_id;                   /* of streams: odd */
-    uint32_t request;                   /* number of the next connection */
-    bool is_paused;                     /* the link: a connection does not take enough */
-    bool is_interrupted;                /* by a signal: no error */
-    struct tt_err err;                  /* code 0: none */
-    char read[READ_SIZE];               /* the next bytes of any connection */
+    struct tt_list connections;         /* list of struct connection */
+    uint32_t next_id;                   /* next stream ID; always odd */
+    uint32_t request;                   /* request ID of the next connection */
+    bool is_paused;                     /* the link is paused for a slow connection */
+    bool is_interrupted;                /* stopped by a signal, which is not an error */
+    struct tt_err err;                  /* code 0: no error */
+    char read[READ_SIZE];               /* read buffer shared by all connections */
 };
 struct connection {
     struct tt_list link;           /* in forwarding->connections */
-    struct forwarding *forwarding; /* whose it is */
+    struct forwarding *forwarding;
     uv_tcp_t tcp;                  /* the local client */
-    uint32_t status_id;            /* stream of errors; data has the next id */
-    bool is_closing;               /* freed when the handle is closed */
-    bool has_ended;                /* the client sends no more */
+    uint32_t status_id;            /* error stream ID; the data stream is ID + 2 */
+    bool is_closing;               /* freed once the handle is closed */
+    bool has_ended;                /* the client has sent EOF */
 };
 struct write {
-    uv_write_t uv;        /* in flight */
-    struct tt_bytes *run; /* what is written */
+    uv_write_t uv;
+    struct tt_bytes *run; /* the data being written */
 };
 
 /* ---- connections ---- */
@@ -80,14 +80,14 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
     ctl_link_send(&forwarding->link, connection->status_id + 2,
                   tt_str(buf->base, size > 0 ? (size_t)size : 0), size < 0);
     if (size < 0 || ctl_link_is_full(&forwarding->link)) {
-        (void)uv_read_stop(stream); /* always 0 */
+        (void)uv_read_stop(stream); /* cannot fail */
     }
     if (size < 0 && size != UV_EOF) {
         connection_close(connection);
     }
 }
 
-/* The link takes more. */
+/* Resumes reading from the connections once the link accepts more data. */
 static void link_writable(struct ctl_link *link)
 {
     struct forwarding *forwarding = TT_CONTAINER_OF(link, struct forwarding, link);
@@ -96,7 +96,7 @@ static void link_writable(struct ctl_link *link)
         struct connection *connection = TT_CONTAINER_OF(node, struct connection, link);
         if (!connection->has_ended) {
             (void)uv_read_start((uv_stream_t *)&connection->tcp, on_alloc,
-                                on_read); /* or it runs */
+                                on_read); /* fails only if already reading */
         }
     }
 }
@@ -152,12 +152,12 @@ static void write_to(struct connection *connection, struct tt_str bytes)
 static void on_shut(uv_shutdown_t *shutdown, int status)
 {
     struct connection *connection = shutdown->handle->data;
-    (void)status; /* it is closed either way */
+    (void)status; /* closed regardless of the result */
     tt_free(shutdown);
     connection_close(connection);
 }
 
-/* The pod sends no more: the client gets the rest, then the end. */
+/* Closes the connection after its pending writes, once the pod has ended the stream. */
 static void finish(struct connection *connection)
 {
     uv_shutdown_t *shutdown = TT_NEW(uv_shutdown_t);
@@ -174,8 +174,8 @@ static void on_connection(uv_stream_t *server, int status)
     struct connection *connection = TT_NEW(struct connection);
     char port[8];
     char request[16];
-    (void)status;                                                      /* accept says it again */
-    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &connection->tcp); /* no socket yet: always 0 */
+    (void)status;                                                      /* uv_accept reports the same error */
+    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &connection->tcp); /* cannot fail: no socket yet */
     connection->tcp.data = connection;
     connection->forwarding = forwarding;
     connection->status_id = forwarding->next_id;
@@ -243,7 +243,7 @@ static int listen_on(struct forwarding *forwarding, size_t index, struct tt_err 
     if (!tt_address_parse(forward->address, port->local, &address)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--address %s is no numeric address", forward->address);
     }
-    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &listener->tcp); /* no socket yet: always 0 */
+    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &listener->tcp); /* cannot fail: no socket yet */
     listener->tcp.data = listener;
     listener->forwarding = forwarding;
     listener->remote = port->remote;
@@ -268,7 +268,7 @@ static void link_opened(struct ctl_link *link)
     for (size_t i = 0; i < forwarding->forward->port_count && r == TT_OK; i++) {
         r = listen_on(forwarding, i, &forwarding->err);
     }
-    (void)fflush(stdout); /* whoever waits for the line; the end of the program tells a failure */
+    (void)fflush(stdout); /* scripts wait for this line; errors show at exit */
     if (r != TT_OK) {
         ctl_link_close(link);
     }
@@ -304,7 +304,7 @@ static void on_start(void *ctx)
     for (size_t i = 0; i < 2; i++) {
         (void)uv_signal_init(tt_loop_uv(forwarding->loop), &forwarding->signals[i]);
         forwarding->signals[i].data = forwarding;
-        (void)uv_signal_start(&forwarding->signals[i], on_signal, numbers[i]); /* it exists */
+        (void)uv_signal_start(&forwarding->signals[i], on_signal, numbers[i]); /* cannot fail for these signals */
     }
     forwarding->link = (struct ctl_link){.loop = forwarding->loop,
                                          .kubeconfig = forwarding->forward->kubeconfig,

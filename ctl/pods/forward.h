@@ -1,8 +1,10 @@
-/* Local ports that lead into a pod.
+/* Forwards local ports to a pod. ctl_forward_run blocks until it is interrupted or the connection
+ * to the pod ends. Each local connection has a data stream and an error stream (protocol
+ * portforward.k8s.io).
  *
- * Blocks until it is interrupted or the pod's connection ends. Each connection to a local port has
- * two streams of its own (the protocol portforward.k8s.io): bytes, and what went wrong.
- * Ownership: borrows its texts. Thread: one. Errors: a port that is taken; those of the server. */
+ * Ownership: strings are borrowed.
+ * Thread: one at a time.
+ * Errors: a local port that is in use; the server's errors. */
 #ifndef CTL_PODS_FORWARD_H
 #define CTL_PODS_FORWARD_H
 
@@ -11,15 +13,15 @@
 enum { CTL_FORWARD_PORTS_MAX = 32 };
 
 struct ctl_forward_port {
-    uint16_t local;  /* 0: any free one */
+    uint16_t local;  /* 0: any free port */
     uint16_t remote; /* in the pod */
 };
 struct ctl_forward {
-    const struct tt_kubeconfig *kubeconfig;               /* which servers, who we are */
-    struct tt_str path;                                   /* …/portforward */
-    const char *address;                                  /* numeric; where to listen */
-    struct ctl_forward_port ports[CTL_FORWARD_PORTS_MAX]; /* which lead where */
-    size_t port_count;                                    /* of ports */
+    const struct tt_kubeconfig *kubeconfig;               /* servers and credentials */
+    struct tt_str path;                                   /* .../portforward */
+    const char *address;                                  /* numeric listen address */
+    struct ctl_forward_port ports[CTL_FORWARD_PORTS_MAX];
+    size_t port_count;
 };
 int ctl_forward_run(const struct ctl_forward *forward, struct tt_err *err) TT_MUST_USE;
 

@@ -1,19 +1,19 @@
-/* One tunnel at a time; the next endpoint is tried only while none was open. */
+/* A link has one tunnel at a time. It tries the next endpoint only if it has never been open. */
 #include "ctl/pods/link.h"
 
 #include "lib/tls/context.h"
 
-enum { OUT_MAX = 128 << 10 /* a frame of the largest read, and small ones */ };
+enum { OUT_MAX = 128 << 10 /* the largest data frame plus control frames */ };
 
 static int connect_next(struct ctl_link *link, struct tt_err *err);
 
-/* Writes what was put into out. */
+/* Writes the frames in link->out to the tunnel. */
 static void flush(struct ctl_link *link)
 {
     TT_ASSERT(tt_buf_ok(&link->out));
     if (link->tunnel != NULL && link->out.len > 0 &&
         tt_http_tunnel_write(link->tunnel, tt_buf_view(&link->out)) != TT_OK) {
-        tt_http_tunnel_close(link->tunnel); /* who heeds is_full does not come here */
+        tt_http_tunnel_close(link->tunnel); /* the caller ignored ctl_link_is_full */
     }
     tt_buf_reset(&link->out);
 }
@@ -21,7 +21,7 @@ static void flush(struct ctl_link *link)
 static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
 {
     struct ctl_link *link = ctx;
-    (void)headers; /* we offered one protocol */
+    (void)headers; /* only one protocol was offered */
     (void)header_count;
     link->is_open = true;
     link->opened(link);

@@ -1,7 +1,8 @@
-/* word → a pod, or an object with a selector → its pods → containers.
+/* Resolves an argument to a pod, or to an object whose selector yields pods, and then to
+ * containers.
  *
- * Of several pods of a workload the first that runs is taken, of several containers the one that
- * the pod's annotation names or the first, as kubectl does; both choices are said. */
+ * As in kubectl, the first running pod of a workload is chosen, and the container that the pod's
+ * annotation names or else its first one. Both choices are reported. */
 #include "ctl/pods/log_sources.h"
 
 #include <stdio.h>
@@ -16,8 +17,8 @@ enum { SELECTOR_SIZE_MAX = 8192 };
 
 struct search {
     struct ctl_session *session;     /* borrowed */
-    const struct ctl_log_wish *wish; /* borrowed; all that is asked for */
-    struct ctl_log_sources *sources; /* borrowed; filled */
+    const struct ctl_log_wish *wish; /* borrowed */
+    struct ctl_log_sources *sources; /* borrowed; receives the results */
 };
 
 /* ---- containers of a pod ---- */
@@ -129,7 +130,8 @@ static yyjson_val *first_running(yyjson_val *pods)
     return yyjson_arr_get_first(pods);
 }
 
-/* owner: who they belong to, for people; NULL: all of them are wanted. */
+/* Adds the pods that match `selector`. `owner` is the display name of their workload, of which only
+ * one pod is added by default. If it is NULL, all pods are added. */
 static int add_selected(struct search *search, struct tt_str selector, const char *owner,
                         struct tt_err *err)
 {

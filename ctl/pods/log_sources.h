@@ -1,9 +1,9 @@
-/* Whose logs, or which containers to go into, are meant: pods by name, by label, or those of a
- * workload, and which of their containers.
+/* Resolves command-line arguments to containers, for logs, exec and related commands. Pods are
+ * selected by name, label or workload. Any default that is chosen is reported on standard error.
  *
- * Ownership: a list owns its texts. Thread: one. Errors: TT_ENOTFOUND when nothing is there,
- * TT_EBADREQUEST for words that name no pods; what was chosen for the user is told on standard
- * error. */
+ * Ownership: a list owns its strings.
+ * Thread: one at a time.
+ * Errors: TT_ENOTFOUND if nothing matches; TT_EBADREQUEST for arguments that select no pods. */
 #ifndef CTL_PODS_LOG_SOURCES_H
 #define CTL_PODS_LOG_SOURCES_H
 
@@ -11,25 +11,25 @@
 
 enum { CTL_LOG_SOURCES_MAX = 1000 };
 
-/* What the command line asks for. */
+/* The selection from the command line. */
 struct ctl_log_wish {
-    const char *word;        /* POD or TYPE/NAME; NULL with labels */
-    const char *labels;      /* a label selector; NULL with word */
-    const char *container;   /* NULL: the default one, or all */
-    bool all_containers;     /* of each pod, init and ephemeral ones too; container is NULL */
-    bool all_pods;           /* of a workload; else the first that runs */
-    struct tt_str query;     /* "follow=true&…": of every request */
-    const char *subresource; /* "exec", …; NULL: "log" */
+    const char *word;        /* POD or TYPE/NAME; NULL if `labels` is set */
+    const char *labels;      /* label selector; NULL if `word` is set */
+    const char *container;   /* NULL: the default container, or all */
+    bool all_containers;     /* including init and ephemeral; container is NULL */
+    bool all_pods;           /* of a workload; false: the first running pod */
+    struct tt_str query;     /* "follow=true&..."; added to every request */
+    const char *subresource; /* such as "exec"; NULL: "log" */
 };
 /* One container. */
 struct ctl_log_source {
-    char *path;   /* of the request */
+    char *path;   /* request path */
     char *prefix; /* "[pod/web-1/app] " */
-    char *label;  /* "pod/web-1, container app": for errors */
+    char *label;  /* for errors: "pod/web-1, container app" */
 };
 struct ctl_log_sources {
-    struct ctl_log_source *items; /* owned, with their texts */
-    size_t count;                 /* of items; at most CTL_LOG_SOURCES_MAX */
+    struct ctl_log_source *items; /* owned, including their strings */
+    size_t count;                 /* at most CTL_LOG_SOURCES_MAX */
 };
 int ctl_log_sources_find(struct ctl_session *session, const struct ctl_log_wish *wish,
                          struct ctl_log_sources *ret, struct tt_err *err) TT_MUST_USE;

@@ -1,8 +1,8 @@
-/* One call per source on one loop and (by HTTP/2) one connection.
+/* Each source is one API call. All calls share one loop and one HTTP/2 connection, and the loop
+ * stops when the last call ends.
  *
- *   waiting → running → ended; the loop stops with the last one
- * Lines of several sources never mix: a piece without its end waits for the rest. When standard
- * output is gone, everything stops. */
+ * Lines of different sources never mix, because a partial line is buffered until it is complete. If
+ * standard output is closed, all streams stop. */
 #include "ctl/pods/log_stream.h"
 
 #include <stdio.h>
@@ -13,21 +13,21 @@
 enum { MAILBOX_MAX = 16, LINE_SIZE_MAX = 1 << 20 };
 
 struct stream {
-    struct tt_api_call call;             /* its request; ctx is the stream */
+    struct tt_api_call call;             /* call.ctx is the stream */
     struct showing *showing;             /* borrowed; NULL before start_one */
-    const struct ctl_log_source *source; /* borrowed; NULL likewise */
-    struct tt_buf line;                  /* the beginning of one */
+    const struct ctl_log_source *source; /* borrowed; NULL before start_one */
+    struct tt_buf line;                  /* the incomplete line */
 };
 struct showing {
     const struct ctl_log_show *show; /* borrowed */
     struct tt_loop *loop;            /* owned; runs on the caller's thread */
     struct tt_api_client *client;    /* closed when the loop stops */
     struct stream *streams;          /* one per source */
-    size_t next;                     /* to start */
-    size_t running;                  /* started and not done; at most at_once */
-    size_t failed;                   /* streams that could not start or ended badly */
-    bool is_over;                    /* standard output is gone */
-    struct tt_err err;               /* of the first that failed; code TT_OK: none */
+    size_t next;                     /* index of the next stream to start */
+    size_t running;                  /* at most show->concurrency */
+    size_t failed;                   /* number of failed streams */
+    bool is_over;                    /* standard output is closed, or the loop stops */
+    struct tt_err err;               /* the first failure; code TT_OK if none */
 };
 
 static void start_some(struct showing *showing);
@@ -48,7 +48,8 @@ static void write_line(struct stream *stream)
     tt_buf_reset(&stream->line);
 }
 
-/* Whole lines with their prefix; what is longer than a line may be goes out in pieces. */
+/* Writes complete lines with their prefix. A line longer than LINE_SIZE_MAX is written in
+ * chunks. */
 static void take_lines(struct stream *stream, struct tt_str bytes)
 {
     while (bytes.len > 0) {
@@ -74,11 +75,12 @@ static void on_data(struct tt_api_call *call, struct tt_str bytes)
         write_out(stream->showing, bytes);
     }
     if (fflush(stdout) != 0) {
-        write_out(stream->showing, TT_STR("\n")); /* fails again and ends it all */
+        write_out(stream->showing, TT_STR("\n")); /* fails again, which stops the loop */
     }
 }
 
-/* One alone is told by whoever asked for it. */
+/* Records a failure. It is printed here only if there are several sources; otherwise the caller
+ * reports it. */
 static void failed(struct showing *showing, const struct ctl_log_source *source,
                    const struct tt_err *err)
 {

@@ -1,19 +1,20 @@
-/* Shows several logs at once, line by line, or one after the other.
+/* Prints several logs, either concurrently line by line or one after another.
  *
- * Ownership: borrows. Thread: the caller's, which runs a loop until all streams have ended.
- * Errors: those of the first stream that failed; each is told on standard error with its source,
- * and the others go on. */
+ * Ownership: arguments are borrowed.
+ * Thread: the caller's, which runs a loop until all streams have ended.
+ * Errors: the code of the first stream that failed. Each failure is reported on standard error with
+ * its source, and the other streams continue. */
 #ifndef CTL_PODS_LOG_STREAM_H
 #define CTL_PODS_LOG_STREAM_H
 
 #include "ctl/pods/log_sources.h"
 
 struct ctl_log_show {
-    const struct tt_kubeconfig *kubeconfig; /* borrowed: which cluster, who asks */
+    const struct tt_kubeconfig *kubeconfig; /* borrowed; servers and credentials */
     const struct ctl_log_sources *sources;  /* borrowed; one stream each */
-    size_t at_once;                         /* streams that run together; 1: in order */
-    uint64_t timeout_ms;                    /* of one stream; UINT64_MAX: none */
-    bool prefix;                            /* each line says where it comes from */
+    size_t at_once;                         /* maximum concurrent streams; 1: sequential */
+    uint64_t timeout_ms;                    /* per stream; UINT64_MAX: none */
+    bool prefix;                            /* prefix each line with its source */
 };
 int ctl_log_show(const struct ctl_log_show *show, struct tt_err *err) TT_MUST_USE;
 

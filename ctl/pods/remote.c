@@ -1,9 +1,9 @@
-/* Streams of the protocol v4.channel.k8s.io: one each for errors, input, outputs and the terminal's
- * size. When the server has taken all of them, input begins. The error stream ends the session: a
- * Status with the exit code.
+/* Implements the protocol v4.channel.k8s.io, which has one stream each for errors, stdin, stdout,
+ * stderr and the terminal size. Input starts once the server has accepted all streams. The session
+ * ends with a Status on the error stream, which contains the exit code.
  *
- * Input is read when there is some and the connection takes more. Files are always ready, and epoll
- * does not know them: they are read whenever the connection takes more. */
+ * Input is read when it is available and the link is not full. Regular files are always ready and
+ * cannot be used with epoll, so they are read whenever the link is not full. */
 #include "ctl/pods/remote.h"
 
 #include <errno.h>
@@ -32,18 +32,18 @@ enum stream_id {
 };
 
 struct session {
-    struct ctl_link link;            /* the connection */
+    struct ctl_link link;
     const struct ctl_remote *remote; /* borrowed */
     struct tt_loop *loop;            /* owned; runs on the caller's thread */
     struct ctl_terminal terminal;    /* raw while the session runs */
     uv_poll_t input;                 /* standard input, unless it is a file */
     uv_signal_t resized;             /* SIGWINCH */
-    uint32_t asked;                  /* streams that were opened */
-    uint32_t taken;                  /* of them, that the server took */
-    struct tt_buf status;            /* what the error stream says */
-    struct tt_err err;               /* code 0: none */
-    bool is_file;                    /* input is not polled */
-    bool is_polled;                  /* the handle of input is open */
+    uint32_t asked;                  /* number of streams opened */
+    uint32_t taken;                  /* number of streams that the server accepted */
+    struct tt_buf status;            /* contents of the error stream */
+    struct tt_err err;               /* code 0: no error */
+    bool is_file;                    /* input is read without polling */
+    bool is_polled;                  /* the `input` handle is open */
     bool has_ended;                  /* the link is closed */
 };
 
@@ -58,7 +58,7 @@ static void input_end(struct session *session)
     session->is_file = false;
 }
 
-/* One read; false when there is nothing more to come. */
+/* Reads and forwards one chunk of input. Returns false at EOF or on an error. */
 static bool input_read(struct session *session)
 {
     char bytes[READ_SIZE / 4];
@@ -73,16 +73,16 @@ static bool input_read(struct session *session)
 static void on_input(uv_poll_t *poll, int status, int events)
 {
     struct session *session = poll->data;
-    (void)status; /* read says what is wrong */
+    (void)status; /* read reports the error */
     (void)events;
     if (ctl_link_is_full(&session->link)) {
-        (void)uv_poll_stop(poll); /* always 0 */
+        (void)uv_poll_stop(poll); /* cannot fail */
     } else if (!input_read(session)) {
         input_end(session);
     }
 }
 
-/* The connection takes more. */
+/* Resumes reading input once the link accepts more data. */
 static void input_go_on(struct session *session)
 {
     while (session->is_file && !ctl_link_is_full(&session->link)) {
@@ -99,7 +99,7 @@ static void input_begin(struct session *session)
 {
     int flags = fcntl(STDIN_FILENO, F_GETFL);
     int r = uv_poll_init(tt_loop_uv(session->loop), &session->input, STDIN_FILENO);
-    if (flags >= 0) { /* libuv made it non-blocking, also for the shell, and for our own output */
+    if (flags >= 0) { /* Undo libuv's O_NONBLOCK, which would also affect the shell and our own output. */
         (void)fcntl(STDIN_FILENO, F_SETFL, flags);
     }
     session->input.data = session;
@@ -149,7 +149,7 @@ static void begin(struct session *session)
 {
     if (session->remote->has_terminal) {
         send_size(session);
-        (void)uv_signal_start(&session->resized, on_resized, SIGWINCH); /* a number that exists */
+        (void)uv_signal_start(&session->resized, on_resized, SIGWINCH); /* cannot fail for this signal */
     }
     if (session->remote->has_input) {
         input_begin(session);
@@ -159,7 +159,7 @@ static void begin(struct session *session)
 static void write_out(struct session *session, FILE *out, struct tt_str bytes)
 {
     if (fwrite(bytes.ptr, 1, bytes.len, out) != bytes.len || fflush(out) != 0) {
-        ctl_link_close(&session->link); /* nobody reads any more */
+        ctl_link_close(&session->link); /* the reader has closed its end */
     }
 }
 
@@ -199,7 +199,7 @@ static void link_closed(struct ctl_link *link, const struct tt_err *err)
 static void on_start(void *ctx)
 {
     struct session *session = ctx;
-    (void)uv_signal_init(tt_loop_uv(session->loop), &session->resized); /* always 0 on a new loop */
+    (void)uv_signal_init(tt_loop_uv(session->loop), &session->resized); /* cannot fail on a new loop */
     session->resized.data = session;
     session->link = (struct ctl_link){.loop = session->loop,
                                       .kubeconfig = session->remote->kubeconfig,
@@ -223,7 +223,7 @@ static void on_stop(void *ctx)
     TT_ASSERT(session->has_ended);
 }
 
-/* What the Status says: the exit code, or why there is none. */
+/* Returns the exit code from the final Status, or an error if it has none. */
 static int result(const struct session *session, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 4 * STATUS_MAX);
@@ -242,7 +242,7 @@ static int result(const struct session *session, struct tt_err *err)
         tt_str_to_i64(tt_json_get_str(cause, "message"), &code) && code > 0) {
         return (int)(code <= UINT8_MAX ? code : FAILED);
     }
-    /* The runtime's words are long, and the cause stands at their end. */
+    /* Print the runtime's message separately: it is long, and the cause is at its end. */
     (void)fprintf(stderr, "%.*s\n", TT_STR_ARG(tt_json_get_str(status, "message")));
     return TT_FAIL(err, TT_EBADREQUEST, "the session did not begin");
 }
@@ -255,7 +255,7 @@ int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err)
                                           .on_start = on_start,
                                           .on_stop = on_stop,
                                           .ctx = &session,
-                                          .stall_ms_max = PATIENCE_MS}; /* it waits for people */
+                                          .stall_ms_max = PATIENCE_MS}; /* may block on the user */
     tt_err_init(&session.err);
     tt_buf_init(&session.status, STATUS_MAX);
     int r = remote->has_terminal ? ctl_terminal_raw(&session.terminal, err) : TT_OK;

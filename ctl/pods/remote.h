@@ -1,19 +1,20 @@
-/* A command in a container, or the container's own process, on this terminal.
+/* Connects standard input, output and error to a command in a container, or to the container's main
+ * process. Data passes through unmodified.
  *
- * Blocks until it has ended. Standard input goes in, both outputs come out, as they are.
- * Ownership: borrows its texts. Thread: one. Errors: those of the server; the session's own when it
- * could not begin (no such program). */
+ * Ownership: strings are borrowed.
+ * Thread: one at a time.
+ * Errors: those of the server; TT_EBADREQUEST if the command cannot start (no such executable). */
 #ifndef CTL_PODS_REMOTE_H
 #define CTL_PODS_REMOTE_H
 
 #include "api/client/kubeconfig.h"
 
 struct ctl_remote {
-    const struct tt_kubeconfig *kubeconfig; /* which servers, who we are */
-    struct tt_str path;                     /* …/exec?command=… */
-    bool has_input, has_terminal;           /* as the query says */
+    const struct tt_kubeconfig *kubeconfig; /* servers and credentials */
+    struct tt_str path;                     /* .../exec?command=... */
+    bool has_input, has_terminal;           /* must match the query string */
 };
-/* Returns its exit code, or an error. */
+/* Runs the session until it ends. Returns the remote exit code, or a negative error code. */
 int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err) TT_MUST_USE;
 
 #endif

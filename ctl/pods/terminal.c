@@ -23,7 +23,7 @@ void ctl_terminal_restore(struct ctl_terminal *terminal)
 {
     if (terminal->is_raw) {
         terminal->is_raw = false;
-        (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &terminal->before); /* it may be gone */
+        (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &terminal->before); /* the terminal may have been closed */
     }
 }
 

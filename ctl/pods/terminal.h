@@ -1,7 +1,8 @@
-/* The terminal that tuttictl runs on, while a program in a container has it.
+/* Controls the local terminal while a process in a container uses it.
  *
- * Ownership: a value; restore it before the end. Thread: one. Errors: TT_EBADREQUEST when standard
- * input is no terminal. */
+ * Ownership: caller-allocated; call ctl_terminal_restore before exiting.
+ * Thread: one at a time.
+ * Errors: TT_EBADREQUEST if standard input is not a terminal. */
 #ifndef CTL_PODS_TERMINAL_H
 #define CTL_PODS_TERMINAL_H
 
@@ -10,12 +11,13 @@
 #include "base/str.h"
 
 struct ctl_terminal {
-    struct termios before; /* valid when is_raw */
-    bool is_raw;           /* each key goes through as it is */
+    struct termios before; /* original settings; valid if is_raw */
+    bool is_raw;
 };
 int ctl_terminal_raw(struct ctl_terminal *terminal, struct tt_err *err) TT_MUST_USE;
 void ctl_terminal_restore(struct ctl_terminal *terminal);
-/* {"Width":80,"Height":24}; 0: the size is unknown. */
+/* Writes the terminal size to `out` as {"Width":80,"Height":24}. Returns the length, or 0 if the
+ * size is unknown. */
 size_t ctl_terminal_size(char *out, size_t out_size);
 
 #endif

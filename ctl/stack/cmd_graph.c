@@ -1,5 +1,5 @@
-/* tuttictl graph: which resource of a stack needs which, as a table, for Graphviz, or as a picture.
- */
+/* tuttictl graph: shows the dependencies between the resources of a Stack as a table, DOT or
+ * SVG. */
 #include "ctl/common/graph.h"
 #include "ctl/common/output.h"
 #include "ctl/stack/plan.h"

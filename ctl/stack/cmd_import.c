@@ -1,11 +1,12 @@
-/* tuttictl import: what Terraform has made becomes a Stack that takes it over.
+/* tuttictl import: generates a Stack that adopts the resources of a Terraform state.
  *
- * Nothing is changed: a file comes out, and `tuttictl plan` says what applying it would do.
- *   a type of a Provider (docs/guides/infrastructure/clouds.md)  → an object with its arguments, and a Secret with what
- *                                            Terraform knew of it
- *   an object of this very cluster         → itself, adopted
- *   anything else                          → why not, and what to do
- * Failure: what cannot be asked (no rights, no such kind) is told for the resource it is about. */
+ * The command only writes a manifest; `tuttictl plan` shows what applying it would do.
+ * - A resource type of a Provider (docs/guides/infrastructure/clouds.md) becomes an object with its
+ *   arguments, plus a Secret with its Terraform state.
+ * - A Kubernetes object in this cluster is adopted as it is.
+ * - Any other resource is skipped, with the reason and a remedy.
+ *
+ * A failed request (no permission, unknown kind) is reported with the address of its resource. */
 #include <stdio.h>
 
 #include "base/file.h"
@@ -19,26 +20,26 @@ enum {
     ARENA_CHUNK = 1 << 20,
     ARENA_MAX = 1 << 30,
     PATH_SIZE_MAX = 4096,
-    FILE_MODE = 0600, /* it may hold secrets */
+    FILE_MODE = 0600, /* the file may contain secrets */
 };
 #define CLOUD_GROUP "terraform.tutti.dev"
 #define KUBERNETES  "kubernetes_"
 
 struct import {
-    const char *path;             /* of the state; "-": standard input */
-    const char *name;             /* of the stack; NULL: that of the file */
+    const char *path;             /* state file; "-": standard input */
+    const char *name;             /* Stack name; NULL: derived from the file name */
     const char *out;              /* NULL: standard output */
     struct ctl_session *session;  /* borrowed */
     struct ctl_resources *kinds;  /* owned */
-    struct ctl_answer providers;  /* owned; the cluster's */
-    struct ctl_answer definition; /* owned; of the kind that was looked at last */
-    struct tt_arena *arena;       /* owned; of the state and the stack */
-    struct ctl_tf_state state;    /* what the file says */
-    yyjson_mut_doc *doc;          /* in arena; the stack */
-    yyjson_mut_val **objects;     /* of state.resources: what becomes of each; NULL: nothing */
-    yyjson_mut_val *parts;        /* resources of the stack */
-    size_t adopted_count;         /* of objects that are there */
-    struct tt_buf report;         /* for standard error */
+    struct ctl_answer providers;  /* owned; the cluster's Providers */
+    struct ctl_answer definition; /* owned; the most recently read CRD */
+    struct tt_arena *arena;       /* owned; holds the state and the Stack */
+    struct ctl_tf_state state;    /* the parsed state file */
+    yyjson_mut_doc *doc;          /* the Stack, in `arena` */
+    yyjson_mut_val **objects;     /* object for each state resource; NULL: skipped */
+    yyjson_mut_val *parts;        /* spec.resources of the Stack */
+    size_t adopted_count;         /* number of resources imported */
+    struct tt_buf report;         /* skipped resources, for standard error */
 };
 
 static int no_memory(struct tt_err *err)
@@ -46,16 +47,16 @@ static int no_memory(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
 }
 
-/* One line for a resource that is left out. */
+/* Adds a line to the report for a resource that is skipped. */
 static int leave_out(struct import *import, const struct ctl_tf_resource *resource, const char *why)
 {
     tt_buf_printf(&import->report, "  %.*s: %s\n", TT_STR_ARG(resource->address), why);
     return TT_OK;
 }
 
-/* ---- resources of a provider ---- */
+/* ---- provider resources ---- */
 
-/* aws_instance is AwsInstance, config_map is ConfigMap. */
+/* Reports whether `kind` corresponds to `type`, as AwsInstance does to aws_instance. */
 static bool is_same_kind(struct tt_str kind, struct tt_str type)
 {
     size_t at = 0;
@@ -83,8 +84,8 @@ static const struct ctl_resource *find_kind(const struct import *import, struct 
     return NULL;
 }
 
-/* The Provider that has the type; of several the one that is called as the configuration's alias.
- */
+/* Returns a Provider that lists the resource's type, and stores the number of candidates in
+ * *ret_count. A Provider named after the provider configuration's alias is the only candidate. */
 static struct tt_str find_provider(const struct import *import,
                                    const struct ctl_tf_resource *resource, size_t *ret_count)
 {
@@ -112,7 +113,7 @@ static struct tt_str find_provider(const struct import *import,
     return found;
 }
 
-/* What a user may set, from the kind's definition. */
+/* Loads the schema of the user-settable arguments from the kind's CRD. */
 static int load_arguments_schema(struct import *import, const struct ctl_resource *kind,
                                  yyjson_val **ret_schema, struct tt_err *err)
 {
@@ -156,7 +157,7 @@ static bool put_base64(yyjson_mut_doc *doc, yyjson_mut_val *data, struct tt_str 
     return tt_json_put_str(doc, data, name, tt_str(text, size));
 }
 
-/* What Terraform knew of it: with that the provider takes it over as it is. */
+/* Stores the instance's Terraform state in `data`, which lets the provider adopt it unchanged. */
 static bool put_knowledge(yyjson_mut_doc *doc, yyjson_mut_val *data,
                           const struct ctl_tf_resource *resource)
 {
@@ -177,7 +178,8 @@ static bool put_knowledge(yyjson_mut_doc *doc, yyjson_mut_val *data,
     return ok;
 }
 
-/* It and what is secret go into a Secret of the stack, which the object names. False: no memory. */
+/* Adds a Secret with the Terraform state and the sensitive arguments to the Stack, and refers to it
+ * from `spec`. Returns false if memory runs out. */
 static bool add_secret(struct import *import, const struct ctl_tf_resource *resource,
                        yyjson_val *schema, yyjson_mut_val *spec)
 {
@@ -193,7 +195,7 @@ static bool add_secret(struct import *import, const struct ctl_tf_resource *reso
         struct tt_str value =
             tt_json_str_of(yyjson_obj_getn(resource->attributes, name.ptr, name.len));
         if (!ok || value.len == 0 || !yyjson_obj_getn(properties, name.ptr, name.len)) {
-            continue; /* computed, or nothing */
+            continue; /* computed or empty */
         }
         const char *entry = tt_arena_printf(import->arena, "argument.%.*s", TT_STR_ARG(name));
         ok = entry && put_base64(doc, data, tt_str_c(entry), value) &&
@@ -260,7 +262,7 @@ static int adopt_cloud(struct import *import, const struct ctl_tf_resource *reso
 
 /* ---- objects of this cluster ---- */
 
-/* kubernetes_config_map_v1 → config_map */
+/* Strips the prefix and version: kubernetes_config_map_v1 becomes config_map. */
 static struct tt_str object_type(struct tt_str type)
 {
     type = tt_str_skip(type, strlen(KUBERNETES));
@@ -273,8 +275,8 @@ static struct tt_str object_type(struct tt_str type)
     return has_version ? tt_str_head(type, (size_t)at - 1) : type;
 }
 
-/* The object as it is, without what the server says of it. What a Secret holds stays where it is.
- */
+/* Returns a copy of the object without status and server-set metadata. A Secret's data is omitted,
+ * so it stays only in the cluster. */
 static yyjson_mut_val *without_status(struct import *import, yyjson_val *live)
 {
     static const char *const servers[] = {"uid",        "resourceVersion", "creationTimestamp",
@@ -282,11 +284,11 @@ static yyjson_mut_val *without_status(struct import *import, yyjson_val *live)
     yyjson_mut_val *copy = ctl_tf_literal(import->doc, live);
     yyjson_mut_val *metadata = yyjson_mut_obj_get(copy, "metadata");
     for (size_t i = 0; i < sizeof servers / sizeof servers[0]; i++) {
-        (void)tt_json_remove(metadata, tt_str_c(servers[i])); /* absent is fine */
+        (void)tt_json_remove(metadata, tt_str_c(servers[i])); /* may be absent */
     }
-    (void)tt_json_remove(copy, TT_STR("status")); /* likewise */
+    (void)tt_json_remove(copy, TT_STR("status")); /* may be absent */
     if (tt_str_eq_c(tt_json_get_str(live, "kind"), "Secret")) {
-        (void)tt_json_remove(copy, TT_STR("data")); /* likewise */
+        (void)tt_json_remove(copy, TT_STR("data")); /* may be absent */
     }
     return copy;
 }
@@ -323,7 +325,7 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
     return *ret_object ? TT_OK : no_memory(err);
 }
 
-/* ---- the stack ---- */
+/* ---- the Stack ---- */
 
 static int decide(struct import *import, const struct ctl_tf_resource *resource,
                   yyjson_mut_val **ret_object, struct tt_err *err)
@@ -351,7 +353,7 @@ static int decide(struct import *import, const struct ctl_tf_resource *resource,
     return leave_out(import, resource, why);
 }
 
-/* Labels of what it needs, of those that come along. */
+/* Returns the Stack resource names of the resource's import Secret and imported dependencies. */
 static yyjson_mut_val *find_needs(const struct import *import,
                                   const struct ctl_tf_resource *resource)
 {
@@ -432,7 +434,7 @@ static int write_stack(struct import *import, struct tt_err *err)
     return TT_OK;
 }
 
-/* What is in the file, what is not, and what comes next. */
+/* Prints what was imported, what was skipped, and the next steps. */
 static void tell(const struct import *import)
 {
     const char *file = import->out ? import->out : "FILE";

@@ -1,7 +1,7 @@
-/* tuttictl plan, drift: what would be done, before it is done.
+/* tuttictl plan and drift: preview changes without making them.
  *
- * The server works it out (model/stack/plan.h); this shows it, or saves it for apply. The exit code
- * says whether there is anything to do, so that a pipeline can ask. */
+ * The server computes the plan (model/stack/plan.h); these commands print it or save it for apply.
+ * The exit code indicates whether there are changes, for use in pipelines. */
 #include "ctl/common/output.h"
 #include "ctl/stack/drift.h"
 #include "ctl/stack/plan.h"
@@ -11,10 +11,10 @@ enum { TEXT_SIZE_MAX = 64 << 20, ARENA_CHUNK = 64 << 10, ARENA_MAX = 1 << 30 };
 
 struct planning {
     struct ctl_session *session;     /* borrowed */
-    struct ctl_plan_sources sources; /* of what is wished */
-    const char *output_text;         /* -o as given; NULL: text */
-    const char *out;                 /* --out as given; NULL: it is not saved */
-    enum ctl_format format;          /* of output_text */
+    struct ctl_plan_sources sources; /* the manifests with the desired state */
+    const char *output_text;         /* -o; NULL: text */
+    const char *out;                 /* --out; NULL: do not save */
+    enum ctl_format format;          /* parsed from output_text */
 };
 
 static int show(const struct planning *planning, yyjson_val *plan)
@@ -73,8 +73,8 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
     return plan(planning, err);
 }
 
-/* What stacks say of the objects that they have made, and what objects say of the world. plan: NULL
- * when the stacks could not be asked. */
+/* Prints the plan of the Stacks and the drift that objects report. `plan` is NULL if it could not
+ * be computed. */
 static int show_drift(const struct planning *planning, yyjson_val *plan,
                       const struct ctl_drift *drift)
 {
@@ -105,7 +105,7 @@ static int show_drift(const struct planning *planning, yyjson_val *plan,
     return ctl_plan_has_changes(plan) || has_drift ? CTL_CHANGES : TT_OK;
 }
 
-/* Beside what is found, which may not be all. */
+/* Warns that the result may be incomplete because of missing permissions. */
 static void tell_unread(const struct ctl_drift *drift)
 {
     if (drift->places.len > 0) {
@@ -118,8 +118,8 @@ static void tell_unread(const struct ctl_drift *drift)
     }
 }
 
-/* stack: "" for everything. What could not be read is an error, behind what could; but not what the
- * user may not read. */
+/* Finds and prints the drift of `stack`, or of everything if it is "". A read error is returned
+ * after the partial results are printed. A missing list permission is only a warning. */
 static int find_drift(struct planning *planning, struct tt_str stack, struct tt_err *err)
 {
     struct ctl_session *session = planning->session;

@@ -1,8 +1,7 @@
-/* tuttictl rollback: a stack goes back to a spec that has once come up as a whole.
+/* tuttictl rollback: restores an earlier spec of a Stack that became fully ready.
  *
- * The system keeps such specs (kind StackRevision). The one before the newest is put into the
- * stack, on the condition that nobody changed it meanwhile; from there on it is a change like any
- * other. */
+ * The cluster stores such specs as StackRevisions. The chosen one is written to the Stack, on
+ * condition that its resourceVersion is unchanged, and is then reconciled like any other update. */
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
 #include "lib/json/json.h"
@@ -16,11 +15,11 @@ enum {
 #define GROUP "/apis/infra.tutti.dev/v1/namespaces/"
 
 struct undoing {
-    uint64_t wanted;             /* generation; 0: the one before */
-    struct tt_str name;          /* of the stack */
+    uint64_t wanted;             /* --to-revision; 0: the previous generation */
+    struct tt_str name;          /* Stack name */
     struct ctl_session *session; /* borrowed */
-    struct ctl_answer stack;     /* owned; as it is */
-    struct ctl_answer revisions; /* owned; of all stacks of the namespace */
+    struct ctl_answer stack;     /* owned; the current Stack */
+    struct ctl_answer revisions; /* owned; all revisions in the namespace */
 };
 
 static int get(struct undoing *undoing, const char *what, struct tt_str name,
@@ -33,7 +32,8 @@ static int get(struct undoing *undoing, const char *what, struct tt_str name,
     return ctl_get(undoing->session, tt_buf_view(&path), ret, err);
 }
 
-/* The newest before the one in the spec that says something else, or the one that is wanted. */
+/* Returns the requested revision or, by default, the newest earlier one whose spec differs from the
+ * current spec. Returns NULL if there is none. */
 static yyjson_val *choose(const struct undoing *undoing)
 {
     yyjson_val *stack = yyjson_doc_get_root(undoing->stack.doc), *best = NULL, *item;

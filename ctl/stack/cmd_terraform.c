@@ -1,8 +1,8 @@
-/* tuttictl terraform: Terraform's backend `http` set up for this cluster, locks taken away, earlier
- * states brought back.
+/* tuttictl terraform: configures Terraform's `http` backend for this cluster, releases stale locks,
+ * and prints current or earlier states.
  *
- * The backend is told everything by the environment (TF_HTTP_…), so that no key has to stand in a
- * project. Failure: it knows one address only, so the first server that answers is named. */
+ * The backend is configured entirely through TF_HTTP_* variables, so no key is stored in a project.
+ * It accepts only one address, so the first server that responds is used. */
 #include <unistd.h>
 
 #include "base/json.h"
@@ -15,16 +15,16 @@ enum { PATH_SIZE_MAX = 1024, TEXT_SIZE_MAX = 256 << 10, SOON_S = 2 };
 #define BACKEND "/tutti/v1/terraform/state/"
 
 struct terraform {
-    struct ctl_common common;    /* options of the connection */
-    const char *name;            /* of the state */
-    const char *lock_id;         /* of unlock; NULL: whatever lock is there */
-    const char *revision;        /* of pull; NULL: the newest */
+    struct ctl_common common;
+    const char *name;            /* state name */
+    const char *lock_id;         /* for unlock; NULL: any lock */
+    const char *revision;        /* for pull; NULL: the current state */
     struct ctl_session *session; /* borrowed */
 };
 
 /* ---- env ---- */
 
-/* In single quotes, as every shell reads them. */
+/* Writes an export statement. The value is single-quoted, which every shell interprets alike. */
 static void write_setting(struct tt_buf *out, const char *name, struct tt_str value)
 {
     tt_buf_printf(out, "export TF_HTTP_%s='", name);
@@ -46,7 +46,8 @@ static int ask_server(const struct ctl_common *common, struct tt_str address, st
     return r ? r : ctl_get(session, TT_STR("/version"), &answer, err);
 }
 
-/* The first server that answers: soon, or at all. */
+/* Finds the first server that responds, trying each with a short timeout and then with the full
+ * one. */
 static int find_server(const struct terraform *terraform, const struct tt_kubeconfig *config,
                        struct tt_buf *address, struct tt_err *err)
 {
@@ -93,7 +94,7 @@ static int print_env(struct terraform *terraform, struct tt_err *err)
         write_setting(&out, addresses[i], tt_buf_view(&url));
     }
     const struct {
-        const char *name, *pem; /* of the setting; its value, or NULL */
+        const char *name, *pem; /* variable name; its value, or NULL */
     } files[] = {{"CLIENT_CA_CERTIFICATE_PEM", config->ca_pem},
                  {"CLIENT_CERTIFICATE_PEM", config->cert_pem},
                  {"CLIENT_PRIVATE_KEY_PEM", config->key_pem}};
@@ -124,7 +125,7 @@ static int object_path(const struct terraform *terraform, const char *kind, cons
     return tt_buf_ok(path) ? TT_OK : TT_ETOOLARGE;
 }
 
-/* The lock that was looked at, and no other one that may be there by now. */
+/* Releases the lock that was read, and never one that was acquired since. */
 static int unlock(struct terraform *terraform, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer state = {0};
@@ -180,12 +181,12 @@ static int pull(struct terraform *terraform, struct tt_err *err)
     const struct ctl_request request = {.method = "GET", .path = tt_buf_view(&path)};
     int r = ctl_send(terraform->session, &request, &answer, err);
     if (r == TT_OK) {
-        (void)fwrite(answer.body.ptr, 1, answer.body.len, stdout); /* main looks for errors */
+        (void)fwrite(answer.body.ptr, 1, answer.body.len, stdout); /* main checks for write errors */
     }
     return r;
 }
 
-/* ---- */
+/* ---- commands ---- */
 
 static int run(const struct ctl_args *args,
                int (*act)(struct terraform *terraform, struct tt_err *err), struct tt_err *err)

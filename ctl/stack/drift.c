@@ -1,6 +1,7 @@
-/* All objects of kinds that keep something outside are listed, for those that differ may belong to
- * a stack by way of others: Stack → ServerPool → Server. Those of one stack may lie in any
- * namespace; who may not look into all looks into those that the stack names. */
+/* Lists all objects of the kinds that manage external resources, because a drifted object may
+ * belong to a Stack indirectly (Stack → ServerPool → Server). A Stack's objects may be in any
+ * namespace. If the user may not list across namespaces, those that the Stack names are
+ * searched. */
 #include "ctl/stack/drift.h"
 
 #include "base/map.h"
@@ -14,20 +15,20 @@
 enum { OBJECTS_MAX = 1 << 20, DEPTH_MAX = 16, PLACES_MAX = 64, NAMES_SIZE_MAX = 64 << 10 };
 
 struct seen {
-    struct seen *next;    /* the one before it */
-    struct tt_str owner;  /* uid of its controller; may be empty */
-    struct tt_str stack;  /* "NAMESPACE/NAME" of the Stack that made it; likewise */
-    yyjson_mut_val *line; /* as ctl_drift lists it; NULL: it is as wanted */
+    struct seen *next;    /* the previously added node */
+    struct tt_str owner;  /* UID of its controller; may be empty */
+    struct tt_str stack;  /* "NAMESPACE/NAME" of its Stack; may be empty */
+    yyjson_mut_val *line; /* its entry in ctl_drift.list; NULL: no drift */
 };
 struct search {
     struct ctl_session *session;         /* borrowed */
     struct ctl_drift *drift;             /* borrowed */
-    struct tt_str stack;                 /* that is asked about; empty: none */
-    struct tt_str places[PLACES_MAX];    /* namespaces that it names, and its own; in the arena */
-    size_t place_count;                  /* of places; 0: nobody has looked */
-    struct tt_map *known;                /* owned: by uid, and Stacks by "NAMESPACE/NAME" */
-    struct seen *seen;                   /* the last one; all lie in the arena */
-    const struct ctl_resource *resource; /* that is listed; borrowed */
+    struct tt_str stack;                 /* the requested Stack; empty: all */
+    struct tt_str places[PLACES_MAX];    /* in the arena; the Stack's own and those it names */
+    size_t place_count;                  /* 0 until they have been determined */
+    struct tt_map *known;                /* owned; by UID, and Stacks by "NAMESPACE/NAME" */
+    struct seen *seen;                   /* list head; all nodes are in the arena */
+    const struct ctl_resource *resource; /* borrowed; the type being listed */
 };
 
 static int too_large(struct tt_err *err)
@@ -72,13 +73,13 @@ static yyjson_mut_val *line_of(const struct search *search, yyjson_val *object)
         TT_IN(yyjson_obj_get(drift, "differences")));
 }
 
-/* A Stack is known by its name, too, which is what its objects say. */
+/* Also indexes a Stack by its name, which is how its objects refer to it. */
 static int note_stack(struct search *search, yyjson_val *object, struct seen *seen,
                       struct tt_err *err)
 {
     struct ctl_drift *drift = search->drift;
     struct tt_str name = keep(search, tt_json_get_str(object, "metadata.name"));
-    bool is_asked = search->stack.len == 0; /* else one is, whichever there are */
+    bool is_asked = search->stack.len == 0; /* otherwise only the requested Stack is planned */
     char *key = tt_arena_printf(drift->arena, "%.*s/%.*s",
                                 TT_STR_ARG(tt_json_get_str(object, "metadata.namespace")),
                                 TT_STR_ARG(name));
@@ -123,7 +124,7 @@ static int see_page(void *ctx, yyjson_val *root, struct tt_err *err)
     return r;
 }
 
-/* ns: "" for all, and for what lies in none. */
+/* Lists the current type in `ns`, which is "" for all namespaces or a cluster-scoped type. */
 static int list_in(struct search *search, struct tt_str ns, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
@@ -153,7 +154,8 @@ static void add_place(struct search *search, struct tt_str ns)
     }
 }
 
-/* Its own namespace at least: the Stack itself may be nothing that the user may read. */
+/* Collects the namespaces that the Stack names. The session's namespace is always included, because
+ * the user may not be allowed to read the Stack. */
 static void find_places(struct search *search)
 {
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
@@ -178,7 +180,8 @@ static void find_places(struct search *search)
     }
 }
 
-/* Where all namespaces at once are not allowed. TT_EFORBIDDEN: in one of them it is not, either. */
+/* Lists namespace by namespace, for a user who may not list all. Returns TT_EFORBIDDEN if any of
+ * them is forbidden. */
 static int list_places(struct search *search, struct tt_err *err)
 {
     bool is_forbidden = false;
@@ -194,7 +197,8 @@ static int list_places(struct search *search, struct tt_err *err)
     return r == TT_OK && is_forbidden ? TT_EFORBIDDEN : r;
 }
 
-/* What the user may not list is told, but for what lies in no namespace when one is asked about. */
+/* Lists the current type. A forbidden type is recorded in drift->unread, unless it is
+ * cluster-scoped and no Stack was requested. */
 static int list(struct search *search, struct tt_err *err)
 {
     bool is_everywhere = !search->resource->namespaced || search->stack.len > 0;
@@ -209,7 +213,7 @@ static int list(struct search *search, struct tt_err *err)
     return r == TT_EFORBIDDEN ? TT_OK : r;
 }
 
-/* stack: "NAMESPACE/NAME". */
+/* Reports whether the node belongs, directly or indirectly, to `stack` ("NAMESPACE/NAME"). */
 static bool is_within(const struct search *search, const struct seen *seen, struct tt_str stack,
                       int depth)
 {
@@ -252,7 +256,7 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
     for (const struct seen *seen = search.seen; seen != NULL; seen = seen->next) {
         if (seen->line != NULL &&
             (stack.len == 0 || is_within(&search, seen, tt_str_c(wanted), 0))) {
-            (void)yyjson_mut_arr_append(drift->list, seen->line); /* in the same document */
+            (void)yyjson_mut_arr_append(drift->list, seen->line); /* cannot fail: same document */
         }
     }
     if (stack.len > 0 && drift->stacks != NULL) {
@@ -269,7 +273,7 @@ void ctl_drift_fini(struct ctl_drift *drift)
     tt_buf_fini(&drift->places);
 }
 
-/* ---- showing ---- */
+/* ---- output ---- */
 
 static void show_text(yyjson_mut_val *value, const char *member, const char *without,
                       struct tt_buf *text)

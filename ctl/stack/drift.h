@@ -1,8 +1,9 @@
-/* What somebody has changed outside, as objects tell it in status.drift.
+/* Collects the external changes that objects report in status.drift.
  *
- * Ownership: the list lies in the caller's document, names of stacks in its arena. Thread: one.
- * Errors: those of the session; what could be read is found all the same. Kinds that the user may
- * not list are no error, but are named. */
+ * Ownership: the list is in the caller's document, and the Stack names are in its arena.
+ * Thread: one at a time.
+ * Errors: those of the session; partial results are still returned. Kinds that the user may not
+ * list are recorded in `unread` and are not errors. */
 #ifndef CTL_STACK_DRIFT_H
 #define CTL_STACK_DRIFT_H
 
@@ -13,16 +14,16 @@ enum { CTL_DRIFT_STACKS_MAX = 1000 };
 struct ctl_drift {
     struct tt_arena *arena; /* borrowed */
     yyjson_mut_doc *doc;    /* borrowed */
-    yyjson_mut_val *list;   /* {apiVersion, kind, namespace, name, driftPolicy, since,
-                               differences} each */
-    struct tt_str *stacks; /* names of those of the namespace, or the one asked for; in the arena */
-    size_t stack_count;    /* of stacks */
-    struct tt_buf unread;  /* owned; "servers, stacks": kinds that the user may not list */
-    struct tt_buf places;  /* owned; "shop, db": not in all namespaces could be looked, but there */
+    yyjson_mut_val *list;   /* array of {apiVersion, kind, namespace, name, driftPolicy, since, differences} */
+    struct tt_str *stacks; /* in the arena; the requested Stack, or all in the namespace */
+    size_t stack_count;
+    struct tt_buf unread;  /* owned; kinds that the user may not list: "servers, stacks" */
+    struct tt_buf places;  /* owned; namespaces searched if listing all is forbidden: "shop, db" */
 };
 void ctl_drift_fini(struct ctl_drift *drift);
-/* Looks through the session's namespace, and what lies in none. stack: only what belongs to it,
- * also by way of other objects and in other namespaces; "": everything. */
+/* Finds drift in the session's namespace and among cluster-scoped objects. If `stack` is not "",
+ * finds only the objects that belong to that Stack, including indirectly and in other
+ * namespaces. */
 int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_drift *drift,
                    struct tt_err *err) TT_MUST_USE;
 void ctl_drift_show(yyjson_mut_val *list, struct tt_buf *text);

@@ -42,14 +42,14 @@ int ctl_plan_ask(struct ctl_session *session, const struct ctl_plan_request *req
     return ctl_ask(session, &post, ret, err);
 }
 
-/* ---- showing ---- */
+/* ---- output ---- */
 
-/* In the order of the counts. */
+/* Listed in the order of the summary line. */
 static const struct {
-    const char *action; /* as the server says it */
-    const char *mark;   /* before the line */
-    const char *count;  /* after its number */
-    bool is_loss;       /* told once more at the end */
+    const char *action; /* name in the server's response */
+    const char *mark;   /* symbol before each change */
+    const char *count;  /* text after the count */
+    bool is_loss;       /* repeated in the list of destroyed objects */
 } actions[] = {
     {"create", "+", "to create", false},    {"update", "~", "to change", false},
     {"replace", "-/+", "to replace", true}, {"delete", "-", "to delete", true},
@@ -105,7 +105,7 @@ static size_t action_of(yyjson_val *change)
     return i;
 }
 
-/* "Deployment shop/web" */
+/* Writes an object's name, such as "Deployment shop/web". */
 static void show_object(yyjson_val *change, struct tt_buf *text)
 {
     struct tt_str ns = tt_json_get_str(change, "namespace");
@@ -159,7 +159,7 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
 {
     struct tt_str why = tt_json_get_str(change, "why");
     struct tt_str resource = tt_json_get_str(change, "resource");
-    struct tt_str successor = tt_json_get_str(change, "successor"); /* it is made first */
+    struct tt_str successor = tt_json_get_str(change, "successor"); /* created before the old object is destroyed */
     int64_t more = tt_json_get_i64(change, "moreFields", 0);
     size_t action = action_of(change), i, n;
     yyjson_val *field;

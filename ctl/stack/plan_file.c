@@ -1,8 +1,9 @@
-/* A saved plan is JSON: which files, their hash, and what the server said. It holds as long as the
- * files are the same and the server would say the same again, up to the moment of each write: that
- * names the revision of the last look (api/routes/objects/planned.c). A Secret's values are not in it, so
- * there the object's version must be the same. Of the fields that a large change does not list,
- * their hash must be. */
+/* A saved plan is JSON with the manifest paths, their hash and the server's changes. It is valid
+ * while the manifests are unchanged and the server would compute the same changes. This holds up to
+ * each write, which carries the revision of the last check (api/routes/objects/planned.c).
+ *
+ * Secret values are not in the plan, so the object's resourceVersion must match instead. For the
+ * fields that a large change omits, their hash must match. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -16,7 +17,7 @@
 
 enum { FILE_SIZE_MAX = 64 << 20, HASH_SIZE = 32, HASH_TEXT_SIZE = 2 * HASH_SIZE + 1 };
 
-/* Of what the files say, not of how they are written. */
+/* Hashes the parsed objects, so that formatting does not affect the result. */
 static int hash_of(const struct ctl_manifest *manifest, char ret_text[HASH_TEXT_SIZE],
                    struct tt_err *err)
 {
@@ -120,7 +121,7 @@ int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *e
     return TT_OK;
 }
 
-/* ---- does it hold? ---- */
+/* ---- verification ---- */
 
 static bool is_same_object(yyjson_val *a, yyjson_val *b)
 {
@@ -157,7 +158,8 @@ static bool is_same_change(yyjson_val *a, yyjson_val *b)
            (is_same_version || !has_secrets(a));
 }
 
-/* NULL: none. Plans list the same things in the same order, so it is looked for from there on. */
+/* Returns the change for the same object as `like`, or NULL. Plans share an order, so a match at or
+ * after index `from` is preferred. */
 static yyjson_val *find(yyjson_val *changes, yyjson_val *like, size_t from)
 {
     size_t count = yyjson_arr_size(changes);
@@ -186,7 +188,8 @@ static bool belongs_to(yyjson_val *change, int64_t object)
     return object < 0 || tt_json_get_i64(change, "object", 0) == object;
 }
 
-/* Of the changes that belong to one object of the files, or, with -1, of all. */
+/* Describes the differences between two plans in `text` and returns their number. Compares only the
+ * changes of the manifest object at index `object`, or all of them if it is -1. */
 static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct tt_buf *text)
 {
     yyjson_val *change;
@@ -251,7 +254,8 @@ int ctl_plan_check_object(const struct ctl_saved_plan *saved, const struct ctl_m
                           const struct ctl_object *object, struct ctl_session *session,
                           uint64_t *ret_revision, struct tt_err *err)
 {
-    /* With those before it: it may refer to what their stacks have not made yet. */
+    /* Include the preceding objects: this one may refer to objects that their Stacks have not
+     * created yet. */
     const struct ctl_manifest so_far = {.items = manifest->items,
                                         .count = (size_t)(object - manifest->items) + 1};
     const struct ctl_plan_request request = {.manifest = &so_far};

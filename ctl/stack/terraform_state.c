@@ -1,12 +1,12 @@
-/* The format is Terraform's version 4, of all since 0.12: resources with instances, each with what
- * its provider said. Documents are bounded in depth, so recursion over them is. */
+/* Reads state format version 4, which Terraform has used since 0.12: resources have instances, each
+ * with its provider's attributes. Document depth is bounded, which bounds the recursion. */
 #include "ctl/stack/terraform_state.h"
 
 enum { VERSION = 4, TEXT_SIZE_MAX = 16 << 20 };
 
 struct reading {
-    struct tt_arena *arena;     /* of all that is made */
-    struct ctl_tf_state *state; /* filled */
+    struct tt_arena *arena;     /* holds all results */
+    struct ctl_tf_state *state; /* receives the results */
 };
 
 /* ---- names ---- */
@@ -22,7 +22,7 @@ static struct tt_str kept(const char *text)
     return text ? tt_str_c(text) : TT_STR_NONE;
 }
 
-/* ["a"] or [0]; nothing for a resource that is there once. */
+/* Writes an instance key such as ["a"] or [0], or nothing for a single-instance resource. */
 static void write_key(struct tt_buf *buf, yyjson_val *key)
 {
     if (key) {
@@ -32,8 +32,8 @@ static void write_key(struct tt_buf *buf, yyjson_val *key)
     }
 }
 
-/* Small letters, digits and single dashes between them: what a resource of a Stack may be called.
- */
+/* Converts `text` to a valid Stack resource name: lowercase letters, digits and single inner
+ * dashes. */
 static void write_label(struct tt_buf *buf, struct tt_str text)
 {
     for (size_t i = 0; i < text.len && buf->len < CTL_LABEL_SIZE_MAX; i++) {
@@ -60,7 +60,7 @@ static bool is_taken(const struct ctl_tf_state *state, struct tt_str label)
     return false;
 }
 
-/* Its name and key; with the type, then with a number, where that is another one's. */
+/* Returns a unique resource name. On a collision, prefixes the type, and then also a number. */
 static struct tt_str make_label(struct reading *reading, struct tt_str type, struct tt_str name)
 {
     TT_AUTO_BUF struct tt_buf label;
@@ -74,7 +74,7 @@ static struct tt_str make_label(struct reading *reading, struct tt_str type, str
     for (size_t i = 1; i <= reading->state->count + 1; i++) {
         tt_buf_reset(&label);
         tt_buf_reset(&long_name);
-        if (i > 1) { /* in front: what is too long is cut behind */
+        if (i > 1) { /* a prefix, because long names are truncated */
             tt_buf_printf(&long_name, "r%zu-", i);
         }
         tt_buf_str(&long_name, type);
@@ -90,7 +90,8 @@ static struct tt_str make_label(struct reading *reading, struct tt_str type, str
 
 /* ---- resources ---- */
 
-/* provider["registry.terraform.io/hashicorp/aws"].west → west */
+/* Returns the alias of a provider address: "west" for
+ * provider["registry.terraform.io/hashicorp/aws"].west. */
 static struct tt_str alias_of(struct tt_str provider)
 {
     ptrdiff_t end = tt_str_find_str(provider, TT_STR("\"]."));
@@ -256,7 +257,7 @@ static yyjson_mut_val *settable(yyjson_mut_doc *doc, yyjson_val *value, yyjson_v
     size_t i, n;
     if (yyjson_is_true(yyjson_obj_get(schema, "x-kubernetes-preserve-unknown-fields")) &&
         yyjson_is_obj(value) && yyjson_obj_get(value, "type")) {
-        return ctl_tf_literal(doc, yyjson_obj_get(value, "value")); /* it may have any type */
+        return ctl_tf_literal(doc, yyjson_obj_get(value, "value")); /* a dynamically typed value */
     }
     if (yyjson_is_arr(value) && items) {
         yyjson_mut_val *list = yyjson_mut_arr(doc);
@@ -295,12 +296,12 @@ yyjson_mut_val *ctl_tf_arguments(yyjson_mut_doc *doc, const struct ctl_tf_resour
     size_t i, n;
     yyjson_val *path;
     yyjson_mut_val *arguments = settable(doc, resource->attributes, schema);
-    /* Old providers list `id` among what can be set, and refuse it; `timeouts` are Terraform's. */
+    /* Old providers list `id` as settable but reject it. `timeouts` belongs to Terraform itself. */
     (void)tt_json_remove(arguments, TT_STR("id"));
     (void)tt_json_remove(arguments, TT_STR("timeouts"));
     yyjson_arr_foreach(resource->sensitive, i, n, path)
     {
-        (void)tt_json_remove(arguments, ctl_tf_sensitive_name(path)); /* absent is fine */
+        (void)tt_json_remove(arguments, ctl_tf_sensitive_name(path)); /* may be absent */
     }
     return arguments;
 }

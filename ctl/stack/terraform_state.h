@@ -1,9 +1,12 @@
-/* A Terraform state as data: the resources in it, and what of them becomes arguments of an object.
+/* Parses a Terraform state into its resources, and converts their attributes to the arguments of an
+ * object. Performs no I/O.
  *
- * Pure: the file's text and a kind's schema go in. What a schema does not let a user set is left
- * out, as are empty values: they are what a provider has when nothing is set.
- * Ownership: results live in the arena or borrow from the state's document. Thread: one.
- * Errors: TT_EBADREQUEST for a state that this cannot read, with the way out; TT_ETOOLARGE. */
+ * Attributes that the kind's schema does not let a user set are omitted. So are empty values, which
+ * are what a provider records for unset attributes.
+ *
+ * Ownership: results are in the arena or borrowed from the state's document.
+ * Thread: one at a time.
+ * Errors: TT_EBADREQUEST, with a remedy, for an unsupported state; TT_ETOOLARGE. */
 #ifndef CTL_STACK_TERRAFORM_STATE_H
 #define CTL_STACK_TERRAFORM_STATE_H
 
@@ -12,33 +15,34 @@
 enum { CTL_LABEL_SIZE_MAX = 63 };
 
 struct ctl_tf_resource {
-    struct tt_str address;  /* module.shop.aws_instance.web["a"], as Terraform calls it */
-    struct tt_str whole;    /* the same without the key: what dependencies name */
-    struct tt_str label;    /* its name in a Stack; no other one's */
-    struct tt_str type;     /* aws_instance */
-    struct tt_str alias;    /* of the provider's configuration; "": the default one */
-    yyjson_val *instance;   /* all that the file says of it */
-    yyjson_val *attributes; /* as the provider said them */
-    yyjson_val *sensitive;  /* paths of those that are secret */
+    struct tt_str address;  /* such as module.shop.aws_instance.web["a"] */
+    struct tt_str whole;    /* address without the key, as in dependencies */
+    struct tt_str label;    /* unique resource name in the Stack */
+    struct tt_str type;     /* such as aws_instance */
+    struct tt_str alias;    /* provider alias; "" for the default */
+    yyjson_val *instance;   /* the instance's entry in the state */
+    yyjson_val *attributes; /* as reported by the provider */
+    yyjson_val *sensitive;  /* paths of the sensitive attributes */
     yyjson_val *depends_on; /* addresses without keys */
-    const char *unfit;      /* why it is not to be adopted; NULL: nothing against it */
+    const char *unfit;      /* why it cannot be imported, or NULL */
 };
 struct ctl_tf_state {
-    struct ctl_tf_resource *resources; /* managed ones, in the order of the file */
-    size_t count;                      /* of resources */
-    size_t data_count;                 /* data sources: there is nothing to adopt */
-    size_t output_count;               /* outputs */
+    struct ctl_tf_resource *resources; /* managed resources, in file order */
+    size_t count;
+    size_t data_count;                 /* data sources, which are not imported */
+    size_t output_count;
 };
 int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *ret_state,
                 struct tt_err *err) TT_MUST_USE;
 
-/* The attributes that the schema (an OpenAPI one) has, without those that are secret; texts with
- * ${ as Stacks want them. NULL: the arena is full. */
+/* Returns the attributes that the OpenAPI `schema` defines, except sensitive ones, with "${"
+ * escaped for a Stack. Returns NULL if the arena is full. */
 yyjson_mut_val *ctl_tf_arguments(yyjson_mut_doc *doc, const struct ctl_tf_resource *resource,
                                  yyjson_val *schema) TT_MUST_USE;
-/* A copy of any value with such texts. */
+/* Returns a copy of `value` in which every "${" is escaped for a Stack. */
 yyjson_mut_val *ctl_tf_literal(yyjson_mut_doc *doc, yyjson_val *value) TT_MUST_USE;
-/* Is the path only this attribute? Deeper ones, and items of lists, are not found so. */
+/* Returns the attribute name if `path` refers to a top-level attribute, and "" for nested paths and
+ * list items. */
 struct tt_str ctl_tf_sensitive_name(yyjson_val *path);
 
 #endif

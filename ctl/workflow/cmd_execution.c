@@ -1,7 +1,6 @@
 /* tuttictl workflow publish, start, stop, redrive, approve, reject and complete-task: manage
- * executions and their pending tasks.
- *
- * All of it can be done with objects alone (docs/guides/workflows/workflows.md); these say it in one line. */
+ * executions and their pending tasks. Each is a shortcut for creating or patching an object
+ * (docs/guides/workflows/workflows.md). */
 #include "base/json.h"
 #include "ctl/common/output.h"
 #include "ctl/workflow/workflow.h"
@@ -22,7 +21,7 @@ void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_bu
                   TT_STR_ARG(ctl_session_namespace(call->session)), plural);
 }
 
-/* A text of JSON as a value; false: it is none. */
+/* Writes `text` as a raw JSON value. Returns false if it is not valid JSON. */
 static bool put_json(struct tt_json_writer *w, const char *key, const char *text)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 32 << 20);
@@ -36,7 +35,8 @@ static bool put_json(struct tt_json_writer *w, const char *key, const char *text
 
 /* ---- publish ---- */
 
-/* As it was read: when somebody changes it meanwhile, the server refuses to publish that. */
+/* Creates a version of the generation that was read. The server rejects it if the state machine has
+ * changed since. */
 static int post_version(struct ctl_call *call, yyjson_val *machine, const char *description,
                         struct tt_err *err)
 {
@@ -94,7 +94,8 @@ static int run_publish(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- start ---- */
 
-/* An execution of no machine would fail at once. Whoever may not read machines may still start. */
+/* Fails if the state machine does not exist, because the execution would fail immediately. Other
+ * errors are ignored: a user may start executions without permission to read state machines. */
 static int look_for(const struct ctl_call *call, struct tt_str machine, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
@@ -159,7 +160,7 @@ static int run_start(const struct ctl_args *args, struct tt_err *err)
     return start(&call, options->name, options->input, err);
 }
 
-/* ---- changing what is there ---- */
+/* ---- updating objects ---- */
 
 int ctl_call_patch(struct ctl_call *call, const char *plural, const char *part, struct tt_str body,
                    struct tt_err *err)
@@ -184,7 +185,7 @@ static int stop(struct ctl_call *call, struct tt_err *err)
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
     yyjson_val *execution = yyjson_doc_get_root(found.doc);
     bool goes_on = tt_json_get_i64(execution, "spec.redrive", 0) >
-                   tt_json_get_i64(execution, "status.redriveCount", 0); /* in a moment */
+                   tt_json_get_i64(execution, "status.redriveCount", 0); /* a redrive is pending */
     bool has_ended =
         r == TT_OK && !goes_on && tt_json_get_str(execution, "status.completionTime").len > 0;
     if (r == TT_OK && !has_ended) {
@@ -203,7 +204,7 @@ static int run_stop(const struct ctl_args *args, struct tt_err *err)
     return stop(&call, err);
 }
 
-/* One more than how often it was redriven: asked twice it goes on once. */
+/* Sets spec.redrive to status.redriveCount + 1, so that a repeated request redrives only once. */
 static int redrive(struct ctl_call *call, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
@@ -238,9 +239,9 @@ static int run_redrive(const struct ctl_args *args, struct tt_err *err)
 }
 
 struct result {
-    const char *output; /* JSON; NULL: it failed */
-    const char *error;  /* name; NULL: it succeeded */
-    const char *cause;  /* for people; NULL: none */
+    const char *output; /* JSON; NULL if the task failed */
+    const char *error;  /* error name; NULL if the task succeeded */
+    const char *cause;  /* human-readable; may be NULL */
 };
 
 static int answer(struct ctl_call *call, const struct result *result, struct tt_err *err)
@@ -278,7 +279,8 @@ static int run_complete_task(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- approve, reject ---- */
 
-/* The one question that an execution of this name asks; else the name is the Approval's own. */
+/* Resolves call->name to an Approval. If an execution of that name has exactly one, uses it; if it
+ * has none, the name is taken to be that of an Approval. */
 static int find_approval(struct ctl_call *call, struct ctl_answer *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
@@ -295,7 +297,7 @@ static int find_approval(struct ctl_call *call, struct ctl_answer *ret, struct t
                        call->name, yyjson_arr_size(items));
     }
     struct tt_str name = tt_json_get_str(yyjson_arr_get_first(items), "metadata.name");
-    call->name = name.len > 0 ? name.ptr : call->name; /* strings of documents end with NUL */
+    call->name = name.len > 0 ? name.ptr : call->name; /* document strings are NUL-terminated */
     return TT_OK;
 }
 

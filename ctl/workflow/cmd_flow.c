@@ -1,8 +1,8 @@
-/* tuttictl workflow graph: the states of a definition, which comes after which, and how far an
- * execution is.
+/* tuttictl workflow graph: shows the states of a definition, their transitions, and the progress of
+ * an execution.
  *
- * States are listed as they are found from the first one on; those within a Parallel or Map state
- * come after that one, as if it led to their first. */
+ * States are listed breadth-first from StartAt. The states inside a Parallel or Map state follow
+ * it, as if it had a transition to their first state. */
 #include "base/file.h"
 #include "base/json.h"
 #include "ctl/common/graph.h"
@@ -14,15 +14,15 @@ enum { STATES_MAX = 2000, ARENA_SIZE_MAX = 256 << 20, TEXT_SIZE_MAX = 16 << 20 }
 
 struct state {
     struct tt_str name;   /* unique in the whole definition */
-    yyjson_val *value;    /* what the definition says of it */
-    yyjson_val *machine;  /* {"StartAt", "States"} it stands in */
-    struct tt_str around; /* of the first of an inner machine: the state that holds it; or "" */
+    yyjson_val *value;    /* the state's definition */
+    yyjson_val *machine;  /* the enclosing {"StartAt", "States"} object */
+    struct tt_str around; /* enclosing state, for a nested StartAt; else "" */
     const char *mark;     /* "done", "running", "failed"; "": not entered */
 };
 struct flow {
-    struct state states[STATES_MAX]; /* as found */
-    size_t count;                    /* of states */
-    bool has_ended;                  /* the execution whose history marks them */
+    struct state states[STATES_MAX]; /* in discovery order */
+    size_t count;
+    bool has_ended;                  /* the execution has ended */
 };
 
 /* ---- finding states ---- */
@@ -77,7 +77,7 @@ static void add_first(struct flow *flow, yyjson_val *machine, struct tt_str arou
     }
 }
 
-/* The list grows while it is walked. */
+/* Finds all reachable states. The list serves as the queue and grows during the loop. */
 static void find_all(struct flow *flow, yyjson_val *definition)
 {
     add_first(flow, definition, TT_STR(""));
@@ -100,7 +100,7 @@ static void find_all(struct flow *flow, yyjson_val *definition)
     }
 }
 
-/* ---- how far an execution is ---- */
+/* ---- execution progress ---- */
 
 static void mark(void *ctx, yyjson_val *events)
 {
@@ -119,7 +119,7 @@ static void mark(void *ctx, yyjson_val *events)
     }
 }
 
-/* ---- telling ---- */
+/* ---- output ---- */
 
 static void write_needs(struct tt_json_writer *w, const struct flow *flow,
                         const struct state *state)
@@ -166,13 +166,14 @@ static int print(const struct flow *flow, bool has_marks, const char *form, stru
 
 struct drawing {
     struct ctl_call call;   /* owns its session; unused with a file */
-    struct tt_arena *arena; /* owned; of the definition */
-    const char *file;       /* NULL: of the cluster */
-    const char *execution;  /* NULL: none */
-    const char *form;       /* of -o */
+    struct tt_arena *arena; /* owned; holds the definition */
+    const char *file;       /* NULL: read from the cluster */
+    const char *execution;  /* may be NULL */
+    const char *form;       /* -o */
 };
 
-/* Checked: a definition with faults is told, not drawn. The cluster's was accepted once. */
+/* Validates and parses a definition; an invalid one is an error. A stored definition was already
+ * accepted by the cluster. */
 static int read_definition(struct drawing *drawing, struct tt_str text, yyjson_val **ret,
                            struct tt_err *err)
 {
@@ -224,7 +225,7 @@ static int draw_file(struct drawing *drawing, struct tt_err *err)
     return r == TT_OK ? draw(drawing, tt_buf_view(&text), err) : r;
 }
 
-/* Of a state machine, or of what an execution began with. */
+/* Draws a stored state machine, or the definition that an execution started with. */
 static int draw_stored(struct drawing *drawing, const struct ctl_args *args, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};

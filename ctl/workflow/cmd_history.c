@@ -1,7 +1,7 @@
-/* tuttictl workflow show, history: how executions go, with what went in and out.
+/* tuttictl workflow show and history: print the events of an execution with their input and output.
  *
- * show --follow prints what is there, then waits for the next change of the object and prints what
- * has come since, until the execution has ended. */
+ * `show --follow` prints the existing events, and then the new ones after each change of the
+ * Execution, until it ends. */
 #include "base/clock.h"
 #include "ctl/common/output.h"
 #include "ctl/common/watch.h"
@@ -12,8 +12,8 @@ enum {
     TEXT_SIZE_MAX = 8 << 20,
     DETAILS_SHOWN = 160,
 
-    HISTORY_SIZE_MAX = 32 << 20,    /* bytes: servers keep less */
-    HISTORY_MEMORY_MAX = 512 << 20, /* to print it in order */
+    HISTORY_SIZE_MAX = 32 << 20,    /* bytes; more than a server stores */
+    HISTORY_MEMORY_MAX = 512 << 20, /* for parsing and formatting it */
 };
 
 void ctl_print_happening(double seconds, uint64_t id, const char *type, struct tt_str details)
@@ -22,7 +22,7 @@ void ctl_print_happening(double seconds, uint64_t id, const char *type, struct t
     struct tt_str head = tt_str_head(details, DETAILS_SHOWN);
     tt_buf_init(&shown, TEXT_SIZE_MAX);
     tt_buf_c(&shown, "");
-    (void)ctl_write_printable(&shown, head); /* its width does not matter: it is the last column */
+    (void)ctl_write_printable(&shown, head); /* the last column needs no width */
     ctl_print("%8.1fs %4llu %-24s %s%s\n", seconds, (unsigned long long)id, type,
               shown.ptr != NULL ? shown.ptr : "", head.len < details.len ? "…" : "");
 }
@@ -51,10 +51,10 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
 
 struct showing {
     bool follows;         /* --follow */
-    struct ctl_call call; /* of the execution */
-    uint64_t shown;       /* the last event printed */
+    struct ctl_call call; /* names the execution */
+    uint64_t shown;       /* ID of the last event printed */
     uint64_t begin_ms;    /* Unix time of the first event; 0: none yet */
-    bool has_ended;       /* nothing more will come */
+    bool has_ended;       /* no more events will follow */
 };
 
 static void print_events(void *ctx, yyjson_val *events)
@@ -100,7 +100,8 @@ static void print_end(yyjson_val *execution)
     ctl_print_buf(&text);
 }
 
-/* What is there now. ret_revision: of the object. */
+/* Prints the new events, and the result if the execution has ended. `ret_revision` receives the
+ * Execution's resourceVersion. */
 static int look(struct showing *showing, struct tt_buf *ret_revision, struct tt_err *err)
 {
     CTL_AUTO_ANSWER struct ctl_answer object = {.status = 0};
@@ -127,7 +128,7 @@ static int look(struct showing *showing, struct tt_buf *ret_revision, struct tt_
 static bool take_one(void *ctx, const struct ctl_event *event)
 {
     (void)ctx;
-    return tt_str_eq_c(event->type, "BOOKMARK"); /* anything else is worth a look */
+    return tt_str_eq_c(event->type, "BOOKMARK"); /* any other event ends the watch */
 }
 
 static int wait_for_change(struct showing *showing, struct tt_str revision, struct tt_err *err)
@@ -138,7 +139,7 @@ static int wait_for_change(struct showing *showing, struct tt_str revision, stru
     const struct ctl_watch watch = {
         .path = tt_buf_view(&path), .resource_version = revision, .each = take_one};
     int r = ctl_watch(showing->call.session, &watch, err);
-    return r == TT_EEXPIRED ? TT_OK : r; /* much has changed meanwhile: look */
+    return r == TT_EEXPIRED ? TT_OK : r; /* the revision was compacted: read again */
 }
 
 static int run_show(const struct ctl_args *args, struct tt_err *err)
@@ -159,7 +160,7 @@ static int run_show(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- history ---- */
 
-/* Events as JSON, with a comma between them. */
+/* Appends the events as comma-separated JSON. */
 static void gather(void *ctx, yyjson_val *events)
 {
     struct tt_buf *text = ctx;
@@ -210,9 +211,7 @@ static int run_history(const struct ctl_args *args, struct tt_err *err)
     return print_history(&call, format, err);
 }
 
-/* ---- list ---- */
 
-/* `get executions`, of one machine. */
 
 static const struct ctl_option show_options[] = {
     CTL_OPTION(struct showing, follows, "follow", 'f', NULL,

@@ -1,13 +1,14 @@
-/* tuttictl workflow worker: has a program do the tasks of a resource, one after the other.
+/* tuttictl workflow worker: runs a command for each task of a resource, one task at a time.
  *
- *   list ─▶ take one: its status, against the revision that was read, so that nobody else gets it
- *      ▲    ─▶ program: the task's input on its standard input, what came of it on its output
- *      │    ─▶ answer, again until a server has it
- *      └── nothing to do: watch until there is
+ * 1. List the tasks. If none is available, watch until one is.
+ * 2. Claim a task by patching its status at the resourceVersion that was read, so that only one
+ *    worker gets it.
+ * 3. Run the command with the task's input on standard input, and collect its standard output.
+ * 4. Report the result, retrying until a server accepts it.
  *
- * A task that a worker of the same name began and did not answer is done again; its name, which the
- * program is told, is the key against doing it twice. Failure: whatever a server may get over is
- * tried again; what the cluster refuses ends the worker. */
+ * A task that a worker of the same name claimed but did not complete is run again. The command
+ * receives the task's name to use as an idempotency key. Transient errors are retried, and any
+ * other error ends the worker. */
 #include <errno.h>
 #include <limits.h>
 #include <signal.h>
@@ -26,8 +27,8 @@
 
 enum {
     BODY_SIZE_MAX = 1 << 20,
-    OUTPUT_SIZE_MAX = 300 << 10, /* executions take 256 KiB */
-    PAUSE_MS = 500,              /* before it asks again */
+    OUTPUT_SIZE_MAX = 300 << 10, /* executions accept 256 KiB */
+    PAUSE_MS = 500,              /* delay before a retry */
     WATCH_MS = 60 * 1000,
     NAME_SIZE = 300,
     ERROR_SIZE_MAX = 80,
@@ -35,21 +36,22 @@ enum {
 };
 
 struct worker {
-    struct ctl_call call; /* its name: of the task at hand */
-    const char *resource; /* whose tasks it does */
-    char *const *program; /* with its arguments, ended by NULL */
-    const char *name;     /* its own */
-    uint64_t beat_s;      /* between two signs of life */
-    uint64_t left;        /* tasks that it does still */
+    struct ctl_call call; /* call.name is the current task */
+    const char *resource; /* the resource whose tasks are run */
+    char *const *program; /* NULL-terminated argv */
+    const char *name;     /* worker name */
+    uint64_t beat_s;      /* heartbeat interval */
+    uint64_t left;        /* number of tasks left to run */
 };
 
 static void pause_ms(long ms)
 {
     const struct timespec pause = {.tv_nsec = ms * 1000000};
-    (void)nanosleep(&pause, NULL); /* an interruption only shortens it */
+    (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
 }
 
-/* Told once; TT_OK: it may be better in a moment. */
+/* Sleeps and returns TT_OK if the error is transient, so that the caller retries. Returns other
+ * errors unchanged. */
 static int get_over(int r, const struct tt_err *err)
 {
     if (!tt_err_retryable(r) && r != TT_EEXPIRED) {
@@ -62,21 +64,21 @@ static int get_over(int r, const struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- the program ---- */
+/* ---- running the command ---- */
 
-/* A file without a name that holds the text, read from its beginning. */
+/* Returns a temporary file that contains `text` and is positioned at its start, or NULL. */
 static FILE *file_with(struct tt_str text)
 {
     FILE *file = tmpfile();
     if (file != NULL && (fwrite(text.ptr, 1, text.len, file) != text.len || fflush(file) != 0 ||
                          lseek(fileno(file), 0, SEEK_SET) != 0)) {
-        (void)fclose(file); /* it is of no use */
+        (void)fclose(file); /* the file is discarded */
         file = NULL;
     }
     return file;
 }
 
-/* Its environment is ours with TUTTI_TASK before it. */
+/* Starts the command with this process's environment, preceded by TUTTI_TASK. */
 static int spawn(const struct worker *worker, int in, int out, pid_t *ret, struct tt_err *err)
 {
     posix_spawn_file_actions_t files;
@@ -105,11 +107,11 @@ static int spawn(const struct worker *worker, int in, int out, pid_t *ret, struc
                               environment)
                : r;
     (void)posix_spawnattr_destroy(&attributes);     /* cannot fail */
-    (void)posix_spawn_file_actions_destroy(&files); /* likewise */
+    (void)posix_spawn_file_actions_destroy(&files); /* cannot fail */
     return r == 0 ? TT_OK : TT_FAIL_ERRNO(err, r, "run %s", worker->program[0]);
 }
 
-/* False: nobody waits for the task any more. */
+/* Sends a heartbeat. Returns false if the task no longer exists. */
 static bool beat(struct worker *worker)
 {
     char now[TT_TIME_TEXT_SIZE], body[100];
@@ -120,17 +122,18 @@ static bool beat(struct worker *worker)
     return ctl_call_patch(&worker->call, "tasks", "/status", tt_str_c(body), &err) != TT_ENOTFOUND;
 }
 
-/* Until the program has ended; SIGCHLD is blocked, so that it can be waited for. */
+/* Waits for the command to exit while sending heartbeats. SIGCHLD is blocked, so that sigtimedwait
+ * can receive it. */
 static int wait_for_end(struct worker *worker, pid_t pid, int *ret_status, struct tt_err *err)
 {
     const struct timespec pause = {.tv_sec = (time_t)worker->beat_s};
     sigset_t ends;
     pid_t ended = 0;
     (void)sigemptyset(&ends);        /* cannot fail */
-    (void)sigaddset(&ends, SIGCHLD); /* likewise */
+    (void)sigaddset(&ends, SIGCHLD); /* cannot fail */
     while ((ended = waitpid(pid, ret_status, WNOHANG)) == 0) {
         if (sigtimedwait(&ends, NULL, &pause) < 0 && errno == EAGAIN && !beat(worker)) {
-            (void)kill(pid, SIGTERM); /* it is our child: it is there until it was waited for */
+            (void)kill(pid, SIGTERM); /* the PID stays valid until the child is reaped */
         }
     }
     return ended == pid ? TT_OK : TT_FAIL_ERRNO(err, errno, "wait for %s", worker->program[0]);
@@ -152,17 +155,17 @@ static int run_program(struct worker *worker, struct tt_str input, struct tt_buf
         }
     }
     if (in != NULL) {
-        (void)fclose(in); /* it was only read */
+        (void)fclose(in); /* only read */
     }
     if (out != NULL) {
-        (void)fclose(out); /* likewise */
+        (void)fclose(out); /* only read */
     }
     return r;
 }
 
-/* ---- the answer ---- */
+/* ---- reporting the result ---- */
 
-/* What is no JSON is a text. */
+/* Writes the output as JSON if it parses, and as a string otherwise. */
 static void write_output(struct tt_json_writer *w, struct tt_str text)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 32 << 20);
@@ -174,7 +177,7 @@ static void write_output(struct tt_json_writer *w, struct tt_str text)
     }
 }
 
-/* "Declined: no money" has the name of the error before the colon. */
+/* Splits text such as "Declined: no funds" into the error name and the cause. */
 static void write_error(struct tt_json_writer *w, struct tt_str text)
 {
     ptrdiff_t colon = tt_str_find(text, ':');
@@ -184,7 +187,8 @@ static void write_error(struct tt_json_writer *w, struct tt_str text)
     tt_json_str(w, "cause", is_name ? tt_str_trim(tt_str_skip(text, name.len + 1)) : text);
 }
 
-/* Whoever has the token of such a task says how it ends; the program only began it. */
+/* Reports the task's result. For .waitForTaskToken, a successful command has only started the task,
+ * and the holder of the token completes it. */
 static int answer(struct worker *worker, bool is_good, struct tt_str text, struct tt_err *err)
 {
     bool is_begun = is_good && tt_str_ends(tt_str_c(worker->resource), TT_STR(".waitForTaskToken"));
@@ -195,7 +199,7 @@ static int answer(struct worker *worker, bool is_good, struct tt_str text, struc
     tt_json_object(&w, NULL);
     tt_json_object(&w, "status");
     if (is_begun) {
-        tt_json_raw(&w, "worker", TT_STR("null")); /* it is not left undone */
+        tt_json_raw(&w, "worker", TT_STR("null")); /* so that it is not run again */
     } else if (is_good) {
         tt_json_c(&w, "phase", "Succeeded");
         write_output(&w, text);
@@ -206,7 +210,7 @@ static int answer(struct worker *worker, bool is_good, struct tt_str text, struc
     tt_json_object_end(&w);
     tt_json_object_end(&w);
     int r = tt_buf_ok(&body) ? TT_EUNAVAILABLE : TT_FAIL(err, TT_ETOOLARGE, "it wrote too much");
-    while (tt_err_retryable(r)) { /* what was done must not be lost */
+    while (tt_err_retryable(r)) { /* the result must not be lost */
         tt_err_init(err);
         r = ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
         if (tt_err_retryable(r)) {
@@ -244,14 +248,15 @@ static int take(struct worker *worker, yyjson_val *task, struct tt_err *err)
     return ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
 }
 
-/* The program did not even begin: somebody else may do it. */
+/* Releases a task whose command could not start, so that another worker can claim it. Returns
+ * `r`. */
 static int give_back(struct worker *worker, int r)
 {
     struct tt_err other;
     tt_err_init(&other);
     TT_IGNORE(ctl_call_patch(&worker->call, "tasks", "/status",
                              TT_STR("{\"status\":{\"phase\":null,\"worker\":null}}"),
-                             &other)); /* the first error counts */
+                             &other)); /* the first error is the one to report */
     return r;
 }
 
@@ -264,10 +269,10 @@ static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
     tt_buf_init(&input, BODY_SIZE_MAX);
     tt_buf_init(&output, OUTPUT_SIZE_MAX);
     tt_buf_c(&output, "");
-    worker->call.name = tt_json_get_str(task, "metadata.name").ptr; /* ends with NUL */
+    worker->call.name = tt_json_get_str(task, "metadata.name").ptr; /* NUL-terminated */
     int r = take(worker, task, err);
     if (r == TT_ECONFLICT || r == TT_ENOTFOUND) {
-        return TT_OK; /* somebody was faster */
+        return TT_OK; /* claimed by another worker, or deleted */
     }
     tt_json_write(&input, tt_json_get(task, "spec.input"));
     tt_buf_char(&input, '\n');
@@ -290,14 +295,14 @@ static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
     worker->left--;
     r = answer(worker, is_good, text, err);
     if (r == TT_ETOOLARGE || r == TT_EBADREQUEST || r == TT_EINVALID) {
-        /* Else the task would stay, and end each worker that takes it. */
+        /* Fail the task; otherwise it would stay pending and end every worker that claims it. */
         text = TT_STR("States.TaskFailed: the cluster does not take what it wrote");
         r = answer(worker, false, text, err);
     }
     return r;
 }
 
-/* The next that is free, or that a worker of this name has left. */
+/* Returns the first task that is unclaimed, or that a worker with this name left unfinished. */
 static yyjson_val *find_task(const struct worker *worker, yyjson_val *list)
 {
     size_t i, count;

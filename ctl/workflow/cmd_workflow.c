@@ -1,8 +1,8 @@
-/* tuttictl workflow validate and test: validate and run Amazon States Language definitions
- * locally, without a cluster.
+/* tuttictl workflow validate and test: validate and run Amazon States Language definitions locally,
+ * without a cluster.
  *
- * test takes an execution step by step as a server would, with the answers of its tasks from the
- * command line and a clock that jumps to whatever comes next. */
+ * `test` steps through an execution as a server would. Task results are mocked on the command line,
+ * and the clock jumps to the next deadline. */
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rng.h"
@@ -54,17 +54,17 @@ static int run_validate(const struct ctl_args *args, struct tt_err *err)
     return r;
 }
 
-/* ---- trying one out ---- */
+/* ---- workflow test ---- */
 
 struct trial {
-    struct tt_arena *arena;                 /* owned; of the whole run */
-    struct tt_asl_run run;                  /* what each step is taken with */
-    struct tt_asl_outcome now;              /* after the last step */
-    const struct tt_option_values *answers; /* borrowed; as given */
-    bool is_used[TT_OPTION_VALUES_MAX];     /* by index of answers */
-    struct tt_asl_task *open;               /* tasks without an answer yet, in the arena */
-    size_t open_count;                      /* of open */
-    uint64_t begin_ms;                      /* what times are shown from */
+    struct tt_arena *arena;                 /* owned; lasts for the whole run */
+    struct tt_asl_run run;                  /* context of every step */
+    struct tt_asl_outcome now;              /* outcome of the last step */
+    const struct tt_option_values *answers; /* borrowed; the --mock values */
+    bool is_used[TT_OPTION_VALUES_MAX];     /* indexed like `mocks` */
+    struct tt_asl_task *open;               /* pending tasks, in the arena */
+    size_t open_count;
+    uint64_t begin_ms;                      /* start time of the timeline */
 };
 
 static void show_events(const struct trial *trial)
@@ -81,8 +81,8 @@ static void show_events(const struct trial *trial)
     }
 }
 
-/* "STATE=JSON" or "STATE!ERROR"; the answers of one state are used in turn, the last one again and
- * again. False: there is none. */
+/* Finds the mock for a state, "STATE=JSON" or "STATE!ERROR". A state's mocks are used in order, and
+ * the last one repeats. Returns false if there is none. */
 static bool find_answer(struct trial *trial, struct tt_str state, struct tt_asl_signal *ret)
 {
     size_t found = TT_OPTION_VALUES_MAX;
@@ -127,7 +127,8 @@ static int take_tasks(struct trial *trial, struct tt_err *err)
     return TT_OK;
 }
 
-/* What happens next: an answer, or the time something is due. False: nothing can. */
+/* Chooses the next signal: a mocked task result, or else the next deadline. Returns false if there
+ * is neither. */
 static bool next_signal(struct trial *trial, struct tt_asl_signal *ret)
 {
     *ret = (struct tt_asl_signal){.kind = TT_ASL_TIME};
@@ -155,7 +156,7 @@ static int go_on(struct trial *trial, struct tt_err *err)
     }
     trial->run.moment.seed++;
     int r = tt_asl_step(&trial->run, trial->now.state, &signal, &trial->now, err);
-    if (r == TT_ENOTFOUND) { /* it was given up meanwhile: the others go on */
+    if (r == TT_ENOTFOUND) { /* the task was aborted; the others continue */
         trial->now.event_count = 0;
         trial->now.task_count = 0;
         return TT_OK;

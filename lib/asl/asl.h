@@ -1,18 +1,17 @@
-/* The Amazon States Language (states-language.net, JSONPath): checking a definition, and taking an
- * execution of it one step on.
+/* The Amazon States Language (states-language.net, with JSONPath): validates definitions and
+ * advances executions one step at a time.
  *
- * A step is a pure function: (definition, state of the execution, what happened) → (new state,
- * events for the history, tasks to start and to cancel, when to come back). It reads no clock and
- * draws no randomness of its own, so that whoever runs it can commit each step as one entry of a
- * log, or take it again. One step goes through every transition that needs nothing from outside: a
- * chain of Pass and Choice states is one step.
+ * A step is a pure function from (definition, execution state, signal) to (new state, history
+ * events, tasks to start and cancel, next wakeup time). It reads no clock and generates no
+ * randomness, so the caller can commit each step as one log entry or repeat it. A step runs all
+ * transitions that need no external input: a chain of Pass and Choice states is one step.
  *
- * Ownership: a machine owns its memory; what a step gives back lies in the caller's arena and
- * borrows the machine. Thread: a machine is immutable and may be shared; one step per arena.
- * Errors: faults of a definition are listed with place, line and reason; an execution that fails is
- * no error of a step. TT_EINVALID: a definition with faults; TT_ENOTFOUND: nobody waits for that
- * task any more; TT_ETOOLARGE: over a limit that no state can catch; TT_ECORRUPT: a state that is
- * none. */
+ * Ownership: a state machine owns its memory. A step's outcome is allocated in the caller's arena
+ * and borrows the state machine.
+ * Thread: a state machine is immutable and may be shared; one step at a time per arena.
+ * Errors: TT_EINVALID for an invalid definition, with diagnostics that give path, line and reason;
+ * TT_ENOTFOUND if the task is no longer awaited; TT_ETOOLARGE for a limit that no state can catch;
+ * TT_ECORRUPT for malformed execution state. A failed execution is not an error of the step. */
 #ifndef LIB_ASL_ASL_H
 #define LIB_ASL_ASL_H
 
@@ -23,24 +22,25 @@
 enum { TT_ASL_DEFINITION_SIZE_MAX = 1 << 20, TT_ASL_FAULTS_MAX = 100 };
 
 struct tt_asl_fault {
-    struct tt_str place;   /* "/States/Pay/Next"; "/" the whole definition */
-    size_t line;           /* of place, from 1 */
-    struct tt_str message; /* a sentence for people */
-    bool is_unsupported;   /* good in the language, but not to be had here */
+    struct tt_str place;   /* "/States/Pay/Next"; "/" for the whole definition */
+    size_t line;           /* 1-based */
+    struct tt_str message; /* human-readable */
+    bool is_unsupported;   /* valid in the language, but not supported here */
 };
 struct tt_asl_faults {
-    struct tt_arena *arena;     /* borrowed; what the texts lie in */
-    struct tt_asl_fault *items; /* NULL until the first */
-    size_t count;               /* of items, at most TT_ASL_FAULTS_MAX */
-    size_t dropped;             /* found but not kept */
+    struct tt_arena *arena;     /* borrowed; holds the items and their text */
+    struct tt_asl_fault *items; /* NULL until the first diagnostic */
+    size_t count;               /* at most TT_ASL_DIAGNOSTICS_MAX */
+    size_t dropped;             /* diagnostics that were not recorded */
 };
 
 struct tt_asl_machine;
-/* Checks all of the definition before it gives a machine. TT_EINVALID with at least one fault. */
+/* Validates a whole definition and creates its state machine. Returns TT_EINVALID with at least one
+ * diagnostic if the definition is invalid. */
 int tt_asl_machine_new(struct tt_str definition, struct tt_asl_faults *faults,
                        struct tt_asl_machine **ret, struct tt_err *err) TT_MUST_USE;
-/* Of one that was accepted when it was written, maybe by an earlier version: what is a fault only
- * since then, and does not keep it from running, is none. */
+/* Creates the state machine for a stored definition, which an earlier version may have accepted.
+ * Skips the checks that were added later and that execution does not depend on. */
 int tt_asl_machine_kept(struct tt_str definition, struct tt_asl_faults *faults,
                         struct tt_asl_machine **ret, struct tt_err *err) TT_MUST_USE;
 void tt_asl_machine_free(struct tt_asl_machine *machine);
@@ -58,105 +58,103 @@ enum tt_asl_status {
 const char *tt_asl_status_name(enum tt_asl_status status); /* "SUCCEEDED" */
 
 struct tt_asl_limits {
-    size_t payload_size_max; /* bytes of JSON an input, output or result may have; beyond:
-                                States.DataLimitExceeded */
-    size_t state_size_max;   /* bytes of an execution between steps, at most TT_JSON_SIZE_MAX; one
-                                that grows beyond fails with States.DataLimitExceeded */
-    size_t transitions_max;  /* states entered in one step; the rest waits for the next */
-    size_t told_size_max;    /* likewise bytes that its events have, about */
-    size_t budget;           /* values and characters the expressions of one state may look at */
+    size_t payload_size_max; /* Maximum bytes of JSON in an input, output or result; more fails with States.DataLimitExceeded. */
+    size_t state_size_max;   /* Maximum bytes of execution state between steps, at most TT_JSON_SIZE_MAX; more fails with States.DataLimitExceeded. */
+    size_t transitions_max;  /* states entered per step; the rest is deferred */
+    size_t told_size_max;    /* approximate event bytes per step; the rest is deferred */
+    size_t budget;           /* values and characters that one state's expressions may visit */
 };
 extern const struct tt_asl_limits tt_asl_limits_default;
 
-/* The moment and the randomness of a step, drawn by the caller and the same when it is repeated. */
+/* The time and randomness of a step. The caller supplies them, and uses the same values when it
+ * repeats the step. */
 struct tt_asl_moment {
     uint64_t now_ms;    /* Unix time */
     uint64_t seed;      /* for random numbers, UUIDs and jitter */
-    uint8_t secret[32]; /* for tokens of tasks: nobody else may know it */
+    uint8_t secret[32]; /* for task tokens; must be kept secret */
 };
 
 enum tt_asl_signal_kind {
-    TT_ASL_TIME,           /* it is later: what is due by moment.now_ms happens */
-    TT_ASL_TASK_STARTED,   /* somebody has taken the task */
-    TT_ASL_TASK_SUBMITTED, /* it was handed over; its result comes by its token */
-    TT_ASL_TASK_HEARTBEAT, /* it is still being worked on */
+    TT_ASL_TIME,           /* runs everything that is due by env.now_ms */
+    TT_ASL_TASK_STARTED,   /* a worker has taken the task */
+    TT_ASL_TASK_SUBMITTED, /* the task was submitted; its result arrives by token */
+    TT_ASL_TASK_HEARTBEAT, /* the task is still in progress */
     TT_ASL_TASK_SUCCEEDED,
     TT_ASL_TASK_FAILED,
-    TT_ASL_STOP,    /* ends the execution as aborted */
-    TT_ASL_REDRIVE, /* of one that has ended without success: it enters its last state again; of
-                       Parallel and Map states only what did not succeed */
+    TT_ASL_STOP,    /* aborts the execution */
+    TT_ASL_REDRIVE, /* Re-enters the last state of an unsuccessful execution. Parallel and Map states rerun only the branches that did not succeed. */
 };
 struct tt_asl_signal {
-    enum tt_asl_signal_kind kind; /* says which of the members below count */
-    uint64_t task;                /* the task's number; 0: found by its token */
-    struct tt_str token;          /* of the task, when task is 0 */
-    struct tt_str worker;         /* TT_ASL_TASK_STARTED: who has it; ptr NULL: not known */
-    struct tt_str output;         /* TT_ASL_TASK_SUCCEEDED: JSON; _SUBMITTED: likewise, or "" */
-    struct tt_str error;          /* of a failed task or a stop; ptr NULL: none given */
-    struct tt_str cause;          /* of a failed task or a stop; ptr NULL: none given */
+    enum tt_asl_signal_kind kind; /* determines which members below are used */
+    uint64_t task;                /* task number; 0: find the task by token */
+    struct tt_str token;          /* used when task is 0 */
+    struct tt_str worker;         /* for TT_ASL_TASK_STARTED; ptr NULL: unknown */
+    struct tt_str output;         /* JSON; for _SUCCEEDED, and optionally _SUBMITTED */
+    struct tt_str error;          /* for a failed task or a stop; ptr NULL: none */
+    struct tt_str cause;          /* for a failed task or a stop; ptr NULL: none */
 };
 
-/* What an execution knows of itself. No step changes it, so it is given with each instead of being
- * kept in the state. */
+/* The immutable attributes of an execution. They are passed to every step instead of being stored
+ * in the execution state. */
 struct tt_asl_begin {
     struct tt_str id;           /* $$.Execution.Id */
     struct tt_str name;         /* $$.Execution.Name */
     struct tt_str role;         /* $$.Execution.RoleArn */
     struct tt_str machine_id;   /* $$.StateMachine.Id */
     struct tt_str machine_name; /* $$.StateMachine.Name */
-    struct tt_str task_prefix;  /* tokens begin with it, "-", the task's number and "."; or "" */
-    struct tt_str input;        /* JSON; "" stands for {} */
-    uint64_t redrive_count;     /* with the TT_ASL_REDRIVE that is given */
+    struct tt_str task_prefix;  /* tokens start with "<prefix>-<task number>."; may be "" */
+    struct tt_str input;        /* JSON; "" means {} */
+    uint64_t redrive_count;     /* includes the current TT_ASL_REDRIVE */
 };
 
-/* Types of history events: the names are those of Step Functions. */
+/* A history event. The type names are those of Step Functions. */
 struct tt_asl_event {
     const char *type;        /* "TaskStateEntered" */
     const char *details_key; /* "stateEnteredEventDetails"; NULL: the type has none */
-    uint64_t id;             /* from 1, without gaps */
-    uint64_t previous;       /* the event it follows from; 0: none */
-    yyjson_mut_val *details; /* an object; its input, output and parameters are values, not text */
+    uint64_t id;             /* consecutive, starting at 1 */
+    uint64_t previous;       /* ID of the preceding event; 0: none */
+    yyjson_mut_val *details; /* Object whose input, output and parameters are JSON values, not text. */
 };
 
 struct tt_asl_task {
-    uint64_t number;        /* never used again in this execution: the key against doing it twice */
-    struct tt_str state;    /* the name of the state */
-    struct tt_str resource; /* as the definition has it */
+    uint64_t number;        /* unique within the execution; the idempotency key */
+    struct tt_str state;    /* state name */
+    struct tt_str resource; /* as written in the definition */
     struct tt_str token;    /* $$.Task.Token */
     yyjson_mut_val *input;  /* the state's Parameters or input */
     uint64_t deadline_ms;   /* 0: none */
-    uint64_t heartbeat_ms;  /* longest silence; 0: any */
+    uint64_t heartbeat_ms;  /* heartbeat timeout; 0: none */
 };
 
 struct tt_asl_outcome {
-    enum tt_asl_status status; /* of the execution after the step */
-    yyjson_mut_val *output;    /* TT_ASL_SUCCEEDED */
-    struct tt_str error;       /* the name of the error that ended it; ptr NULL: none */
+    enum tt_asl_status status; /* execution status after the step */
+    yyjson_mut_val *output;    /* set for TT_ASL_SUCCEEDED */
+    struct tt_str error;       /* name of the terminal error; ptr NULL: none */
     struct tt_str cause;       /* ptr NULL: none */
-    struct tt_str state;       /* the execution after the step: what the next one takes; of one that
-                                  has ended: what TT_ASL_REDRIVE takes, "" when nothing does */
-    uint64_t wake_ms;          /* TT_ASL_TIME is wanted then; 0: only signals of tasks can go on */
-    struct tt_asl_event *events; /* new ones, by id */
-    size_t event_count;          /* of events */
-    struct tt_asl_task *tasks;   /* to start */
-    size_t task_count;           /* of tasks */
-    uint64_t *cancelled;         /* numbers of tasks whose result nobody wants any more */
-    size_t cancelled_count;      /* of cancelled */
+    struct tt_str state;       /* Execution state to pass to the next step. For a finished execution, this is the state for TT_ASL_REDRIVE, or "" if it cannot be redriven. */
+    uint64_t wake_ms;          /* when to send TT_ASL_TIME; 0: only task signals are awaited */
+    struct tt_asl_event *events; /* new events, ordered by ID */
+    size_t event_count;
+    struct tt_asl_task *tasks;   /* tasks to start */
+    size_t task_count;
+    uint64_t *cancelled;         /* numbers of tasks whose results are no longer needed */
+    size_t cancelled_count;
 };
 
-/* An execution of a machine, all in one place: what each step is taken with. */
+/* The arguments common to every step of an execution. */
 struct tt_asl_run {
     const struct tt_asl_machine *machine; /* borrowed */
-    struct tt_asl_begin begin;            /* borrowed texts; the same in all its steps */
-    /* For trying out states: borrowed objects; NULL: none. */
-    yyjson_mut_val *context;   /* what "$$" is instead of what it would be */
-    yyjson_mut_val *variables; /* that it starts with */
-    /* Whether a task's resource is there, if it has to be; NULL: all are. */
+    struct tt_asl_begin begin;            /* borrowed strings; identical in all steps */
+    /* Overrides for testing a state; borrowed, and NULL if unused. */
+    yyjson_mut_val *context;   /* replaces "$$" */
+    yyjson_mut_val *variables; /* initial variables */
+    /* Reports whether a task's resource exists, where that is required. NULL: all resources
+     * exist. */
     bool (*has_resource)(void *context, struct tt_str resource);
-    void *resources;                    /* borrowed: its context */
+    void *resources;                    /* borrowed; context of has_resource */
     const struct tt_asl_limits *limits; /* borrowed */
     struct tt_arena *arena;             /* borrowed; receives the outcome */
-    struct tt_asl_moment moment;        /* of this step */
+    struct tt_asl_moment moment;
 };
 int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret,
                  struct tt_err *err) TT_MUST_USE;
@@ -164,8 +162,8 @@ int tt_asl_step(const struct tt_asl_run *run, struct tt_str state,
                 const struct tt_asl_signal *signal, struct tt_asl_outcome *ret,
                 struct tt_err *err) TT_MUST_USE;
 
-/* The first entry of a state's Retry or Catch that is for this error; NULL: none, and *ret_index is
- * untouched. */
+/* Returns the first entry of a state's Retry or Catch list that matches `error`. Returns NULL and
+ * leaves *ret_index unchanged if none matches. */
 yyjson_mut_val *tt_asl_handler(yyjson_mut_val *list, struct tt_str error, size_t *ret_index);
 
 #endif

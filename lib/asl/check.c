@@ -1,5 +1,5 @@
-/* A definition is parsed, then every machine in it is checked: its fields, its states, and that
- * each state can be reached and one of them ends it. */
+/* Parses a definition and validates every state machine in it: its fields, its states, that each
+ * state is reachable, and that a terminal state exists. */
 #include "lib/asl/check.h"
 
 #include <stdlib.h>
@@ -29,7 +29,7 @@ yyjson_mut_val **asl_states_find(const struct asl_states *states, struct tt_str 
     return NULL;
 }
 
-/* The states of an object, in the arena of the check; NULL: there are too many. */
+/* Indexes the states of `object` in the check's arena. Returns NULL if the arena is exhausted. */
 static const struct asl_states *collect_states(struct asl_check *c, yyjson_mut_val *object)
 {
     size_t i, count;
@@ -49,13 +49,13 @@ static const struct asl_states *collect_states(struct asl_check *c, yyjson_mut_v
     return states;
 }
 
-/* ---- what can be reached ---- */
+/* ---- reachability ---- */
 
 struct flood {
     const struct asl_states *states; /* borrowed */
-    bool *is_reached;                /* by index of states->names */
-    size_t *todo;                    /* indexes reached and not yet followed */
-    size_t todo_count;               /* of todo */
+    bool *is_reached;                /* parallel to states->names */
+    size_t *todo;                    /* reached states that have not been expanded */
+    size_t todo_count;
 };
 
 static void reach(struct flood *flood, yyjson_mut_val *name)
@@ -78,7 +78,8 @@ static void reach_all(struct flood *flood, yyjson_mut_val *list)
     }
 }
 
-/* place, object: the states. */
+/* Reports every state that is unreachable from `start_at`. `object` is the States object at
+ * `loc`. */
 static void check_reachable(struct asl_check *c, const struct asl_place *place,
                             yyjson_mut_val *object, yyjson_mut_val *start_at)
 {
@@ -118,11 +119,11 @@ static bool ends(yyjson_mut_val *state)
     struct tt_str type = tt_json_mut_get_str(state, "Type");
     yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));
     bool is_known = tt_str_eq_c(type, "Succeed") || tt_str_eq_c(type, "Fail");
-    /* What is no type and no answer is a fault already. */
+    /* A missing Type or a non-boolean End is reported elsewhere, so treat it as terminal. */
     return is_known || type.ptr == NULL || (end != NULL && !yyjson_mut_is_false(end));
 }
 
-/* ---- machines ---- */
+/* ---- state machines ---- */
 
 static void check_states(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *object)
 {
@@ -193,7 +194,7 @@ static void check_field(struct asl_check *c, const struct asl_place *place, yyjs
         (void)asl_check_whole(c, place, val, 1, 99999999);
     } else if (is_processor && tt_str_eq_c(name, "ProcessorConfig")) {
         check_config(c, place, val);
-    } else if (!tt_str_eq_c(name, "StartAt") && !tt_str_eq_c(name, "States")) { /* see below */
+    } else if (!tt_str_eq_c(name, "StartAt") && !tt_str_eq_c(name, "States")) { /* checked by the caller */
         asl_fault(c, place, "a state machine has no such field");
     }
 }

@@ -1,4 +1,4 @@
-/* What lies in the fields of states: paths, templates, rules of choices, retriers and catchers. */
+/* Validates the values of state fields: paths, templates, choice rules, retriers and catchers. */
 #include "lib/asl/check.h"
 #include "lib/asl/choice.h"
 #include "lib/asl/expression.h"
@@ -29,7 +29,7 @@ bool asl_check_whole(struct asl_check *c, const struct asl_place *place, yyjson_
     return is_good;
 }
 
-/* NULL: not an expression, and a fault says why. */
+/* Parses `val` as an expression. Reports a diagnostic and returns NULL if it is invalid. */
 static const struct asl_expression *
 check_expression(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
 {
@@ -159,7 +159,7 @@ static void check_operand(struct asl_check *c, const struct asl_place *place,
 static void check_rule(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *rule,
                        bool is_top);
 
-/* And, Or, Not; false: the field is none of them. */
+/* Validates an And, Or or Not field. Returns false for any other field. */
 static bool check_combination(struct asl_check *c, const struct asl_place *place,
                               yyjson_mut_val *val)
 {

@@ -1,5 +1,5 @@
-/* One table says which fields a state of each type may have and what they hold; what hangs on more
- * than one field follows below it. */
+/* A table defines the fields that each state type allows and how to validate them. Checks that
+ * involve several fields follow the table. */
 #include "lib/asl/check.h"
 #include "lib/asl/choice.h"
 
@@ -13,9 +13,9 @@ enum state_type {
     PARALLEL = 64,
     MAP = 128,
     ALL = 255,
-    WORK = TASK | PARALLEL | MAP,      /* may fail and be tried again */
+    WORK = TASK | PARALLEL | MAP,      /* can fail and be retried */
     GOES_ON = PASS | WAIT | WORK,      /* has Next or End */
-    HAS_PATHS = ALL & ~(unsigned)FAIL, /* takes its input and gives an output */
+    HAS_PATHS = ALL & ~(unsigned)FAIL, /* has an input and an output */
 };
 
 /* ---- values ---- */
@@ -46,7 +46,8 @@ static bool is_alias(struct tt_str text)
     return text.len > 0;
 }
 
-/* Functions of AWS Lambda are named …:function:NAME or …:function:NAME:ALIAS. */
+/* Validates a Resource. AWS Lambda functions are named ...:function:NAME or
+ * ...:function:NAME:ALIAS. */
 static void check_resource(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
 {
     static const char marker[] = ":function:";
@@ -179,14 +180,14 @@ static void refuse_distribution(struct asl_check *c, const struct asl_place *pla
                     "batching and writing them is not supported");
 }
 
-/* ---- the table ---- */
+/* ---- field table ---- */
 
 static const struct field {
-    const char *name; /* as the language has it */
-    unsigned states;  /* types that may have it */
-    /* what it holds; NULL: anything */
+    const char *name;
+    unsigned states;  /* state types that allow the field */
+    /* Validates the value; NULL accepts anything. */
     void (*check)(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val);
-    const char *not_with; /* another field that says the same; NULL: none */
+    const char *not_with; /* mutually exclusive field; NULL: none */
 } fields[] = {
     {"Type", ALL, check_string, NULL},
     {"Comment", ALL, check_string, NULL},
@@ -275,7 +276,7 @@ static void check_fields(struct asl_check *c, const struct asl_place *place, yyj
     }
 }
 
-/* Exactly one of some fields has to be there. */
+/* Reports `message` unless the state has exactly one of the fields in `names`. */
 static void check_one_of(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
                          const char *const *names, const char *message)
 {
@@ -288,7 +289,7 @@ static void check_one_of(struct asl_check *c, const struct asl_place *place, yyj
     }
 }
 
-/* Beyond the task's time, nobody listens for its silence. */
+/* Checks that HeartbeatSeconds is less than TimeoutSeconds; otherwise it could never expire. */
 static void check_silence(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state)
 {
     struct asl_place here = {.parent = place, .name = TT_STR("HeartbeatSeconds")};
@@ -299,15 +300,15 @@ static void check_silence(struct asl_check *c, const struct asl_place *place, yy
     }
 }
 
-/* What a state of a type cannot do without. */
+/* Checks the fields that the state's type requires. */
 static void check_needs(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
                         unsigned type)
 {
     static const char *const times[] = {"Seconds", "SecondsPath", "Timestamp", "TimestampPath",
                                         NULL};
     static const struct {
-        unsigned type;     /* of state */
-        const char *field; /* that it has to have */
+        unsigned type;     /* state type */
+        const char *field; /* required field */
     } needs[] = {{TASK, "Resource"}, {CHOICE, "Choices"}, {PARALLEL, "Branches"}};
     for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++) {
         if (type == needs[i].type && tt_json_member(state, tt_str_c(needs[i].field)) == NULL) {
@@ -339,7 +340,7 @@ void asl_check_state(struct asl_check *c, const struct asl_place *place, yyjson_
     }
     check_fields(c, place, state, type);
     yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));
-    bool is_end = end != NULL && !yyjson_mut_is_false(end); /* or a fault already */
+    bool is_end = end != NULL && !yyjson_mut_is_false(end); /* a non-boolean End was already reported */
     if ((type & GOES_ON) != 0 && !is_end && tt_json_member(state, TT_STR("Next")) == NULL) {
         asl_fault(c, place, "nothing follows: it needs Next or \"End\": true");
     }

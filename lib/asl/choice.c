@@ -1,5 +1,5 @@
-/* A rule is a comparison or a combination of rules; recursion is bounded by the depth of the
- * definition. A value of another type than the operator's compares as false. */
+/* A rule is a comparison or a combination of rules, so recursion is bounded by the depth of the
+ * definition. A comparison is false if a value does not have the operator's type. */
 #include "lib/asl/choice.h"
 
 #include "base/clock.h"
@@ -8,8 +8,8 @@
 bool asl_operator_parse(struct tt_str name, struct asl_operator *ret)
 {
     static const struct {
-        const char *name;   /* how operators of the type begin */
-        enum asl_type type; /* what they compare */
+        const char *name;   /* prefix of the type's operators */
+        enum asl_type type;
     } types[] = {{"String", ASL_STRING},       {"Numeric", ASL_NUMERIC}, {"Boolean", ASL_BOOLEAN},
                  {"Timestamp", ASL_TIMESTAMP}, {"Null", ASL_NULL},       {"Present", ASL_PRESENT}};
     static const char *const relations[] = {
@@ -50,7 +50,7 @@ bool asl_operator_parse(struct tt_str name, struct asl_operator *ret)
 bool asl_timestamp(yyjson_mut_val *val, uint64_t *ret_ms)
 {
     struct tt_str text = tt_json_mut_str_of(val);
-    /* The language wants the capital letters that RFC 3339 only recommends. */
+    /* The language requires the uppercase T and Z that RFC 3339 only recommends. */
     return text.len > 10 && text.ptr[10] == 'T' && text.ptr[text.len - 1] != 'z' &&
            tt_time_parse(text, ret_ms);
 }
@@ -75,8 +75,8 @@ static bool has_type(yyjson_mut_val *val, enum asl_type type)
     return false;
 }
 
-/* "*" stands for any characters, "\*" for the star itself. On a mismatch the last star takes one
- * character more: each such step costs. */
+/* Matches `text` against a pattern in which "*" matches any characters and "\*" a literal star. On
+ * a mismatch, the last star consumes one more character. Every step is charged to the budget. */
 static bool matches(struct asl_eval *e, struct tt_str text, struct tt_str pattern)
 {
     size_t t = 0, p = 0, star = SIZE_MAX, star_text = 0;
@@ -106,7 +106,8 @@ static bool matches(struct asl_eval *e, struct tt_str text, struct tt_str patter
     return p == pattern.len;
 }
 
-/* Below, at or above 0; false: no order. */
+/* Sets *ret to a negative, zero or positive order. Returns false if the values are not
+ * comparable. */
 static bool compare(yyjson_mut_val *a, yyjson_mut_val *b, enum asl_type type, int *ret)
 {
     uint64_t x, y;

@@ -1,6 +1,9 @@
-/* The rules of Choice states: {"Variable": "$.a", "NumericLessThan": 3}, And, Or, Not.
+/* Evaluates the rules of Choice states: comparisons such as {"Variable": "$.a", "NumericLessThan":
+ * 3}, And, Or and Not.
  *
- * Ownership, errors: as eval.h. Thread: one. */
+ * Ownership: as in eval.h.
+ * Thread: one.
+ * Errors: recorded in struct asl_eval; see eval.h. */
 #ifndef LIB_ASL_CHOICE_H
 #define LIB_ASL_CHOICE_H
 
@@ -8,7 +11,7 @@
 
 enum asl_type { ASL_STRING, ASL_NUMERIC, ASL_BOOLEAN, ASL_TIMESTAMP, ASL_NULL, ASL_PRESENT };
 enum asl_relation {
-    ASL_IS, /* IsNumeric … */
+    ASL_IS, /* type tests such as IsNumeric */
     ASL_EQUALS,
     ASL_LESS,
     ASL_GREATER,
@@ -17,13 +20,14 @@ enum asl_relation {
     ASL_MATCHES,
 };
 struct asl_operator {
-    enum asl_type type;         /* of both values */
-    enum asl_relation relation; /* that has to hold */
-    bool is_path;               /* …Path: what it compares with is looked up */
+    enum asl_type type;         /* type of both operands */
+    enum asl_relation relation;
+    bool is_path;               /* "...Path": the operand is a path to resolve */
 };
-/* "NumericLessThanEqualsPath"; false: no operator. */
+/* Parses an operator name such as "NumericLessThanEqualsPath". Returns false if `name` is not an
+ * operator. */
 bool asl_operator_parse(struct tt_str name, struct asl_operator *ret);
-/* "2016-03-14T01:59:00Z", also with a fraction or an offset. */
+/* Parses a timestamp such as "2016-03-14T01:59:00Z", optionally with a fraction or an offset. */
 bool asl_timestamp(yyjson_mut_val *val, uint64_t *ret_ms);
 
 bool asl_rule_holds(struct asl_eval *e, yyjson_mut_val *rule);

@@ -1,5 +1,5 @@
-/* Faults with the line they are at. The parser keeps no places, so that the text is read again for
- * each fault, along the way that leads there. */
+/* Records diagnostics with their line numbers. The parser does not keep positions, so each
+ * diagnostic rescans the text along the path to its location. */
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -7,7 +7,7 @@
 
 enum { MESSAGE_SIZE_MAX = 1024, PLACE_SIZE_MAX = 4096 };
 
-/* ---- reading JSON that is known to be well-formed ---- */
+/* ---- scanning well-formed JSON ---- */
 
 static size_t skip_space(struct tt_str text, size_t at)
 {
@@ -17,7 +17,7 @@ static size_t skip_space(struct tt_str text, size_t at)
     return at;
 }
 
-/* Behind the closing quote of the string that begins at `at`. */
+/* Returns the offset after the closing quote of the string that starts at `at`. */
 static size_t skip_string(struct tt_str text, size_t at)
 {
     for (at++; at < text.len && text.ptr[at] != '"'; at++) {
@@ -53,7 +53,7 @@ static size_t skip_value(struct tt_str text, size_t at)
     return at;
 }
 
-/* quoted: a string as it stands in the text. */
+/* Reports whether the JSON string literal `quoted` decodes to `name`. */
 static bool is_name(struct tt_str quoted, struct tt_str name)
 {
     if (tt_str_find(quoted, '\\') < 0) {
@@ -65,7 +65,8 @@ static bool is_name(struct tt_str quoted, struct tt_str name)
     return is_it;
 }
 
-/* Where the child of the container at `at` begins (a member with its name); 0: it is not there. */
+/* Returns the offset of the child `loc` (its key, for a member) in the container at `at`, or 0 if
+ * it is absent. */
 static size_t find_child(struct tt_str text, size_t at, const struct asl_place *place,
                          size_t *ret_value)
 {
@@ -92,8 +93,8 @@ static size_t find_child(struct tt_str text, size_t at, const struct asl_place *
     return 0;
 }
 
-/* Where a place begins; that of the nearest one above when it is not there. The recursion is as
- * deep as the document. */
+/* Returns the offset of `loc`, or of its nearest existing ancestor. The recursion is bounded by the
+ * depth of the document. */
 static size_t offset_of(struct tt_str text, const struct asl_place *place, size_t *ret_value)
 {
     if (place == NULL) {
@@ -104,7 +105,7 @@ static size_t offset_of(struct tt_str text, const struct asl_place *place, size_
     size_t value = *ret_value;
     size_t begin = value < text.len ? find_child(text, value, place, ret_value) : 0;
     if (begin == 0) {
-        *ret_value = text.len; /* nothing further down is looked for */
+        *ret_value = text.len; /* do not search any deeper */
         return above;
     }
     return begin;
@@ -128,7 +129,7 @@ size_t asl_line_of_mistake(struct tt_str text)
     return line_of(text, why.pos);
 }
 
-/* ---- faults ---- */
+/* ---- diagnostics ---- */
 
 static void write_place(struct tt_buf *buf, const struct asl_place *place)
 {
@@ -183,21 +184,22 @@ void asl_new_fault(struct asl_check *c, const struct asl_place *place, const cha
     }
 }
 
-/* ---- members that are there twice ---- */
+/* ---- duplicate members ---- */
 
 struct member {
-    yyjson_val *key; /* its name */
-    size_t before;   /* how many of the same name stand in front of it */
+    yyjson_val *key;
+    size_t before;   /* number of earlier members with the same name */
 };
 
 static int cmp_members(const void *a, const void *b)
 {
     const struct member *const *x = a, *const *y = b;
     int order = tt_str_cmp(tt_json_str_of((*x)->key), tt_json_str_of((*y)->key));
-    return order != 0 ? order : (*x > *y) - (*x < *y); /* then as they stand in the text */
+    return order != 0 ? order : (*x > *y) - (*x < *y); /* ties keep document order */
 }
 
-/* In the order of the text; NULL: no memory. */
+/* Returns the members in document order with their duplicate counts, or NULL if the arena is
+ * exhausted. */
 static struct member *count_names(struct asl_check *c, yyjson_val *object)
 {
     size_t i, count = yyjson_obj_size(object);
@@ -221,7 +223,7 @@ static struct member *count_names(struct asl_check *c, yyjson_val *object)
     return all;
 }
 
-/* As deep as documents may be. */
+/* Reports duplicate members recursively, bounded by the document depth limit. */
 static void find_repeated(struct asl_check *c, const struct asl_place *place, yyjson_val *value)
 {
     size_t i, count;

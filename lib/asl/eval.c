@@ -72,7 +72,7 @@ size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth)
                    : yyjson_mut_is_str(val)          ? yyjson_mut_get_len(val) + 2
                    : !unsafe_yyjson_is_ctn(val)      ? 4
                    : unsafe_yyjson_get_len(val) == 0 ? 2
-                                                     : 1; /* items count what follows them */
+                                                     : 1; /* each item counts its trailing delimiter */
     if (depth > ASL_DEPTH_MAX) {
         return size_max + 1;
     }
@@ -92,7 +92,7 @@ struct tt_str asl_text_of(struct tt_arena *arena, yyjson_mut_val *val, size_t si
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, size_max);
-    tt_json_mut_write(&text, val); /* what does not fit is left out */
+    tt_json_mut_write(&text, val); /* truncation is acceptable */
     char *copy = text.len > 0 ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
     return tt_str_c(copy != NULL ? copy : "");
 }

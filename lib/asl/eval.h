@@ -1,11 +1,13 @@
-/* What expressions of one state are evaluated with: its input, the context object, variables; and
- * what came of it, a value or an error of the language (a name such as States.Runtime, a cause).
+/* The environment in which a state's expressions are evaluated (input, context object and
+ * variables), and the resulting language error, if any: a name such as States.Runtime and a cause.
  *
- * Values are never changed once made, so that they can share what is below them
- * (tt_json_share in lib/json/path.h); a container is filled before it is handed on.
+ * Values are immutable once created, so they can share subtrees (tt_json_share in lib/json/path.h).
+ * A container is filled before it is passed on.
  *
- * Ownership: all values and texts lie in the arena. Thread: one.
- * Errors: functions that make a value return NULL after asl_fail; the first error is kept. */
+ * Ownership: all values and strings are allocated in the arena.
+ * Thread: one.
+ * Errors: functions that create a value return NULL after calling asl_fail. Only the first error is
+ * kept. */
 #ifndef LIB_ASL_EVAL_H
 #define LIB_ASL_EVAL_H
 
@@ -16,48 +18,48 @@
 #define ASL_INTRINSIC "States.IntrinsicFailure"
 
 enum {
-    ASL_DEPTH_MAX = 56, /* levels of a payload: what holds it needs some of TT_JSON_DEPTH_MAX */
+    ASL_DEPTH_MAX = 56, /* payload nesting; its envelope needs the rest of TT_JSON_DEPTH_MAX */
 };
 
-/* Variables of a branch and of those around it. */
+/* The variables of a branch, linked to those of the enclosing branches. */
 struct asl_scope {
     yyjson_mut_val *variables;     /* an object; NULL: none yet */
-    const struct asl_scope *outer; /* NULL: the outermost */
+    const struct asl_scope *outer; /* NULL: the outermost scope */
 };
 
 struct asl_eval {
-    struct tt_arena *arena;        /* borrowed; receives all that is made */
+    struct tt_arena *arena;        /* borrowed; holds all created values */
     yyjson_mut_doc *doc;           /* in the arena */
     yyjson_mut_val *input;         /* "$" */
     yyjson_mut_val *context;       /* "$$" */
     const struct asl_scope *scope; /* "$name" */
-    struct tt_rng *rng;            /* borrowed: random numbers and UUIDs */
-    size_t budget;                 /* values and characters that may still be looked at */
-    struct tt_str field;           /* the field that is evaluated, for messages */
-    struct tt_str error;           /* ptr NULL: nothing failed */
-    struct tt_str cause;           /* what people read */
+    struct tt_rng *rng;            /* borrowed; for random numbers and UUIDs */
+    size_t budget;                 /* values and characters that may still be visited */
+    struct tt_str field;           /* field being evaluated, for messages */
+    struct tt_str error;           /* ptr NULL: no error */
+    struct tt_str cause;           /* human-readable */
 };
 
-/* Records the first error; returns NULL. */
+/* Records an error unless one is already recorded. Always returns NULL. */
 yyjson_mut_val *asl_fail(struct asl_eval *e, const char *error, const char *fmt, ...)
     TT_PRINTF(3, 4);
 static inline bool asl_has_failed(const struct asl_eval *e)
 {
     return e->error.ptr != NULL;
 }
-/* False, with an error, when the budget does not hold `amount`. */
+/* Charges `amount` to the budget. Records an error and returns false if the budget is exceeded. */
 bool asl_spend(struct asl_eval *e, size_t amount);
-/* val, or NULL with an error: the arena was full when it was made. */
+/* Returns `val`, first recording an out-of-memory error if it is NULL. */
 yyjson_mut_val *asl_made(struct asl_eval *e, yyjson_mut_val *val);
 
-/* Copies the text. */
+/* Creates a string value from a copy of `text`. */
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text);
-/* How many values val consists of, itself too; stops counting at count_max. */
+/* Returns the number of values in `val`, including itself. Stops counting at `count_max`. */
 size_t asl_count(yyjson_mut_val *val, size_t count_max);
-/* Bytes of JSON text, nearly: escapes are not counted. Beyond size_max, or deeper than
- * ASL_DEPTH_MAX levels from `depth` on, more than size_max. */
+/* Estimates the size of `val` as JSON, ignoring escapes. Returns more than `size_max` if the value
+ * is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. */
 size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth);
-/* JSON text of val, cut to size_max bytes: for messages. */
+/* Returns `val` as JSON for use in a message, truncated to `size_max` bytes. */
 struct tt_str asl_text_of(struct tt_arena *arena, yyjson_mut_val *val, size_t size_max);
 
 #endif

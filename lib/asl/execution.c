@@ -4,7 +4,7 @@
 
 enum {
     LIST_FIRST = 8,
-    EVENT_SIZE = 64, /* bytes of what stands around the details of one */
+    EVENT_SIZE = 64, /* bytes per event, excluding its details */
 };
 
 void *asl_alloc(struct asl_execution *x, size_t size)
@@ -197,7 +197,8 @@ static yyjson_mut_val *state_context(struct asl_execution *x, const struct asl_t
     return state;
 }
 
-/* Who answers a task at once gets no token for later. */
+/* Reports whether the task completes asynchronously. Only such tasks see their token in the context
+ * object. */
 static bool is_answered_later(const struct asl_thread *t)
 {
     struct tt_str resource = tt_json_mut_get_str(t->state, "Resource");

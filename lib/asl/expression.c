@@ -1,5 +1,5 @@
-/* An expression is parsed into a small tree and evaluated from it. Functions lie in one another at
- * most CALL_DEPTH_MAX deep, templates as deep as documents may be. */
+/* An expression is parsed into a small tree, which is then evaluated. Function calls nest at most
+ * CALL_DEPTH_MAX deep; templates are bounded by the document depth limit. */
 #include "lib/asl/expression.h"
 
 #include "lib/asl/intrinsics.h"
@@ -7,22 +7,22 @@
 enum { CALL_DEPTH_MAX = 10, VARIABLE_LENGTH_MAX = 80, SHOWN_MAX = 1024 };
 
 struct asl_expression {
-    enum asl_origin origin;              /* a constant too is ASL_FROM_FUNCTION: an argument */
+    enum asl_origin origin;              /* constant arguments use ASL_FROM_FUNCTION */
     struct tt_str text;                  /* as written, for messages */
-    struct tt_str name;                  /* of the variable */
+    struct tt_str name;                  /* variable name */
     const struct tt_json_path *path;     /* NULL: a function or a constant */
     yyjson_mut_val *constant;            /* NULL: a path or a function */
     const struct asl_function *function; /* NULL: a path or a constant */
-    const struct asl_expression **args;  /* of the function */
-    size_t count;                        /* of args */
+    const struct asl_expression **args;
+    size_t count;
 };
 
 struct parser {
-    struct tt_arena *arena; /* borrowed; receives the tree */
+    struct tt_arena *arena; /* borrowed; holds the tree */
     yyjson_mut_doc *doc;    /* in the arena; holds the constants */
-    struct tt_str text;     /* all of it, for messages */
-    struct tt_str rest;     /* still to read */
-    struct tt_err *err;     /* the caller's; may be NULL */
+    struct tt_str text;     /* the whole expression, for messages */
+    struct tt_str rest;     /* unparsed remainder */
+    struct tt_err *err;     /* borrowed; may be NULL */
 };
 
 static int parse_call(struct parser *p, unsigned depth, struct asl_expression *out);
@@ -66,7 +66,7 @@ bool asl_is_variable_name(struct tt_str name)
     return name.len > 0 && tt_utf8_count(name) <= VARIABLE_LENGTH_MAX;
 }
 
-/* "$…": the root says where the value comes from, the rest is a path. */
+/* Parses "$...", where the root selects the source of the value and the remainder is a path. */
 static int parse_path(struct parser *p, struct tt_str text, struct asl_expression *out)
 {
     struct tt_str rest = tt_str_skip(text, 1);
@@ -86,7 +86,8 @@ static int parse_path(struct parser *p, struct tt_str text, struct asl_expressio
     return tt_json_path_parse(p->arena, rest, &out->path, p->err);
 }
 
-/* Where a path among arguments ends: at a comma or parenthesis outside of brackets and quotes. */
+/* Returns the length of an argument, which ends at a comma, ')' or whitespace outside brackets and
+ * quotes. */
 static size_t path_size(struct tt_str text)
 {
     unsigned open = 0;
@@ -109,8 +110,8 @@ static size_t path_size(struct tt_str text)
     return text.len;
 }
 
-/* 'text': a backslash stands before a quote, a brace or a backslash. States.Format itself reads
- * braces, so that it gets them with theirs. */
+/* Parses a 'string' literal, in which a backslash escapes a quote, brace or backslash. A
+ * States.Format template keeps its brace escapes, because that function interprets them. */
 static int parse_string(struct parser *p, bool is_format, struct asl_expression *out)
 {
     char *text = tt_arena_alloc(p->arena, p->rest.len);
@@ -269,7 +270,7 @@ const struct tt_json_path *asl_expression_path(const struct asl_expression *expr
     return expression->path;
 }
 
-/* ---- evaluating ---- */
+/* ---- evaluation ---- */
 
 static yyjson_mut_val *variable(const struct asl_eval *e, struct tt_str name)
 {
@@ -313,7 +314,7 @@ static yyjson_mut_val *list_of(struct asl_eval *e, const struct asl_expression *
     return out;
 }
 
-/* NULL without an error: it leads nowhere. */
+/* Evaluates a path. Returns NULL without an error if a definite path matches nothing. */
 static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_expression *x)
 {
     yyjson_mut_val *root = root_of(e, x);
@@ -336,7 +337,7 @@ static yyjson_mut_val *not_found(struct asl_eval *e, struct tt_str text)
                     TT_STR_ARG(text), TT_STR_ARG(e->field), TT_STR_ARG(input));
 }
 
-/* Bounded: the parser does not build deeper than CALL_DEPTH_MAX. */
+/* Evaluates a tree. The parser limits the recursion to CALL_DEPTH_MAX. */
 static yyjson_mut_val *value_of(struct asl_eval *e, const struct asl_expression *x)
 {
     if (x->constant != NULL) {
@@ -412,7 +413,7 @@ static yyjson_mut_val *fill_member(struct asl_eval *e, struct tt_str name, yyjso
     return asl_evaluate(e, tt_json_mut_str_of(item));
 }
 
-/* Bounded by the depth of the definition. */
+/* The recursion is bounded by the depth of the definition. */
 yyjson_mut_val *asl_fill(struct asl_eval *e, yyjson_mut_val *template)
 {
     size_t i, count;

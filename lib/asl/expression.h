@@ -1,9 +1,10 @@
-/* Expressions in JSONPath: "$.a[0]" of the input, "$$.Execution.Id" of the context object,
- * "$name.b" of a variable, "States.Format('{}', $.a)"; and payload templates, in which a member
- * "x.$" holds the expression of x.
+/* JSONPath expressions: "$.a[0]" on the input, "$$.Execution.Id" on the context object, "$name.b"
+ * on a variable, and calls such as "States.Format('{}', $.a)". Also payload templates, in which a
+ * member "x.$" holds the expression for x.
  *
- * Ownership: parsed expressions lie in the arena and borrow the text. Thread: one.
- * Errors: parsing reports to tt_err, evaluating as eval.h says. */
+ * Ownership: parsed expressions are allocated in the arena and borrow the text.
+ * Thread: one.
+ * Errors: parsing reports to a tt_err; evaluation reports as described in eval.h. */
 #ifndef LIB_ASL_EXPRESSION_H
 #define LIB_ASL_EXPRESSION_H
 
@@ -15,18 +16,20 @@ struct asl_expression;
 int asl_expression_parse(struct tt_arena *arena, struct tt_str text,
                          const struct asl_expression **ret, struct tt_err *err) TT_MUST_USE;
 enum asl_origin asl_expression_origin(const struct asl_expression *expression);
-/* The path of those that are not from a function, behind their root. */
+/* Returns the path that follows the expression's root, or NULL for a function call. */
 const struct tt_json_path *asl_expression_path(const struct asl_expression *expression);
 
-/* The value an expression leads to. Paths that may lead to many values give a list, an empty one
- * too; any other that leads nowhere is an error. */
+/* Evaluates an expression. An indefinite path yields a list, which may be empty. A definite path
+ * that matches nothing is an error. */
 yyjson_mut_val *asl_evaluate(struct asl_eval *e, struct tt_str text);
-/* As above; NULL without an error when a path leads nowhere. */
+/* Evaluates an expression, but returns NULL without recording an error if a definite path matches
+ * nothing. */
 yyjson_mut_val *asl_look_up(struct asl_eval *e, struct tt_str text);
-/* A payload template with its expressions replaced by their values. */
+/* Returns a payload template with its expressions replaced by their values. */
 yyjson_mut_val *asl_fill(struct asl_eval *e, yyjson_mut_val *template);
 
-/* The name of a member of a template without its ".$"; false: it is a constant. */
+/* Reports whether a template member's name ends in ".$", and sets *ret_name to the name without
+ * that suffix. */
 bool asl_is_dynamic(struct tt_str name, struct tt_str *ret_name);
 bool asl_is_variable_name(struct tt_str name);
 

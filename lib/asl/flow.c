@@ -8,9 +8,10 @@ enum { RETRIERS_MAX = 4096 };
 
 #define DATA_LIMIT "States.DataLimitExceeded"
 
-/* ---- what goes in ---- */
+/* ---- input processing ---- */
 
-/* InputPath and OutputPath: not there: all of it; null: an empty object. */
+/* Applies InputPath or OutputPath. An absent field selects everything, and null yields an empty
+ * object. */
 static yyjson_mut_val *through(struct asl_eval *e, const struct asl_thread *t, const char *field)
 {
     yyjson_mut_val *path = tt_json_member(t->state, tt_str_c(field));
@@ -65,7 +66,7 @@ bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val)
     return !asl_has_failed(e);
 }
 
-/* ---- what comes out ---- */
+/* ---- output processing ---- */
 
 bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                 yyjson_mut_val *assign, yyjson_mut_val **ret_variables)
@@ -101,7 +102,7 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
     return asl_fits(x, e, all);
 }
 
-/* The state's input with the result in its place; field: where the path is. */
+/* Applies the ResultPath `path` and returns the state's input with `result` inserted. */
 static yyjson_mut_val *place_result(struct asl_eval *e, const struct asl_thread *t,
                                     yyjson_mut_val *path, yyjson_mut_val *result)
 {
@@ -194,8 +195,8 @@ void asl_finish(struct asl_execution *x, enum tt_asl_status status, struct tt_st
                 struct tt_str cause)
 {
     static const struct {
-        const char *type;        /* of the event */
-        const char *details_key; /* of the event */
+        const char *type;        /* event type */
+        const char *details_key;
     } ends[] = {
         [TT_ASL_SUCCEEDED] = {"ExecutionSucceeded", "executionSucceededEventDetails"},
         [TT_ASL_FAILED] = {"ExecutionFailed", "executionFailedEventDetails"},
@@ -224,7 +225,7 @@ static bool error_matches(yyjson_mut_val *names, struct tt_str error)
     bool is_timeout = tt_str_eq_c(error, "States.Timeout");
     bool is_special = tt_str_eq_c(error, DATA_LIMIT);
     if (tt_str_eq_c(error, ASL_RUNTIME)) {
-        return false; /* the definition does not fit its data: nothing helps */
+        return false; /* States.Runtime is never retried or caught */
     }
     yyjson_mut_arr_foreach(names, i, count, item)
     {

@@ -1,43 +1,49 @@
-/* How a thread comes out of a state: with a result, to a catcher, or at its end.
+/* Transitions out of a state: with a result, to a retrier or catcher, or to the end of the thread.
  *
- * Ownership, thread, errors: as execution.h. */
+ * Ownership: as in execution.h.
+ * Thread: one.
+ * Errors: as in execution.h. */
 #ifndef LIB_ASL_FLOW_H
 #define LIB_ASL_FLOW_H
 
 #include "lib/asl/execution.h"
 
-/* What InputPath leaves of the state's input; NULL: failed. */
+/* Applies InputPath to the state's input. Returns NULL on error. */
 yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread *t);
-/* A number of a field or of what its path leads to; text with a number counts. False: failed, or
- * neither is there (*ret_is_there). */
+/* Reads a non-negative integer from `field` or through "<field>Path"; a numeric string is accepted.
+ * Returns false on error or if neither field is present, which *ret_is_present distinguishes. */
 bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
                 bool *ret_is_there);
-/* False, with States.DataLimitExceeded: val is larger or deeper than a payload may be. */
+/* Reports whether `val` is within the size and depth limits of a payload. Records
+ * States.DataLimitExceeded otherwise. */
 bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val);
-/* The thread's variables with those of an Assign (NULL: none): they hold from the next state on, so
- * that all else in this one still sees the old ones. False: failed. */
+/* Evaluates `assign` (may be NULL) and returns the thread's updated variables in *ret_variables.
+ * They take effect in the next state, so the rest of this state still sees the old values. Returns
+ * false on error. */
 bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                 yyjson_mut_val *assign, yyjson_mut_val **ret_variables);
 
-/* Result → ResultSelector, Assign, ResultPath, OutputPath → the next state. */
+/* Applies ResultSelector, Assign, ResultPath and OutputPath to `result`, then moves to the next
+ * state. */
 void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                yyjson_mut_val *result);
-/* Leaves with an output as it is; next.ptr NULL: the thread ends. */
+/* Exits the state with `output` unchanged and moves to `next`. Ends the thread if next.ptr is
+ * NULL. */
 void asl_go(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
             struct tt_str next);
 
-/* The state failed: true when a retrier will run it again later. */
+/* Schedules a retry of the failed state if a retrier allows one, and returns whether it did. */
 bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str error);
-/* The state failed for good: on to a catcher, or the thread fails with it. */
+/* Passes a state's final failure to the matching catcher, or fails the thread if there is none. */
 void asl_give_up(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                  struct tt_str cause);
-/* One after the other. */
+/* Handles a state's failure: retries the state if possible, and otherwise calls asl_catch. */
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);
-/* Raises what an evaluation failed with. */
+/* Raises the error recorded in `e`. */
 void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e);
 
-/* Ends the execution as a whole; its event is of the given type. */
+/* Ends the whole execution with `status` and emits the corresponding event. */
 void asl_finish(struct asl_execution *x, enum tt_asl_status status, struct tt_str error,
                 struct tt_str cause);
 

@@ -1,4 +1,4 @@
-/* Each function gets arguments of the types its row in the table names. */
+/* Arguments are type-checked against the function table before a function is called. */
 #include "lib/asl/intrinsics.h"
 
 #include <math.h>
@@ -6,23 +6,22 @@
 
 enum {
     RANGE_MAX = 1000,        /* elements of States.ArrayRange */
-    ENCODED_MAX = 10000,     /* characters for base64 and hashes */
-    FORMATTED_MAX = 1 << 20, /* bytes of one States.Format */
+    ENCODED_MAX = 10000,     /* input characters for base64 and hashes */
+    FORMATTED_MAX = 1 << 20, /* bytes of output per States.Format */
     LIST_DEPTH_MAX = 64,
 };
 
 struct arguments {
-    yyjson_mut_val *const *items;        /* of the types the function asks for */
-    size_t count;                        /* of items */
+    yyjson_mut_val *const *items;        /* already type-checked */
+    size_t count;
     const struct asl_function *function; /* for messages */
 };
 
 struct asl_function {
-    const char *name; /* with its "States." */
-    /* a list, n number, s string, b boolean, o object, * any; "+" at the end: the last any number
-       of times, none too; "?": the last may be left out */
+    const char *name; /* including the "States." prefix */
+    /* Argument types: a list, n number, s string, b boolean, o object, * any. A trailing "+" allows
+     * the last argument zero or more times, and "?" makes it optional. */
     const char *types;
-    /* gets arguments of these types */
     yyjson_mut_val *(*call)(struct asl_eval *e, const struct arguments *args);
 };
 
@@ -42,7 +41,7 @@ static yyjson_mut_val *array(struct asl_eval *e, const struct arguments *args)
     return out;
 }
 
-/* Whole numbers; what has a fraction is rounded as Java does: half goes up. */
+/* Converts a number to an integer, rounding half up as Java does. */
 static bool whole(yyjson_mut_val *val, int64_t *ret)
 {
     double number;
@@ -74,7 +73,7 @@ static yyjson_mut_val *array_partition(struct asl_eval *e, const struct argument
     yyjson_mut_arr_foreach(args->items[0], i, count, item)
     {
         if ((int64_t)i % size == 0) {
-            /* An empty container can be put into place first: it is filled where it is. */
+            /* An empty container can be appended first and filled in place. */
             part = yyjson_mut_arr(e->doc);
             out = out != NULL ? append(e, out, part) : NULL;
         }
@@ -158,7 +157,7 @@ static yyjson_mut_val *array_length(struct asl_eval *e, const struct arguments *
     return asl_made(e, yyjson_mut_uint(e->doc, yyjson_mut_arr_size(args->items[0])));
 }
 
-/* ---- text ---- */
+/* ---- strings ---- */
 
 static yyjson_mut_val *base64_encode(struct asl_eval *e, const struct arguments *args)
 {
@@ -195,8 +194,8 @@ static yyjson_mut_val *base64_decode(struct asl_eval *e, const struct arguments 
 static yyjson_mut_val *hash(struct asl_eval *e, const struct arguments *args)
 {
     static const struct {
-        const char *name;           /* as the language has it */
-        const EVP_MD *(*get)(void); /* OpenSSL's */
+        const char *name;
+        const EVP_MD *(*get)(void);
     } algorithms[] = {{"MD5", EVP_md5},
                       {"SHA-1", EVP_sha1},
                       {"SHA-256", EVP_sha256},
@@ -217,7 +216,7 @@ static yyjson_mut_val *hash(struct asl_eval *e, const struct arguments *args)
                     TT_STR_ARG(tt_json_mut_str_of(args->items[1])));
 }
 
-/* Any of the characters of the second text separates; nothing between two of them is left out. */
+/* Splits at any character of the second argument and omits empty parts. */
 static yyjson_mut_val *string_split(struct asl_eval *e, const struct arguments *args)
 {
     struct tt_str text = tt_json_mut_str_of(args->items[0]);
@@ -266,7 +265,7 @@ static void print_value(struct tt_buf *buf, yyjson_mut_val *val, unsigned depth)
     }
 }
 
-/* "\{" and "\}" are braces of the text; the parser of expressions leaves them to us. */
+/* "\{" and "\}" are literal braces; the expression parser preserves these escapes. */
 static yyjson_mut_val *format(struct asl_eval *e, const struct arguments *args)
 {
     struct tt_str text = tt_json_mut_str_of(args->items[0]);
@@ -305,7 +304,7 @@ static yyjson_mut_val *string_to_json(struct asl_eval *e, const struct arguments
 {
     struct tt_str text = tt_str_trim(tt_json_mut_str_of(args->items[0]));
     yyjson_mut_doc *doc = NULL;
-    struct tt_issues repeated; /* the last of equal members counts */
+    struct tt_issues repeated; /* the last duplicate member wins */
     struct tt_err err;
     tt_err_init(&err);
     tt_issues_init(&repeated, e->arena);
@@ -386,7 +385,7 @@ static yyjson_mut_val *uuid(struct asl_eval *e, const struct arguments *args)
     return asl_string(e, tt_str_c(text));
 }
 
-/* ---- the table ---- */
+/* ---- function table ---- */
 
 static const struct asl_function functions[] = {
     {"States.Array", "*+", array},

@@ -1,7 +1,8 @@
-/* The 18 intrinsic functions of the language: States.Format, States.MathAdd …
+/* The language's 18 intrinsic functions, such as States.Format and States.MathAdd.
  *
- * Ownership, errors: as eval.h. Thread: one. A function that cannot work with its arguments fails
- * with States.IntrinsicFailure. */
+ * Ownership: as in eval.h.
+ * Thread: one.
+ * Errors: as in eval.h; invalid arguments fail with States.IntrinsicFailure. */
 #ifndef LIB_ASL_INTRINSICS_H
 #define LIB_ASL_INTRINSICS_H
 
@@ -10,9 +11,10 @@
 enum { ASL_ARGUMENTS_MAX = 64 };
 
 struct asl_function;
-const struct asl_function *asl_function_find(struct tt_str name); /* "States.Format"; or NULL */
+const struct asl_function *asl_function_find(struct tt_str name); /* name is "States.Format"; NULL if unknown */
 bool asl_function_is_format(const struct asl_function *function);
-/* Could this value be argument `index`? NULL: any value that a path may give. */
+/* Reports whether `val` has a valid type for argument `index`. NULL stands for a value that is not
+ * known yet and is always accepted. */
 bool asl_function_takes(const struct asl_function *function, size_t index, yyjson_mut_val *val);
 bool asl_function_takes_count(const struct asl_function *function, size_t count);
 yyjson_mut_val *asl_function_call(struct asl_eval *e, const struct asl_function *function,

@@ -1,13 +1,12 @@
-/* Parallel and Map: a thread for each branch or item, as many at once as allowed.
- *
- * The state ends when all of them have; the first that fails ends the others. A distributed Map
- * runs its items as executions of their own would: they leave no events, and some may fail. What
- * the items are is worked out from the state's input, again in each step that begins some. */
+/* Parallel and Map states run one thread per branch or item, up to the concurrency limit.
+ * The state completes when all threads have finished; the first failure aborts the others. A
+ * distributed Map treats its items like separate executions: they emit no events, and some may
+ * fail. The items are recomputed from the state's input in each step that starts any of them. */
 #include "lib/asl/expression.h"
 #include "lib/asl/flow.h"
 #include "lib/asl/states.h"
 
-enum { THREAD_SIZE = 320 }; /* bytes between steps, but for its values */
+enum { THREAD_SIZE = 320 }; /* bytes of saved state per thread, excluding its values */
 
 static bool is_distributed(const struct asl_thread *t)
 {
@@ -60,7 +59,7 @@ void asl_run_parallel(struct asl_execution *x, struct asl_thread *t)
 
 /* ---- Map ---- */
 
-/* A share of failures that are borne, from 0 to 100; text with a number counts. */
+/* Reads the tolerated failure percentage, from 0 to 100. A numeric string is accepted. */
 static bool percentage(struct asl_eval *e, const struct asl_thread *t, double *ret)
 {
     struct tt_str path = tt_json_mut_get_str(t->state, "ToleratedFailurePercentagePath");
@@ -90,7 +89,8 @@ static bool percentage(struct asl_eval *e, const struct asl_thread *t, double *r
     return !asl_has_failed(e);
 }
 
-/* May so many items fail? False also after a failure to find out. */
+/* Reports whether `failed` item failures are tolerated. Returns false if a threshold cannot be
+ * evaluated. */
 static bool bears(struct asl_eval *e, const struct asl_thread *t, size_t failed)
 {
     int64_t count = 0;
@@ -104,7 +104,7 @@ static bool bears(struct asl_eval *e, const struct asl_thread *t, size_t failed)
            (double)failed * 100 <= percent * (double)t->fan.count;
 }
 
-/* The items, from the one that is next. */
+/* Computes the Map's items and finds the next one to start. */
 static bool find_items(struct asl_eval *e, struct asl_thread *t)
 {
     struct tt_str path = tt_json_mut_get_str(t->state, "ItemsPath");
@@ -131,7 +131,7 @@ static void iteration_event(struct asl_execution *x, struct asl_thread *t, struc
     asl_event(x, kid, type, details_key, details);
 }
 
-/* What save.c writes of it. */
+/* Adds an estimate of the thread's saved size (see save.c) to the execution's total. */
 static void hold(struct asl_execution *x, struct asl_thread *kid)
 {
     size_t most = x->run->limits->payload_size_max;
@@ -148,8 +148,8 @@ static void release(struct asl_execution *x, struct asl_thread *kid)
     kid->held = 0;
 }
 
-/* All that run have to fit into what is kept of the execution, with the outputs of the others; one
- * always may. */
+/* Reports whether another item may start. Running items must fit in the saved state together with
+ * the outputs of the others, but one item may always run. */
 static bool has_room(const struct asl_execution *x, const struct asl_fan *fan)
 {
     size_t running = fan->begun - fan->done;
@@ -183,8 +183,8 @@ static bool begin_item(struct asl_execution *x, struct asl_thread *t, struct asl
     return true;
 }
 
-/* Only of states that take time do events tell that they were left in the middle. Nothing follows
- * from them. */
+/* Emits a StateAborted event for the state types that can be interrupted. The event has no
+ * successor. */
 static void tell_aborted(struct asl_execution *x, struct asl_thread *t)
 {
     uint64_t last_event = t->last_event;
@@ -194,7 +194,8 @@ static void tell_aborted(struct asl_execution *x, struct asl_thread *t)
     t->last_event = last_event;
 }
 
-/* why: the event that all is given up for. */
+/* Aborts a thread and its descendants. `cause_event` is the ID of the event that caused the
+ * abort. */
 static void abort_thread(struct asl_execution *x, struct asl_thread *t, uint64_t why)
 {
     bool has_ended = t->phase == ASL_ENDED && !t->has_failed;
@@ -216,7 +217,7 @@ static void abort_thread(struct asl_execution *x, struct asl_thread *t, uint64_t
     t->due_ms = 0;
 }
 
-/* Ends the fan; what it was stays known, should the execution fail with it and be redriven. */
+/* Ends the fan-out and keeps its progress in case the execution fails and is redriven. */
 static void end_fan(struct asl_execution *x, struct asl_thread *t)
 {
     t->rest = asl_alloc(x, sizeof *t->rest);
@@ -236,7 +237,8 @@ static void drop_threads(struct asl_execution *x, struct asl_thread *t)
     end_fan(x, t);
 }
 
-/* Beginning items tells, too: what is over the step's share waits for the next one. */
+/* Reports whether another item may start in this step. Starting an item emits events, so items
+ * beyond the step's event limit are deferred. */
 static bool may_begin(struct asl_execution *x, const struct asl_fan *fan)
 {
     bool is_over = x->told_size >= x->run->limits->told_size_max && fan->begun > fan->done;
@@ -245,7 +247,7 @@ static bool may_begin(struct asl_execution *x, const struct asl_fan *fan)
     return may && !is_over;
 }
 
-/* False: failed. */
+/* Starts as many items as allowed. Returns false on failure. */
 static bool begin_items(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_eval e;
@@ -308,14 +310,14 @@ void asl_look_for_room(struct asl_execution *x, struct asl_thread *t)
     }
 }
 
-/* ---- ends ---- */
+/* ---- completion ---- */
 
-/* kid: the one it failed with, not among the others any more. */
+/* Fails the state because of `child`, which has already been unlinked from its siblings. */
 static void fail_fan(struct asl_execution *x, struct asl_thread *t, struct asl_thread *kid,
                      struct tt_str error, struct tt_str cause)
 {
     drop_threads(x, t);
-    if (t->rest != NULL) { /* it is not done yet */
+    if (t->rest != NULL) { /* a redrive must run it again */
         asl_thread_add(&t->rest->kids, kid);
         t->rest->fan.done--;
         t->rest->fan.failed--;
@@ -333,7 +335,7 @@ static void fail_fan(struct asl_execution *x, struct asl_thread *t, struct asl_t
     asl_give_up(x, t, error, cause);
 }
 
-/* Looks at one that ended; false: the state failed with it. */
+/* Collects a finished child. Returns false if that fails the state. */
 static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_thread *kid)
 {
     bool is_map = asl_is(t, "Map");
@@ -349,7 +351,7 @@ static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_th
     release(x, kid);
     t->fan.done++;
     if (!kid->has_failed && t->fan.done == t->fan.count) {
-        last_event = kid->last_event; /* only the end of the last one leads on */
+        last_event = kid->last_event; /* only the last child's end event has a successor */
     }
     kid->last_event = last_event;
     t->last_event = kid->has_failed || last_event > t->last_event ? last_event : t->last_event;
@@ -400,7 +402,7 @@ static void finish(struct asl_execution *x, struct asl_thread *t)
         }
         uint64_t last_event = t->last_event;
         asl_event(x, t, "MapStateSucceeded", NULL, NULL);
-        t->last_event = last_event; /* nothing follows from it */
+        t->last_event = last_event; /* this event has no successor */
     }
     end_fan(x, t);
     asl_eval_init(x, t, &e);
@@ -410,7 +412,7 @@ static void finish(struct asl_execution *x, struct asl_thread *t)
 void asl_resume_fan(struct asl_execution *x, struct asl_thread *t)
 {
     if (t->phase != ASL_FAN) {
-        return; /* it stands in the queue */
+        return; /* already in the ready queue */
     }
     for (struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
         kid->last_event = t->last_event;

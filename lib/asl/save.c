@@ -1,7 +1,7 @@
-/* The text an execution is kept as between steps: one JSON object, its threads in a list in which a
- * parent stands before its kids, so that the depth of payloads is all the depth there is. What a
- * member means: the names in execution.h. What is given with each step is not in it; states that
- * were written before ADR 0135 have it, and keep it until their execution ends. */
+/* Serializes an execution between steps as one JSON object. Threads form a flat list with parents
+ * before their children, so only payloads add nesting. The members correspond to those in
+ * execution.h. Data that is passed to every step is not saved, except in state written before ADR
+ * 0135, which keeps it until the execution ends. */
 #include "base/json.h"
 #include "lib/asl/execution.h"
 
@@ -67,7 +67,7 @@ static void write_tries(struct tt_json_writer *w, const struct asl_thread *t)
     }
 }
 
-/* The recursion is as deep as the definition. */
+/* Writes a thread and its descendants. The recursion is bounded by the depth of the definition. */
 static void write_thread(const struct asl_execution *x, struct tt_json_writer *w,
                          const struct asl_thread *t, size_t parent, size_t *count)
 {
@@ -77,8 +77,8 @@ static void write_thread(const struct asl_execution *x, struct tt_json_writer *w
     put_number(w, "index", t->index);
     put_number(w, "phase", t->phase);
     put_str(w, "at", t->at);
-    put_value(w, "input", t->input != x->input ? t->input : NULL);        /* it is there already */
-    put_value(w, "item", x->run->machine->uses_context ? t->item : NULL); /* for nothing else */
+    put_value(w, "input", t->input != x->input ? t->input : NULL);        /* omit if it is the execution input */
+    put_value(w, "item", x->run->machine->uses_context ? t->item : NULL); /* needed only for "$$" */
     put_value(w, "variables", t->scope.variables);
     put_number(w, "lastEvent", t->last_event);
     put_number(w, "enteredEvent", t->entered_event);
@@ -97,7 +97,7 @@ static void write_thread(const struct asl_execution *x, struct tt_json_writer *w
     while (kid != NULL && kid->next != NULL) {
         kid = kid->next;
     }
-    for (; kid != NULL; kid = kid->previous) { /* new ones stand in front: the oldest is the last */
+    for (; kid != NULL; kid = kid->previous) { /* oldest first; new children are prepended */
         write_thread(x, w, kid, own, count);
     }
 }
@@ -205,7 +205,7 @@ static bool read_tries(struct asl_execution *x, yyjson_mut_val *saved, struct as
            count == yyjson_mut_arr_size(tt_json_member(t->state, TT_STR("Retry")));
 }
 
-/* False: it does not fit the definition. */
+/* Restores one thread. Returns false if it does not match the definition. */
 static bool read_thread(struct asl_execution *x, yyjson_mut_val *saved, struct asl_thread *t)
 {
     t->at = tt_json_mut_get_str(saved, "at");

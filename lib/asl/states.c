@@ -9,7 +9,7 @@ void asl_enter(struct asl_execution *x, struct asl_thread *t)
     yyjson_mut_val *details = asl_details(x);
     t->state = tt_json_member(tt_json_member(t->machine, TT_STR("States")), t->at);
     t->entered_ms = x->run->moment.now_ms;
-    TT_ASSERT(t->state != NULL); /* the check of the definition saw to it */
+    TT_ASSERT(t->state != NULL); /* guaranteed by validation */
     asl_put_str(x, details, "name", t->at);
     asl_put(x, details, "input", t->input);
     asl_state_event(x, t, "StateEntered", "stateEnteredEventDetails", details);
@@ -37,7 +37,8 @@ void asl_run_succeed(struct asl_execution *x, struct asl_thread *t)
     asl_leave(x, t, &e, asl_effective_input(&e, t));
 }
 
-/* "Error" or what "ErrorPath" gives; ptr NULL: neither is there. */
+/* Returns the string in `field`, or the one that `path_field` resolves to. The ptr is NULL if
+ * neither field is present. */
 static struct tt_str text_of(struct asl_eval *e, const struct asl_thread *t, const char *field,
                              const char *path_field)
 {
@@ -69,7 +70,7 @@ void asl_run_fail(struct asl_execution *x, struct asl_thread *t)
 
 /* ---- Choice ---- */
 
-/* The first rule that holds; NULL: none does. */
+/* Returns the first rule that matches, or NULL if none does. */
 static yyjson_mut_val *choose(struct asl_eval *e, yyjson_mut_val *rules)
 {
     size_t i, count;
@@ -130,7 +131,7 @@ static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_thread *t
     return val;
 }
 
-/* Until when; 0 after a failure. */
+/* Returns the time at which the wait ends. The result is meaningless after an error. */
 static uint64_t wait_until(struct asl_execution *x, struct asl_eval *e, const struct asl_thread *t)
 {
     struct tt_str seconds_path, time_path;

@@ -1,6 +1,8 @@
-/* What a state does when its thread gets its turn, by type; Wait also when its time has come.
+/* The behavior of each state type when its thread runs, and of a Wait state when its timer fires.
  *
- * Ownership, thread, errors: as execution.h. */
+ * Ownership: as in execution.h.
+ * Thread: one.
+ * Errors: as in execution.h. */
 #ifndef LIB_ASL_STATES_H
 #define LIB_ASL_STATES_H
 
@@ -17,23 +19,24 @@ void asl_end_wait(struct asl_execution *x, struct asl_thread *t);
 
 /* task.c */
 void asl_run_task(struct asl_execution *x, struct asl_thread *t);
-void asl_task_due(struct asl_execution *x, struct asl_thread *t); /* too late or silent too long */
-/* TT_EBADREQUEST: the output is no JSON, and nothing has happened. */
+void asl_task_due(struct asl_execution *x, struct asl_thread *t); /* handles a task or heartbeat timeout */
+/* Applies a task signal to the thread. Returns TT_EBADREQUEST, with no effect, if the output is not
+ * valid JSON. */
 int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
                     const struct tt_asl_signal *signal, struct tt_err *err) TT_MUST_USE;
-/* The task of a thread that is given up. */
+/* Cancels the thread's outstanding task. */
 void asl_cancel_task(struct asl_execution *x, struct asl_thread *t);
 
-/* fan.c: Parallel and Map */
+/* parallel.c: Parallel and Map */
 void asl_run_parallel(struct asl_execution *x, struct asl_thread *t);
 void asl_run_map(struct asl_execution *x, struct asl_thread *t);
-void asl_go_on_fan(struct asl_execution *x, struct asl_thread *t); /* some have ended */
-/* Of an execution that ended without success: back to before the state that it is in; in a Parallel
- * or Map only those threads that did not succeed. */
+void asl_go_on_fan(struct asl_execution *x, struct asl_thread *t); /* collects finished children, starts more */
+/* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
+ * or Map state, rewinds only the children that did not succeed. */
 void asl_rewind(struct asl_thread *t);
-/* In an execution that was loaded: how much the threads of Maps hold, and which Maps begin more. */
+/* Recomputes the saved size of Map items after loading, and queues the Maps that can start more. */
 void asl_look_for_room(struct asl_execution *x, struct asl_thread *t);
-/* Goes on from there. */
+/* Resumes the fan-outs of a rewound execution for a redrive. */
 void asl_resume_fan(struct asl_execution *x, struct asl_thread *t);
 
 #endif

@@ -1,5 +1,5 @@
-/* One step: what happened is given to the thread it concerns, then all threads that can go on take
- * turns until each waits for the outside, or the step has had its share of transitions. */
+/* A step delivers the signal to the thread that it concerns. All ready threads then take turns
+ * until each waits for external input or the step reaches its limits. */
 #include "lib/asl/flow.h"
 #include "lib/asl/states.h"
 
@@ -17,13 +17,12 @@ const char *tt_asl_status_name(enum tt_asl_status status)
     return names[status];
 }
 
-/* ---- turns ---- */
+/* ---- scheduling ---- */
 
 static void run_state(struct asl_execution *x, struct asl_thread *t)
 {
     static const struct {
-        const char *type; /* of the state */
-        /* what it does */
+        const char *type;
         void (*run)(struct asl_execution *x, struct asl_thread *t);
     } types[] = {{"Pass", asl_run_pass},         {"Task", asl_run_task},
                  {"Choice", asl_run_choice},     {"Wait", asl_run_wait},
@@ -32,12 +31,12 @@ static void run_state(struct asl_execution *x, struct asl_thread *t)
     size_t i = 0;
     while (!asl_is(t, types[i].type)) {
         i++;
-        TT_ASSERT(i < sizeof types / sizeof types[0]); /* the definition was checked */
+        TT_ASSERT(i < sizeof types / sizeof types[0]); /* the definition was validated */
     }
     types[i].run(x, t);
 }
 
-/* Has the step had its share? It always goes on by one state. */
+/* Reports whether the step has reached its limits. A step always enters at least one state. */
 static bool is_over(const struct asl_execution *x, size_t entered)
 {
     const struct tt_asl_limits *limits = x->run->limits;
@@ -51,7 +50,7 @@ static void take_turns(struct asl_execution *x)
     struct asl_thread *t;
     while ((t = asl_take_ready(x)) != NULL && x->status == TT_ASL_RUNNING && !x->is_full) {
         if (t->phase == ASL_ENTER && is_over(x, entered)) {
-            x->is_cut = true; /* it stays as it is: loading puts it into the queue */
+            x->is_cut = true; /* loading requeues the thread */
         } else if (t->phase == ASL_ENTER) {
             entered++;
             asl_enter(x, t);
@@ -64,9 +63,10 @@ static void take_turns(struct asl_execution *x)
     }
 }
 
-/* ---- what happened ---- */
+/* ---- signals ---- */
 
-/* Kids stand with the youngest first: what was due at the same time happens in their order. */
+/* Fires the timers that are due. Children are listed newest first, so the list is walked backwards
+ * to fire them in creation order. */
 static void find_due(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_thread *kid = t->kids;
@@ -127,7 +127,7 @@ static int take_signal(struct asl_execution *x, const struct tt_asl_signal *sign
     own.cause = keep(x, signal->cause);
     if (own.kind == TT_ASL_STOP) {
         cancel_tasks(x, x->root);
-        x->root->last_event = 0; /* so Step Functions has it */
+        x->root->last_event = 0; /* matches Step Functions */
         asl_finish(x, TT_ASL_ABORTED, own.error, own.cause);
         return TT_OK;
     }
@@ -154,7 +154,7 @@ static int take_signal(struct asl_execution *x, const struct tt_asl_signal *sign
     return TT_OK;
 }
 
-/* ---- the outcome ---- */
+/* ---- outcome ---- */
 
 static uint64_t earliest(const struct asl_thread *t, uint64_t so_far)
 {
@@ -167,7 +167,8 @@ static uint64_t earliest(const struct asl_thread *t, uint64_t so_far)
     return so_far;
 }
 
-/* An execution that has grown too large to be kept fails, whatever its states would catch. */
+/* Saves the execution state. An execution that is too large to save fails, regardless of its
+ * catchers. */
 static void save(struct asl_execution *x, struct tt_asl_outcome *out)
 {
     struct tt_err err;
@@ -175,7 +176,7 @@ static void save(struct asl_execution *x, struct tt_asl_outcome *out)
     if (x->status != TT_ASL_RUNNING && x->status != TT_ASL_SUCCEEDED && x->root->state != NULL) {
         asl_rewind(x->root);
         if (asl_save(x, &out->state, &err) != TT_OK) {
-            out->state = TT_STR(""); /* it stays as it ended */
+            out->state = TT_STR(""); /* it cannot be redriven */
         }
     }
     if (x->status == TT_ASL_RUNNING && asl_save(x, &out->state, &err) != TT_OK) {
@@ -243,7 +244,7 @@ int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struc
     asl_put(&x, details, "input", x.input);
     asl_put_str(&x, details, "roleArn", x.begin.role);
     asl_event(&x, x.root, "ExecutionStarted", "executionStartedEventDetails", details);
-    x.root->last_event = 0; /* so Step Functions has it */
+    x.root->last_event = 0; /* matches Step Functions */
     x.root->input = x.input;
     x.root->scope.variables = run->variables;
     x.root->at = tt_json_mut_get_str(run->machine->root, "StartAt");

@@ -1,8 +1,7 @@
-/* Tasks: what is wanted of the outside, and what comes back.
- *
- * A task is a number, never used twice: a result for a number that nobody waits for any more
- * changes nothing. Its resource says which events tell of it: those of activities, of Lambda
- * functions or of service integrations. */
+/* Task states: requests for external work, and their results.
+ * Each task has a number that is never reused, so a result for a task that is no longer awaited has
+ * no effect. The resource determines which history events are emitted: those for activities, Lambda
+ * functions or service integrations. */
 #include <openssl/evp.h>
 #include <stdio.h>
 
@@ -14,7 +13,7 @@ enum kind { ACTIVITY, FUNCTION, SERVICE };
 enum news { SCHEDULED, STARTED, SUBMITTED, SUCCEEDED, FAILED, TIMED_OUT };
 
 static const struct {
-    const char *type;        /* NULL: no event tells of it */
+    const char *type;        /* NULL: no event is emitted */
     const char *details_key; /* NULL: the event has no details */
 } events[3][6] = {
     [ACTIVITY] = {{"ActivityScheduled", "activityScheduledEventDetails"},
@@ -42,7 +41,8 @@ static struct tt_str resource_of(const struct asl_thread *t)
     return tt_json_mut_get_str(t->state, "Resource");
 }
 
-/* "arn:aws:states:::lambda:invoke" → "lambda", "invoke". */
+/* Classifies a resource and splits a service ARN: "arn:aws:states:::lambda:invoke" gives type
+ * "lambda" and name "invoke". */
 static enum kind kind_of(struct tt_str resource, struct tt_str *ret_type, struct tt_str *ret_name)
 {
     static const char service[] = "arn:aws:states:::";
@@ -82,7 +82,8 @@ static void tell(struct asl_execution *x, struct asl_thread *t, enum news news,
 
 /* ---- starting ---- */
 
-/* It says which task it is of; nobody can guess the rest who does not know the moment's secret. */
+/* Creates a task token. The prefix identifies the task; the rest is unpredictable without the
+ * step's secret. */
 static struct tt_str make_token(struct asl_execution *x, uint64_t number)
 {
     uint8_t in[sizeof x->run->moment.secret + sizeof number];
@@ -104,7 +105,7 @@ static struct tt_str make_token(struct asl_execution *x, uint64_t number)
     return tt_str(out, (size_t)head + tt_hex_encode(digest, 24, out + head));
 }
 
-/* A limit of the definition in milliseconds; 0: none. */
+/* Returns the timeout in `field` in milliseconds, or 0 if there is none. */
 static uint64_t limit_of(struct asl_eval *e, const struct asl_thread *t, const char *field)
 {
     int64_t seconds;
@@ -180,7 +181,7 @@ void asl_run_task(struct asl_execution *x, struct asl_thread *t)
     schedule(x, t, e.input);
 }
 
-/* ---- what comes back ---- */
+/* ---- results ---- */
 
 static void fail_task(struct asl_execution *x, struct asl_thread *t, enum news news,
                       struct tt_str error, struct tt_str cause)
@@ -192,7 +193,7 @@ static void fail_task(struct asl_execution *x, struct asl_thread *t, enum news n
     asl_raise(x, t, error, cause);
 }
 
-/* Does an entry of Retry or Catch ask for this very error? */
+/* Reports whether an entry of the Retry or Catch `list` names `error` explicitly. */
 static bool is_named(const struct asl_thread *t, const char *list, const char *error)
 {
     size_t i, count, n, names;
@@ -208,7 +209,8 @@ static bool is_named(const struct asl_thread *t, const char *list, const char *e
     return found;
 }
 
-/* Silence too is States.Timeout, unless the state knows the name that only silence has. */
+/* A missed heartbeat raises States.Timeout, unless the state names States.HeartbeatTimeout
+ * explicitly. */
 void asl_task_due(struct asl_execution *x, struct asl_thread *t)
 {
     bool is_late = t->job.deadline_ms > 0 && t->job.deadline_ms <= x->run->moment.now_ms;
@@ -230,7 +232,7 @@ static int succeed(struct asl_execution *x, struct asl_thread *t, struct tt_str 
                    struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
-    struct tt_issues repeated; /* the last of equal members counts */
+    struct tt_issues repeated; /* the last duplicate member wins */
     struct asl_eval e;
     tt_issues_init(&repeated, x->arena);
     int r = tt_json_parse(x->arena, output, TT_JSON_DUPLICATES_REPORT, &repeated, &doc, err);
@@ -261,7 +263,8 @@ static void start(struct asl_execution *x, struct asl_thread *t, struct tt_str w
     tell(x, t, STARTED, details);
 }
 
-/* output: what it was handed over with, JSON; "": not known. */
+/* Records the task's submission. `output` is the JSON response to the submission, or "" if
+ * unknown. */
 static void submit(struct asl_execution *x, struct asl_thread *t, struct tt_str output)
 {
     yyjson_mut_val *details = asl_details(x);

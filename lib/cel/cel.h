@@ -1,17 +1,18 @@
-/* Expressions in CEL, the Common Expression Language: conditions and rules over objects, as
- * Kubernetes' objects hold them.
+/* The Common Expression Language (CEL; github.com/google/cel-spec), for the conditions and rules in
+ * Kubernetes objects. Compile an expression once with tt_cel_compile and evaluate it with
+ * tt_cel_eval, which enforces a cost budget.
  *
- *   tt_cel_compile, once → tt_cel_eval, often: what it costs is counted
+ * Supported: numbers, strings, lists, maps, macros, optional values, and the string and list
+ * libraries. Not supported: times, messages, URLs, quantities, IP addresses, the authorizer and
+ * two-variable comprehensions. An expression that uses them is rejected at compile time, never
+ * misinterpreted. Field names that are not CEL identifiers are escaped as in Kubernetes: `a-b` as
+ * a__dash__b and `in` as __in__.
  *
- * Numbers, strings, lists, maps, macros, optional values, and the libraries for strings and lists.
- * Not there: times, messages, URLs, quantities, addresses, authorizer, loops with two variables. An
- * expression that names them is refused when it is compiled, never read as something else. Names of
- * fields that are none in CEL are written as Kubernetes does: `a-b` as a__dash__b, `in` as __in__.
- * Ownership: what is compiled lives in its arena; a value borrows from the arena of its run and
- * from the values that were given. Thread: any, read-only. Errors: TT_EINVALID for what is wrong in
- * or with the expression, in the words of Kubernetes; TT_ENOTFOUND for a function that Kubernetes
- * has and that is not there; TT_ETOOLARGE when it takes too much. Source:
- * github.com/google/cel-spec. */
+ * Ownership: a compiled expression lives in its arena. A result borrows from the run's arena and
+ * from the input values.
+ * Thread: any; compiled expressions are read-only.
+ * Errors: TT_EINVALID for a compile or runtime error, in Kubernetes' wording; TT_ENOTFOUND for a
+ * Kubernetes function that is not supported; TT_ETOOLARGE if a cost or memory limit is exceeded. */
 #ifndef LIB_CEL_CEL_H
 #define LIB_CEL_CEL_H
 
@@ -29,43 +30,44 @@ enum tt_cel_type {
     TT_CEL_MAP,
     TT_CEL_OPTIONAL,
     TT_CEL_TYPE,
-    TT_CEL_FAILED, /* using it fails: of variables only */
+    TT_CEL_FAILED, /* an error raised on use; for variables only */
 };
 struct tt_cel_value {
-    enum tt_cel_type type; /* says which of the others count */
+    enum tt_cel_type type; /* determines which members are used */
     union {
         bool truth;   /* BOOL */
         int64_t i;    /* INT */
         uint64_t u;   /* UINT */
         double d;     /* DOUBLE */
-        size_t count; /* LIST: items; MAP: keys and values; OPTIONAL: 0 or 1; not of JSON */
+        size_t count; /* LIST: items; MAP: keys plus values; OPTIONAL: 0 or 1; unused with json */
     };
-    struct tt_str text;               /* STRING, BYTES; TYPE: its name; FAILED: why */
-    yyjson_mut_val *json;             /* LIST, MAP: as JSON; NULL: in items */
-    const struct tt_cel_value *items; /* LIST; MAP: keys and values in turn; OPTIONAL */
+    struct tt_str text;               /* STRING, BYTES; TYPE: name; FAILED: reason */
+    yyjson_mut_val *json;             /* LIST, MAP backed by JSON; NULL: use items */
+    const struct tt_cel_value *items; /* LIST, OPTIONAL; MAP: alternating keys and values */
 };
 struct tt_cel;
 struct tt_cel_names {
-    const struct tt_str *items; /* of variables */
-    size_t count;               /* of items */
+    const struct tt_str *items; /* variable names */
+    size_t count;
 };
 struct tt_cel_run {
-    struct tt_arena *arena;            /* for what the expression makes */
-    const struct tt_cel_value *values; /* of the variables, in the order of their names */
-    uint64_t *work;                    /* steps that are left; lowered by those it takes */
+    struct tt_arena *arena;            /* holds the values created during evaluation */
+    const struct tt_cel_value *values; /* variable values, in the order of their names */
+    uint64_t *work;                    /* remaining cost budget; decremented in place */
 };
 int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
                    struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;
-/* False: whatever is given, its value has another type. */
+/* Reports whether the expression can yield `type`. False means that it cannot for any input. */
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type);
-/* Calls look(ctx, names, count) for each NAME.a.b of it, with the names behind that of a variable,
- * which its place among those given tells. False: look said so, and was not called again. */
+/* Calls `callback` for each path VARIABLE.a.b in the expression, with the field names that follow
+ * the variable. `variable` is an index into the names passed to tt_cel_compile. Stops and returns
+ * false as soon as the callback returns false. */
 bool tt_cel_each_path(const struct tt_cel *cel, size_t variable,
                       bool (*look)(void *ctx, const struct tt_str *names, size_t count), void *ctx);
 int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *run,
                 struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
 
-struct tt_cel_value tt_cel_json(yyjson_mut_val *json); /* NULL: null */
+struct tt_cel_value tt_cel_json(yyjson_mut_val *json); /* NULL gives a CEL null */
 struct tt_cel_value tt_cel_text(struct tt_str text);
 
 #endif

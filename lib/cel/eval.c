@@ -1,8 +1,7 @@
-/* Working out an expression: one function for each kind of node, found by its number.
- *
- * An error is a value that `&&`, `||` and the loops that look for one item can do without: what
- * they know from the other parts counts. All others pass it on. Each step is counted, so that no
- * expression takes longer than its run allows, whatever the objects are. */
+/* The evaluator has one function per node type, dispatched through a table.
+ * Errors propagate, except that `&&`, `||`, all and exists ignore an error if another operand
+ * determines the result. Every step is charged to the budget, so no input can make an expression
+ * exceed it. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -15,7 +14,7 @@ int cel_fail(struct cel_run *run, const char *fmt, ...)
     char text[TT_ERR_MSG_SIZE];
     va_list args;
     va_start(args, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, args); /* cut is fine */
+    (void)vsnprintf(text, sizeof text, fmt, args); /* truncation is acceptable */
     va_end(args);
     tt_err_init(&run->err);
     return TT_FAIL(&run->err, TT_EINVALID, "%s", text);
@@ -69,7 +68,7 @@ static int eval_name(struct cel_run *run, const struct cel_node *node, struct tt
     return ret->type == TT_CEL_FAILED ? cel_fail(run, "%.*s", TT_STR_ARG(ret->text)) : TT_OK;
 }
 
-/* All children as items; of a map they are keys and values in turn. */
+/* Evaluates all children into a list, or into a map of alternating keys and values. */
 static int eval_items(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     struct tt_cel_value *items = tt_arena_alloc(run->arena, (node->count + 1) * sizeof *items);
@@ -122,7 +121,7 @@ static int not_there(struct cel_run *run, const struct tt_cel_value *of,
                : cel_fail(run, "no such key");
 }
 
-/* What follows an optional value is optional, too. */
+/* Looks up `key` in `of`. Selecting from an optional value yields an optional value. */
 static int find(struct cel_run *run, struct tt_cel_value of, const struct tt_cel_value *key,
                 bool is_optional, struct tt_cel_value *ret)
 {
@@ -178,7 +177,7 @@ static int eval_not(struct cel_run *run, const struct cel_node *node, struct tt_
     return r;
 }
 
-/* One part that decides is enough, whatever is wrong with the other. */
+/* Evaluates `&&` or `||`. An operand that determines the result overrides an error in the other. */
 static int eval_logic(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     bool deciding = node->op == CEL_OR;
@@ -392,13 +391,13 @@ static int eval_negate(struct cel_run *run, const struct cel_node *node, struct 
         return TT_OK;
     }
     const struct tt_cel_value zero = cel_int(0);
-    *ret = zero; /* all of it: functions look at a value's text before its type */
+    *ret = zero; /* initialize fully: functions read `text` before checking the type */
     return r                          ? r
            : value.type == TT_CEL_INT ? calculate_ints(run, CEL_SUBTRACT, &zero, &value, ret)
                                       : cel_no_overload(run);
 }
 
-/* ---- loops ---- */
+/* ---- comprehensions ---- */
 
 static int begin_loop(struct cel_run *run, const struct cel_node *node, struct cel_cursor *cursor)
 {
@@ -413,7 +412,7 @@ static int begin_loop(struct cel_run *run, const struct cel_node *node, struct c
     return r;
 }
 
-/* all, exists: one item that decides is enough. */
+/* Evaluates all or exists, stopping at the first item that determines the result. */
 static int eval_search(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     bool deciding = node->op == CEL_EXISTS;
@@ -448,7 +447,7 @@ static int eval_exists_one(struct cel_run *run, const struct cel_node *node,
     return r;
 }
 
-/* filter(x, which), map(x, value), map(x, which, value) */
+/* Evaluates filter(x, predicate), map(x, value) or map(x, predicate, value). */
 static int eval_list_of(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     const struct cel_node *which =
@@ -477,7 +476,7 @@ static int eval_list_of(struct cel_run *run, const struct cel_node *node, struct
     return r;
 }
 
-/* optMap, optFlatMap: of no value there is none. */
+/* Evaluates optMap or optFlatMap. An empty optional stays empty. */
 static int eval_maybe_mapped(struct cel_run *run, const struct cel_node *node,
                              struct tt_cel_value *ret)
 {
@@ -496,7 +495,7 @@ static int eval_maybe_mapped(struct cel_run *run, const struct cel_node *node,
     return made.type == TT_CEL_OPTIONAL ? TT_OK : cel_no_overload(run);
 }
 
-/* ---- all of them ---- */
+/* ---- dispatch ---- */
 
 static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {

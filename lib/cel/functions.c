@@ -1,4 +1,5 @@
-/* Functions: sizes, conversions, optional values, lists. Those of texts are in text.c. */
+/* Built-in functions for sizes, conversions, optional values and lists. String functions are in
+ * text.c. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -16,7 +17,7 @@ static int fn_size(struct cel_run *run, const struct tt_cel_value *args, size_t 
     (void)count;
     if (of->type == TT_CEL_STRING) {
         for (size_t i = 0; i < of->text.len; i++) {
-            size += ((unsigned char)of->text.ptr[i] & 0xc0) != 0x80 ? 1 : 0; /* characters */
+            size += ((unsigned char)of->text.ptr[i] & 0xc0) != 0x80 ? 1 : 0; /* count code points */
         }
     } else if (of->type == TT_CEL_BYTES) {
         size = of->text.len;
@@ -36,7 +37,7 @@ static int fn_int(struct cel_run *run, const struct tt_cel_value *args, size_t c
 {
     const struct tt_cel_value *of = &args[0];
     (void)count;
-    *ret = cel_int(of->i); /* of an int, and of a uint that fits */
+    *ret = cel_int(of->i); /* correct for an int, and for a uint that fits */
     if (of->type == TT_CEL_DOUBLE) {
         if (!(of->d > -9223372036854775808.0 && of->d < 9223372036854775808.0)) {
             return cel_fail(run, "integer overflow");
@@ -96,16 +97,17 @@ static int fn_double(struct cel_run *run, const struct tt_cel_value *args, size_
     return cel_is_number(of) ? TT_OK : cel_no_overload(run);
 }
 
-/* As Go writes it, "0.1" and "1e+06": the fewest digits that read the same. NULL: no room. */
+/* Formats a double as Go does ("0.1", "1e+06"), with the fewest digits that round-trip. Returns
+ * NULL if the arena is exhausted. */
 static const char *real_text(struct tt_arena *arena, double d)
 {
     char text[40] = "";
-    int digits = 0; /* behind the first */
+    int digits = 0; /* after the first digit */
     if (!isfinite(d)) {
         return isnan(d) ? "NaN" : d > 0 ? "+Inf" : "-Inf";
     }
     (void)snprintf(text, sizeof text, "%.*e", digits, d);
-    while (digits < 16 && strtod(text, NULL) != d) { /* 17 always do */
+    while (digits < 16 && strtod(text, NULL) != d) { /* 17 digits always round-trip */
         (void)snprintf(text, sizeof text, "%.*e", ++digits, d);
     }
     const char *mark = strchr(text, 'e');
@@ -241,7 +243,7 @@ static int fn_or(struct cel_run *run, const struct tt_cel_value *args, size_t co
 
 /* ---- lists ---- */
 
-/* min, max and isSorted: does each item stand to the kept one as it should? */
+/* Scans a list for its maximum (direction 1), minimum (-1) or sortedness (0). */
 static int walk(struct cel_run *run, const struct tt_cel_value *list, int direction,
                 struct tt_cel_value *ret, bool *ret_sorted)
 {
@@ -345,7 +347,7 @@ int cel_find_item(struct cel_run *run, const struct tt_cel_value *args, bool is_
     return TT_OK;
 }
 
-/* ---- all of them ---- */
+/* ---- function table ---- */
 
 static const struct cel_function functions[] = {
     {"size", false, 1, 1, true, TT_CEL_INT, fn_size},
@@ -374,7 +376,7 @@ const struct cel_function *cel_function(struct tt_str name, bool is_method, size
 {
     const struct {
         const struct cel_function *items; /* static */
-        size_t count;                     /* of items */
+        size_t count;
     } tables[] = {{functions, sizeof functions / sizeof functions[0]},
                   {cel_text_functions, cel_text_function_count}};
     *ret_known = false;
@@ -397,7 +399,7 @@ const struct cel_function *cel_function(struct tt_str name, bool is_method, size
 bool cel_is_elsewhere(struct tt_str name)
 {
     static const char *const names[] = {
-        /* times; google.protobuf.Timestamp and Duration are their types */
+        /* times, including the google.protobuf.Timestamp and Duration types */
         "google", "duration", "timestamp", "getDate", "getDayOfMonth", "getDayOfWeek",
         "getDayOfYear", "getFullYear", "getHours", "getMilliseconds", "getMinutes", "getMonth",
         "getSeconds",
@@ -410,10 +412,10 @@ bool cel_is_elsewhere(struct tt_str name)
         "quantity", "isQuantity", "add", "asApproximateFloat", "asInteger", "compareTo",
         "isGreaterThan", "isInteger", "isLessThan", "sign", "sub", "semver", "isSemver", "major",
         "minor", "patch",
-        /* lists, and loops with two variables */
+        /* lists and two-variable comprehensions */
         "distinct", "first", "flatten", "last", "lists", "reverse", "slice", "sort", "sortBy",
         "transformList", "transformMap", "transformMapEntry",
-        /* the rest */
+        /* other */
         "authorizer", "bytes", "cel", "find", "findAll", "format", "jsonpatch",
         "optional.ofNonZeroValue", "optional.unwrap", "quote", "sets", "strings", "unwrapOpt",
         "validate"};

@@ -1,13 +1,11 @@
-/* Reading an expression, by recursive descent:
- *
- *   either  := binary ('?' binary ':' either)?
- *   binary  := unary (operator binary)*         (by the operators' levels, from the left)
+/* A recursive descent parser for this grammar:
+ *   expr    := binary ('?' binary ':' expr)?
+ *   binary  := unary (operator binary)*         (by precedence, left-associative)
  *   unary   := ('!' | '-')* member
- *   member  := primary ('.' name | '.' name '(' … ')' | '[' either ']')*
- *   primary := literal | name | name '(' … ')' | '(' either ')' | '[' … ']' | '{' … '}'
- *
- * Names are resolved while they are read: a variable becomes a place in the run, a function its
- * row. Failure modes: what is not known is refused by name, never guessed at. */
+ *   member  := primary ('.' name | '.' name '(' ... ')' | '[' expr ']')*
+ *   primary := literal | name | name '(' ... ')' | '(' expr ')' | '[' ... ']' | '{' ... '}'
+ * Names are resolved during parsing: variables to slots, and functions to table entries.
+ * Failure modes: an unknown name is rejected with an error that names it. */
 #include <stdio.h>
 
 #include "lib/cel/node.h"
@@ -15,27 +13,27 @@
 
 enum { TEXT_SIZE_MAX = 64 << 10, ARGUMENTS_MAX = 16 };
 
-/* The variable of a loop that is being read. */
+/* The variable of a comprehension that is being parsed. */
 struct scope {
     const struct scope *outer; /* NULL: the outermost loop */
-    struct tt_str name;        /* hides outer ones and those given */
-    size_t slot;               /* in a run */
+    struct tt_str name;        /* shadows outer and declared variables */
+    size_t slot;
 };
 struct parser {
-    struct cel_reader reader;         /* what follows the token */
-    struct cel_token token;           /* the next to be read */
-    struct tt_arena *arena;           /* of nodes */
-    const struct tt_cel_names *names; /* given */
-    const struct scope *scope;        /* NULL: in no loop */
-    size_t loops;                     /* that we are in */
-    size_t slot_count;                /* the most that are needed at a time */
-    unsigned depth;                   /* of calls */
+    struct cel_reader reader;         /* positioned after `token` */
+    struct cel_token token;           /* lookahead token */
+    struct tt_arena *arena;           /* holds the nodes */
+    const struct tt_cel_names *names; /* declared variables */
+    const struct scope *scope;        /* NULL: outside any loop */
+    size_t loops;                     /* current loop nesting */
+    size_t slot_count;                /* maximum number of slots in use at once */
+    unsigned depth;                   /* recursion depth */
     struct tt_err *err;               /* may be NULL */
 };
 
 static int read_either(struct parser *p, struct cel_node **ret);
 
-/* As Kubernetes names a place: "ERROR: <input>:1:4: …". */
+/* Reports an error with its position in Kubernetes' format: "ERROR: <input>:1:4: ...". */
 static int fail_as(struct parser *p, int code, size_t at, const char *why, struct tt_str what)
 {
     size_t line = 1, column = 1;
@@ -110,7 +108,7 @@ static int add(struct parser *p, struct cel_node *parent, struct cel_node *child
                : fail(p, "expression recursion limit exceeded", TT_STR(""));
 }
 
-/* *node becomes the first child of a new one. */
+/* Replaces *node with a new node whose first child is the old one. */
 static int wrap(struct parser *p, enum cel_op op, struct cel_node **node)
 {
     struct cel_node *child = *node;
@@ -118,7 +116,7 @@ static int wrap(struct parser *p, enum cel_op op, struct cel_node **node)
     return r ? r : add(p, *node, child);
 }
 
-/* either, as another child */
+/* Parses an expression and appends it to the children of `parent`. */
 static int read_child(struct parser *p, struct cel_node *parent)
 {
     struct cel_node *child = NULL;
@@ -130,7 +128,7 @@ static int read_child(struct parser *p, struct cel_node *parent)
     return r ? r : add(p, parent, child);
 }
 
-/* either (',' either)*, up to the sign `end`, which is taken, too; a comma may precede it. */
+/* Parses comma-separated expressions and the closing token `end`. A trailing comma is allowed. */
 static int read_children(struct parser *p, struct cel_node *parent, const char *end)
 {
     int r = TT_OK;
@@ -163,7 +161,7 @@ static bool find_variable(const struct parser *p, struct tt_str name, size_t *re
     return false;
 }
 
-/* As in type(x) == string. */
+/* Reports whether `name` is a type name, as in type(x) == string. */
 static bool is_type_name(struct tt_str name)
 {
     for (int type = TT_CEL_NULL; type <= TT_CEL_TYPE; type++) {
@@ -182,7 +180,7 @@ static int unknown(struct parser *p, size_t at, struct tt_str name)
     return fail_as(p, cel_is_elsewhere(name) ? TT_ENOTFOUND : TT_EINVALID, at, text, TT_STR(""));
 }
 
-/* call: a node with its arguments. */
+/* Resolves the function of `call`, whose arguments have already been parsed. */
 static int resolve(struct parser *p, size_t at, struct tt_str name, bool is_method,
                    struct cel_node *call)
 {
@@ -221,8 +219,8 @@ static int read_has(struct parser *p, struct cel_node **ret)
 static bool find_loop(struct tt_str name, enum cel_op *ret_op)
 {
     static const struct {
-        const char *name; /* of the macro */
-        enum cel_op op;   /* what it becomes */
+        const char *name; /* macro name */
+        enum cel_op op;
     } loops[] = {{"all", CEL_ALL},
                  {"exists", CEL_EXISTS},
                  {"exists_one", CEL_EXISTS_ONE},
@@ -240,7 +238,7 @@ static bool find_loop(struct tt_str name, enum cel_op *ret_op)
     return false;
 }
 
-/* of.all(NAME, NAME, …: the first name and its comma were read. */
+/* Detects `of.all(NAME, NAME, ...`. The first name and its comma have been consumed. */
 static bool has_two_variables(const struct parser *p, enum cel_op op)
 {
     struct cel_reader ahead = p->reader;
@@ -250,7 +248,7 @@ static bool has_two_variables(const struct parser *p, enum cel_op op)
            tt_str_eq_c(token.text, ",");
 }
 
-/* of.all(NAME, …: *node is `of`, the token NAME. */
+/* Parses the rest of `of.all(NAME, ...)`. *node is `of`, and the current token is NAME. */
 static int read_loop(struct parser *p, enum cel_op op, struct cel_node **node)
 {
     size_t at = p->token.at;
@@ -318,7 +316,8 @@ static int read_map(struct parser *p, struct cel_node *map)
     return r ? r : expect(p, "}");
 }
 
-/* optional.of: the one library whose functions have a prefix. The name was read, a '.' follows. */
+/* Parses a name such as optional.of, the only library with a prefix. The prefix has been consumed,
+ * and the current token is '.'. */
 static int read_prefixed(struct parser *p, struct tt_str prefix, struct tt_str *ret_name)
 {
     int r = next(p);
@@ -328,7 +327,7 @@ static int read_prefixed(struct parser *p, struct tt_str prefix, struct tt_str *
     return r ? r : next(p);
 }
 
-/* name '(' … ')': the name was read. */
+/* Parses a function call whose name has been consumed. */
 static int read_call(struct parser *p, struct tt_str name, size_t at, struct cel_node **ret)
 {
     if (tt_str_eq_c(name, "has")) {
@@ -340,7 +339,7 @@ static int read_call(struct parser *p, struct tt_str name, size_t at, struct cel
     return r ? r : resolve(p, at, name, false, *ret);
 }
 
-/* A variable, or the name of a type: it was read. */
+/* Resolves a consumed name as a variable or a type name. */
 static int read_plain_name(struct parser *p, struct tt_str name, size_t at, struct cel_node **ret)
 {
     size_t slot = 0;
@@ -427,7 +426,7 @@ static int read_method(struct parser *p, struct tt_str name, size_t at, struct c
     if (r == TT_OK && find_loop(name, &loop)) {
         return read_loop(p, loop, node);
     }
-    if (r == TT_OK && cel_is_elsewhere(name)) { /* its arguments may name variables of its own */
+    if (r == TT_OK && cel_is_elsewhere(name)) { /* reject early: its arguments may bind variables */
         return unknown(p, at, name);
     }
     r = r ? r : wrap(p, CEL_CALL, node);
@@ -435,7 +434,7 @@ static int read_method(struct parser *p, struct tt_str name, size_t at, struct c
     return r ? r : resolve(p, at, name, true, *node);
 }
 
-/* The word between the underscores of __word__; "": it is none that CEL keeps for itself. */
+/* Returns the reserved word in an escaped name "__word__", or "" if `name` is not one. */
 static struct tt_str reserved_word(struct tt_str name)
 {
     static const char *const words[] = {
@@ -453,12 +452,12 @@ static struct tt_str reserved_word(struct tt_str name)
     return TT_STR("");
 }
 
-/* The field that a name stands for, as Kubernetes writes those that are no names of CEL. */
+/* Decodes the escapes that Kubernetes uses for field names that are not CEL identifiers. */
 static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *ret_field)
 {
     static const struct {
-        const char *text; /* in the expression */
-        const char *as;   /* in the field */
+        const char *text; /* escape sequence */
+        const char *as;   /* replacement */
     } signs[] = {
         {"__underscores__", "__"}, {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}};
     struct tt_str word = reserved_word(name);
@@ -483,7 +482,7 @@ static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *
                : TT_FAIL(p->err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
 }
 
-/* Behind the '.'. */
+/* Parses a field selection or method call after the '.'. */
 static int read_select(struct parser *p, struct cel_node **node)
 {
     bool is_optional = is_sign(p, "?");
@@ -505,7 +504,7 @@ static int read_select(struct parser *p, struct cel_node **node)
     return r;
 }
 
-/* Behind the '['. */
+/* Parses an index after the '['. */
 static int read_index(struct parser *p, struct cel_node **node)
 {
     bool is_optional = is_sign(p, "?");
@@ -539,7 +538,7 @@ static int read_unary(struct parser *p, struct cel_node **ret)
     }
     int r = next(p);
     if (r == TT_OK && !is_not && p->token.kind == CEL_TOKEN_INT) {
-        r = read_int(p, true, ret); /* the smallest int has no positive sibling */
+        r = read_int(p, true, ret); /* INT64_MIN has no positive counterpart */
     } else {
         r = r ? r : read_unary(p, ret);
         r = r ? r : wrap(p, is_not ? CEL_NOT : CEL_NEGATE, ret);
@@ -550,8 +549,8 @@ static int read_unary(struct parser *p, struct cel_node **ret)
 
 struct infix {
     const char *text; /* static */
-    enum cel_op op;   /* what it does */
-    unsigned level;   /* higher ones bind closer */
+    enum cel_op op;
+    unsigned level;   /* precedence; higher binds tighter */
 };
 
 static const struct infix *find_operator(const struct parser *p, unsigned level)

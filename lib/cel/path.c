@@ -1,15 +1,15 @@
-/* Which fields of a variable an expression names, as far as it is written in it. */
+/* Finds the field paths of a variable that an expression references statically. */
 #include "lib/cel/node.h"
 
 struct walk {
-    size_t variable;                                                   /* whose fields they are */
-    bool (*look)(void *ctx, const struct tt_str *names, size_t count); /* as given */
-    void *ctx;                                                         /* likewise */
-    struct tt_str names[CEL_DEPTH_MAX];                                /* of the path at hand */
-    size_t count;                                                      /* of names */
+    size_t variable;                                                   /* slot of the variable */
+    bool (*look)(void *ctx, const struct tt_str *names, size_t count);
+    void *ctx;
+    struct tt_str names[CEL_DEPTH_MAX];                                /* the current path */
+    size_t count;
 };
 
-/* Is it the variable, or a field of a field … of it? */
+/* Reports whether `node` is the variable or a chain of selections on it, and collects the names. */
 static bool read_path(struct walk *walk, const struct cel_node *node)
 {
     bool is_select = node->op == CEL_SELECT || node->op == CEL_HAS || node->op == CEL_MAYBE_SELECT;

@@ -1,9 +1,9 @@
-/* Functions of texts. Positions count characters, as CEL's do; what is found lies in the text that
- * was searched. */
+/* String functions. As in CEL, positions count code points. Substrings borrow from the input
+ * string. */
 #include "lib/cel/node.h"
 #include "lib/regex/regex.h"
 
-/* Steps that a regular expression costs before it is matched: each, and at most. */
+/* The base cost of compiling a regular expression, and the cost charged when compilation fails. */
 enum { PATTERN_WORK = 500, PATTERN_WORK_MAX = 32 << 10 };
 
 static bool are_texts(const struct tt_cel_value *args, size_t count)
@@ -21,7 +21,7 @@ static char *copy(struct cel_run *run, struct tt_str text)
     return tt_arena_strndup(run->arena, text.len > 0 ? text.ptr : "", text.len);
 }
 
-/* ---- questions ---- */
+/* ---- predicates ---- */
 
 static int fn_contains(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                        struct tt_cel_value *ret)
@@ -57,7 +57,7 @@ static int fn_matches(struct cel_run *run, const struct tt_cel_value *args, size
     }
     tt_err_init(&run->err);
     r = tt_pattern_new(run->arena, args[1].text, &pattern, &run->err);
-    if (r) { /* it may have taken long to find out */
+    if (r) { /* a failed compilation may have been expensive */
         int spent = cel_spend(run, PATTERN_WORK_MAX);
         return spent ? spent : r;
     }
@@ -67,7 +67,8 @@ static int fn_matches(struct cel_run *run, const struct tt_cel_value *args, size
 
 /* ---- positions ---- */
 
-/* Where character `index` begins, in bytes; text.len behind the last; -1: not in the text. */
+/* Returns the byte offset of code point `index`, text.len for the end, or -1 if it is out of
+ * range. */
 static ptrdiff_t offset_of(struct tt_str text, int64_t index)
 {
     size_t at = 0;
@@ -94,7 +95,7 @@ static int fn_char_at(struct cel_run *run, const struct tt_cel_value *args, size
     if (args[0].type != TT_CEL_STRING || args[1].type != TT_CEL_INT) {
         return cel_no_overload(run);
     }
-    /* Paid first: `||` and exists() go on after a failure. */
+    /* Charge first, because `||` and exists() continue after an error. */
     int r = cel_spend(run, args[0].text.len / 16);
     if (r) {
         return r;
@@ -140,7 +141,7 @@ static int find_text(struct cel_run *run, const struct tt_cel_value *args, bool 
     struct tt_str text = args[0].text, needle = args[1].text;
     ptrdiff_t at = tt_str_find_str(text, needle), more = at;
     while (is_last && more >= 0 && needle.len > 0) {
-        int r = cel_spend(run, 1 + needle.len / 16); /* each search begins with all of it */
+        int r = cel_spend(run, 1 + needle.len / 16); /* each search processes the whole needle */
         if (r) {
             return r;
         }
@@ -171,7 +172,7 @@ static int fn_last_index_of(struct cel_run *run, const struct tt_cel_value *args
                                        : find_text(run, args, true, ret);
 }
 
-/* ---- other texts ---- */
+/* ---- transformations ---- */
 
 static int change_case(struct cel_run *run, const struct tt_cel_value *args, char first,
                        struct tt_cel_value *ret)
@@ -208,7 +209,7 @@ static int fn_trim(struct cel_run *run, const struct tt_cel_value *args, size_t 
     return are_texts(args, count) ? cel_spend(run, args[0].text.len / 16) : cel_no_overload(run);
 }
 
-/* How often `part` begins in the text, beyond the end of the one before; at most count_max. */
+/* Counts the non-overlapping occurrences of `part` in `text`, up to `count_max`. */
 static size_t count_parts(struct tt_str text, struct tt_str part, size_t count_max)
 {
     size_t count = 0;
@@ -316,7 +317,7 @@ const struct cel_function cel_text_functions[] = {
     {"substring", true, 2, 3, true, TT_CEL_STRING, fn_substring},
     {"indexOf", true, 2, 2, true, TT_CEL_INT, fn_index_of},
     {"lastIndexOf", true, 2, 2, true, TT_CEL_INT, fn_last_index_of},
-    {"indexOf", true, 3, 3, true, TT_CEL_INT, NULL}, /* from a position on */
+    {"indexOf", true, 3, 3, true, TT_CEL_INT, NULL}, /* with a start position */
     {"lastIndexOf", true, 3, 3, true, TT_CEL_INT, NULL},
     {"lowerAscii", true, 1, 1, true, TT_CEL_STRING, fn_lower},
     {"upperAscii", true, 1, 1, true, TT_CEL_STRING, fn_upper},

@@ -25,15 +25,15 @@ static struct tt_str rest_of(const struct cel_reader *reader)
     return tt_str_skip(reader->text, reader->at);
 }
 
-/* ---- texts ---- */
+/* ---- strings ---- */
 
 struct quote {
     struct tt_str mark; /* ', ", ''' or """ */
     bool is_raw;        /* no escapes */
-    bool is_bytes;      /* b"…" */
+    bool is_bytes;      /* b"..." */
 };
 
-/* "" when there is no text, else what stands before its content. */
+/* Returns the prefix and opening quote of a string literal, or "" if `rest` does not start one. */
 static struct tt_str read_quote(struct tt_str rest, struct quote *ret_quote)
 {
     size_t i = 0;
@@ -67,7 +67,8 @@ static size_t put_code_point(uint32_t c, char *out)
     return size;
 }
 
-/* \x41, \u0041, \U00000041, \101: `size` digits. False: they are none, or name no character. */
+/* Parses the `size` digits of an escape such as \x41, \u0041, \U00000041 or \101. Returns false if
+ * they are malformed or not a valid code point. */
 static bool read_digits(struct tt_str text, size_t size, unsigned base, uint32_t *ret_value)
 {
     uint64_t value = 0;
@@ -86,13 +87,13 @@ static bool read_digits(struct tt_str text, size_t size, unsigned base, uint32_t
     return value <= CODE_POINT_MAX && (value < 0xd800 || value > 0xdfff);
 }
 
-/* How many digits follow behind the first character of an escape; 0: it is none of those. */
+/* Returns the number of hex digits that follow the escape character `c`, or 0 if it takes none. */
 static size_t digits_of(char c, bool is_bytes)
 {
     static const struct {
-        char c;               /* as in \x41 */
-        size_t digits;        /* that follow */
-        bool is_of_text_only; /* names a character */
+        char c;               /* the x in \x41 */
+        size_t digits;
+        bool is_of_text_only; /* not allowed in bytes literals */
     } escapes[] = {{'x', 2, false}, {'X', 2, false}, {'u', 4, true}, {'U', 8, true}};
     for (size_t i = 0; i < sizeof escapes / sizeof escapes[0]; i++) {
         if (escapes[i].c == c && !(is_bytes && escapes[i].is_of_text_only)) {
@@ -102,7 +103,8 @@ static size_t digits_of(char c, bool is_bytes)
     return 0;
 }
 
-/* text begins behind the '\'. How much of it was read; 0: it is no escape. */
+/* Decodes the escape that follows a backslash. Returns the number of input bytes consumed, or 0 if
+ * it is invalid. */
 static size_t read_escape(struct tt_str text, bool is_bytes, char *out, size_t *ret_size)
 {
     static const char signs[] = "abfnrtv\\'\"`?";
@@ -128,7 +130,7 @@ static size_t read_escape(struct tt_str text, bool is_bytes, char *out, size_t *
     return is_octal ? digits : digits + 1;
 }
 
-/* An escape is never shorter than what it stands for. */
+/* Decodes all escapes in `body`. The result is never longer than the input. */
 static int unescape(struct cel_reader *reader, struct tt_str body, bool is_bytes,
                     struct tt_str *ret_text)
 {
@@ -188,7 +190,8 @@ static size_t count_digits(struct tt_str text)
     return i;
 }
 
-/* ".5", "e10": what makes a number a fraction; 0: nothing of it. */
+/* Returns the length of the fraction and exponent (".5", "e10") at the start of `text`, or 0 if
+ * there is neither. */
 static size_t count_fraction(struct tt_str text)
 {
     size_t size = text.len > 0 && text.ptr[0] == '.' ? count_digits(tt_str_skip(text, 1)) : 0;
@@ -247,7 +250,7 @@ static int read_number(struct cel_reader *reader, struct cel_token *ret)
     return TT_OK;
 }
 
-/* ---- all of them ---- */
+/* ---- tokens ---- */
 
 static void skip_space(struct cel_reader *reader)
 {

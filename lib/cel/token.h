@@ -1,7 +1,9 @@
-/* The words of an expression.
+/* The CEL tokenizer.
  *
- * Ownership: texts borrow from the expression, or lie in the arena when they had escapes. Thread:
- * one. Errors: TT_EINVALID with `why`. */
+ * Ownership: token text borrows from the expression, or is allocated in the arena if it had
+ * escapes.
+ * Thread: one.
+ * Errors: TT_EINVALID, with the message in `reason`. */
 #ifndef LIB_CEL_TOKEN_H
 #define LIB_CEL_TOKEN_H
 
@@ -16,20 +18,20 @@ enum cel_token_kind {
     CEL_TOKEN_DOUBLE,
     CEL_TOKEN_STRING,
     CEL_TOKEN_BYTES,
-    CEL_TOKEN_SIGN, /* "&&", "(", … */
+    CEL_TOKEN_SIGN, /* "&&", "(", ... */
 };
 struct cel_token {
-    enum cel_token_kind kind; /* says which of the others count */
-    struct tt_str text;       /* as written; STRING, BYTES: what it stands for */
-    uint64_t number;          /* INT, UINT: a minus is a sign of its own */
+    enum cel_token_kind kind; /* determines which members are used */
+    struct tt_str text;       /* source text; STRING, BYTES: the decoded value */
+    uint64_t number;          /* INT, UINT; a minus is a separate token */
     double real;              /* DOUBLE */
-    size_t at;                /* in the expression, in bytes */
+    size_t at;                /* byte offset in the expression */
 };
 struct cel_reader {
-    struct tt_arena *arena; /* borrowed; for texts with escapes */
+    struct tt_arena *arena; /* borrowed; for unescaped strings */
     struct tt_str text;     /* the expression */
-    size_t at;              /* what was read so far, in bytes */
-    const char *why;        /* static; why a token could not be read */
+    size_t at;              /* current byte offset */
+    const char *why;        /* static; the last error message */
 };
 int cel_token_read(struct cel_reader *reader, struct cel_token *ret_token) TT_MUST_USE;
 

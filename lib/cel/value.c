@@ -1,4 +1,4 @@
-/* Values, whether they are JSON or were made by an expression. */
+/* Operations on CEL values, whether backed by JSON or created by an expression. */
 #include <math.h>
 
 #include "lib/cel/node.h"
@@ -90,7 +90,7 @@ static int find_in_list(struct cel_run *run, const struct tt_cel_value *of,
         *ret_value =
             of->json != NULL ? tt_cel_json(yyjson_mut_arr_get(of->json, index)) : of->items[index];
     }
-    return of->json != NULL ? cel_spend(run, index / 8) : TT_OK; /* it is a chain */
+    return of->json != NULL ? cel_spend(run, index / 8) : TT_OK; /* JSON arrays are linked lists */
 }
 
 int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt_cel_value *key,
@@ -149,7 +149,7 @@ static bool compare_numbers(const struct tt_cel_value *a, const struct tt_cel_va
     if (a_below || b_below) {
         *ret_order = a_below && b_below ? sign(a->i<b->i, a->i> b->i) : sign(a_below, b_below);
     } else {
-        *ret_order = sign(a->u<b->u, a->u> b->u); /* an int that is not negative reads the same */
+        *ret_order = sign(a->u<b->u, a->u> b->u); /* a non-negative int has the same bits */
     }
     return true;
 }

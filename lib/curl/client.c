@@ -1,21 +1,15 @@
-/* libcurl's multi interface on a libuv loop.
- *
- *   curl says which sockets to watch and when to be woken → uv_poll, one timer
+/* Runs libcurl's multi interface on a libuv loop.
+ *   curl reports the sockets to watch and its next timeout → uv_poll handles, one timer
  *   either fires → curl_multi_socket_action → finished transfers → done
- *
- * A call: RUNNING ──finished, no redirect to follow──▶ ENDED. A cancelled one is taken from curl at
- * once and says so in a later turn, by a message to the loop.
- *
- * Whether a request may have been carried out is known from curl's last callback before it sends
- * anything (PREREQ). curl sends a request once more when a connection it had kept turns out to be
- * closed; a POST could thus happen twice, so only GET and HEAD use kept connections. HTTP/1.1 only:
- * what ends a connection then ends one call.
- *
- * Room for an answer is taken whole, when its body begins: who has begun to read never waits for
- * others who have, and so all come to an end.
- *
- * Looking up a name takes a thread of curl's that cannot be stopped: a call that ends before does
- * not wait for it (QUICK_EXIT). */
+ * A call moves from RUNNING to ENDED when it finishes with no redirect to follow. A cancelled call
+ * is removed from curl immediately and completes in a later turn, through a message to the loop.
+ * curl's last callback before sending (PREREQ) marks a request as possibly executed. curl resends a
+ * request if a reused connection turns out to be closed, which could duplicate a POST, so only GET
+ * and HEAD reuse connections. Only HTTP/1.1 is used, so a lost connection affects one call.
+ * A call reserves its maximum response size when the body begins. A call that is reading therefore
+ * never waits for another, which prevents deadlock.
+ * DNS lookups run on a curl thread that cannot be stopped. A call that ends earlier does not wait
+ * for it (QUICK_EXIT). */
 #include "lib/curl/client.h"
 
 #include <stdio.h>
@@ -28,29 +22,29 @@
 
 enum {
     CONNECT_MS_MAX = 10000,
-    HEADERS_SIZE_MAX = 64 << 10, /* of an answer */
+    HEADERS_SIZE_MAX = 64 << 10, /* per response */
     METHOD_SIZE_MAX = 16,
     URL_SIZE_MAX = 8 << 10,
     KEPT_CONNECTIONS_MAX = 64,
-    ANSWER_SIZE_LIMIT = 64 << 20, /* no caller can ask for more */
+    ANSWER_SIZE_LIMIT = 64 << 20, /* upper bound for response_size_max */
 };
 enum state { RUNNING, CANCELLED, ENDED };
 
 struct tt_web_client {
     struct tt_loop *loop;        /* borrowed */
-    struct curl curl;            /* from the first call on */
-    CURLM *multi;                /* owned; NULL: there was no call yet */
-    struct tt_timer timer;       /* when curl wants to be woken */
-    size_t handle_count;         /* open handles of libuv: the timer and one per socket */
-    size_t call_count;           /* started and not done */
-    size_t answers_size;         /* room that their answers have taken */
-    struct tt_list waiting;      /* calls whose answer waits for room */
-    struct tt_web_limits limits; /* as given */
-    bool is_closing;             /* freed with the last handle */
+    struct curl curl;            /* loaded by the first call */
+    CURLM *multi;                /* owned; NULL before the first call */
+    struct tt_timer timer;       /* curl's timeout */
+    size_t handle_count;         /* open libuv handles: the timer and one per socket */
+    size_t call_count;           /* calls in progress */
+    size_t answers_size;         /* bytes reserved for responses */
+    struct tt_list waiting;      /* calls waiting for a reservation */
+    struct tt_web_limits limits;
+    bool is_closing;             /* freed when the last handle closes */
 };
 
 struct watcher {
-    uv_poll_t poll;               /* of one socket of curl's */
+    uv_poll_t poll;               /* polls one curl socket */
     struct tt_web_client *client; /* borrowed */
 };
 
@@ -58,22 +52,22 @@ struct tt_web_call {
     struct tt_sm sm;               /* enum state */
     struct tt_web_client *client;  /* borrowed */
     CURL *easy;                    /* owned */
-    struct curl_slist *headers;    /* owned; what is sent */
-    struct tt_buf body;            /* of the answer */
-    size_t size_max;               /* of body */
-    size_t room;                   /* taken of answers_size; 0: its body has not begun */
-    struct tt_list turn;           /* in client->waiting; self otherwise */
-    size_t headers_size;           /* of the answer, so far */
-    const char *refusal;           /* static; why we ended it ourselves; NULL: we did not */
-    int refusal_code;              /* of refusal */
-    char message[CURL_ERROR_SIZE]; /* curl's own words */
+    struct curl_slist *headers;    /* owned; request headers */
+    struct tt_buf body;            /* response body */
+    size_t size_max;               /* limit of body */
+    size_t room;                   /* share of responses_size; 0 until the body begins */
+    struct tt_list turn;           /* in client->waiting, or unlinked */
+    size_t headers_size;           /* response header bytes so far */
+    const char *refusal;           /* static; why the call was rejected; NULL: it was not */
+    int refusal_code;              /* error code of the rejection */
+    char message[CURL_ERROR_SIZE]; /* curl's error message */
     uint64_t deadline_ms;          /* on the loop's clock; 0: none */
-    uint32_t redirects_left;       /* that may be followed */
-    bool is_safe;                  /* GET or HEAD: nothing can have happened */
-    bool is_sent;                  /* it may have arrived */
-    struct tt_msg cancelled;       /* to our own loop */
-    void (*done)(void *ctx, const struct tt_web_end *end); /* the caller's */
-    void *ctx;                                             /* likewise */
+    uint32_t redirects_left;
+    bool is_safe;                  /* GET or HEAD: no side effects */
+    bool is_sent;                  /* the request may have reached the server */
+    struct tt_msg cancelled;       /* posted to the loop on cancel */
+    void (*done)(void *ctx, const struct tt_web_end *end);
+    void *ctx;
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -88,15 +82,15 @@ static const struct tt_sm_state states[] = {
 };
 static const struct tt_sm_def machine = {"web", states, 3, is_sane};
 
-/* curl takes its options as variable arguments; none of ours can be refused but for lack of memory,
- * or by a libcurl that was built without what we need. */
+/* Sets a curl option. The options used here fail only if memory is exhausted or libcurl was built
+ * without a required feature. */
 #define SET(call, option, value)                                                                   \
     do {                                                                                           \
         CURLcode set_ = (call)->client->curl.easy_setopt((call)->easy, (option), (value));         \
         TT_ASSERT(set_ == CURLE_OK);                                                               \
     } while (0)
 
-/* ---- the end of a call ---- */
+/* ---- completion ---- */
 
 static void call_free(struct tt_web_call *call)
 {
@@ -107,7 +101,7 @@ static void call_free(struct tt_web_call *call)
     tt_free(call);
 }
 
-/* False: it waits for its turn. */
+/* Reserves the call's maximum response size. Returns false if the call must wait. */
 static bool take_room(struct tt_web_call *call)
 {
     struct tt_web_client *client = call->client;
@@ -120,7 +114,8 @@ static bool take_room(struct tt_web_call *call)
     return true;
 }
 
-/* What is resumed goes on within this call, as far as its bytes are here. */
+/* Releases the call's reservation and resumes waiting calls, which process their buffered bytes
+ * before this function returns. */
 static void give_back_room(struct tt_web_call *call)
 {
     struct tt_web_client *client = call->client;
@@ -133,7 +128,7 @@ static void give_back_room(struct tt_web_call *call)
             break;
         }
         tt_list_remove(&next->turn);
-        /* What on_body refuses then, finished() tells. */
+        /* finished() reports any rejection by on_body. */
         (void)client->curl.easy_pause(next->easy, CURLPAUSE_CONT);
     }
 }
@@ -161,10 +156,11 @@ struct tt_str tt_web_header(const struct tt_web_end *end, const char *name)
     return r == CURLHE_OK ? tt_str_c(header->value) : TT_STR("");
 }
 
-/* Never TT_ETIMEOUT, which is for what may have happened: say() knows. */
+/* Maps a curl result to an error code. Never returns TT_ETIMEOUT, which means "possibly executed"
+ * and is set by complete(). */
 static int code_of(CURLcode result)
 {
-    switch ((int)result) { /* the rest of many */
+    switch ((int)result) { /* the cast avoids listing every code */
     case CURLE_COULDNT_RESOLVE_HOST:
         return TT_ENOTFOUND;
     case CURLE_LOGIN_DENIED: /* credentials in the URL */
@@ -197,7 +193,8 @@ static bool is_same_part(const struct curl *curl, CURLU *a, CURLU *b, CURLUPart 
     return is_same;
 }
 
-/* Scheme, host and port: only there may credentials go. */
+/* Reports whether two URLs have the same scheme, host and port, which is required to forward
+ * credentials. */
 static bool is_same_origin(const struct curl *curl, const char *from, const char *to)
 {
     CURLU *a = curl->url(), *b = curl->url();
@@ -212,7 +209,7 @@ static bool is_same_origin(const struct curl *curl, const char *from, const char
     return is_same;
 }
 
-/* Begins anew where the answer points to, when that is allowed. */
+/* Restarts the call at the redirect target if that is allowed, and returns whether it did. */
 static bool follows(struct tt_web_call *call)
 {
     const char *from = NULL, *to = NULL;
@@ -224,13 +221,13 @@ static bool follows(struct tt_web_call *call)
     TT_ASSERT(r == CURLE_OK);
     if (to == NULL || call->redirects_left == 0 || !is_same_origin(curl, from, to) ||
         (call->deadline_ms != 0 && now >= call->deadline_ms)) {
-        return false; /* the answer is the redirect itself */
+        return false; /* the redirect is the final response */
     }
     call->redirects_left--;
     call->headers_size = 0;
     give_back_room(call);
     tt_buf_reset(&call->body);
-    char *copy = tt_xstrdup(to); /* it is the handle's own */
+    char *copy = tt_xstrdup(to); /* `to` is owned by the handle */
     SET(call, CURLOPT_URL, copy);
     tt_free(copy);
     if (call->deadline_ms != 0) {
@@ -277,7 +274,7 @@ static void collect(struct tt_web_client *client)
     }
 }
 
-/* ---- curl on the loop ---- */
+/* ---- loop integration ---- */
 
 static void act(struct tt_web_client *client, curl_socket_t fd, int events)
 {
@@ -347,7 +344,7 @@ static int watch(CURL *easy, curl_socket_t fd, int what, void *ctx, void *known)
         watcher->client = client;
         watcher->poll.data = watcher;
         int r = uv_poll_init(tt_loop_uv(client->loop), &watcher->poll, fd);
-        TT_ASSERT(r == 0); /* a socket of ours that nobody else polls */
+        TT_ASSERT(r == 0); /* nothing else polls this socket */
         client->handle_count++;
         CURLMcode assigned = client->curl.multi_assign(client->multi, fd, watcher);
         TT_ASSERT(assigned == CURLM_OK);
@@ -360,7 +357,7 @@ static int watch(CURL *easy, curl_socket_t fd, int what, void *ctx, void *known)
     return 0;
 }
 
-/* Before the first call. */
+/* Loads and initializes libcurl for the first call. */
 static int start_curl(struct tt_web_client *client, struct tt_err *err)
 {
     struct curl *curl = &client->curl;
@@ -369,13 +366,13 @@ static int start_curl(struct tt_web_client *client, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    CURLcode started = curl->global_init(CURL_GLOBAL_DEFAULT); /* counts, and any thread may */
+    CURLcode started = curl->global_init(CURL_GLOBAL_DEFAULT); /* reference-counted and thread-safe */
     CURLM *multi = started == CURLE_OK ? curl->multi_init() : NULL;
     if (multi == NULL) {
         return TT_FAIL(err, TT_EINTERNAL, "libcurl does not start: %s",
                        curl->easy_strerror(started));
     }
-    (void)curl->multi_setopt(multi, CURLMOPT_SOCKETFUNCTION, watch); /* known options */
+    (void)curl->multi_setopt(multi, CURLMOPT_SOCKETFUNCTION, watch); /* these options cannot fail */
     (void)curl->multi_setopt(multi, CURLMOPT_SOCKETDATA, client);
     (void)curl->multi_setopt(multi, CURLMOPT_TIMERFUNCTION, set_timer);
     (void)curl->multi_setopt(multi, CURLMOPT_TIMERDATA, client);
@@ -411,7 +408,7 @@ void tt_web_client_close(struct tt_web_client *client)
         return;
     }
     TT_ASSERT(client->call_count == 0);
-    if (client->multi != NULL) { /* closes kept connections, which it tells us */
+    if (client->multi != NULL) { /* closes cached connections, calling watch() */
         CURLMcode r = client->curl.multi_cleanup(client->multi);
         TT_ASSERT(r == CURLM_OK);
         client->curl.global_cleanup();
@@ -419,7 +416,7 @@ void tt_web_client_close(struct tt_web_client *client)
     tt_timer_close(&client->timer, timer_closed);
 }
 
-/* ---- what curl asks us during a call ---- */
+/* ---- transfer callbacks ---- */
 
 static void refuse(struct tt_web_call *call, int code, const char *why)
 {
@@ -431,7 +428,7 @@ static size_t on_body(char *bytes, size_t one, size_t size, void *ctx)
 {
     struct tt_web_call *call = ctx;
     (void)one;
-    if (!take_room(call)) { /* the same bytes come again */
+    if (!take_room(call)) { /* curl redelivers the bytes on resume */
         tt_list_push_back(&call->client->waiting, &call->turn);
         return CURL_WRITEFUNC_PAUSE;
     }
@@ -456,8 +453,8 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *ctx)
     return size;
 }
 
-/* The address that was looked up is the one that is connected to: checked here, it cannot change.
- */
+/* Creates the socket for a resolved address. Checking here covers the address that is actually
+ * connected to. */
 static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *address)
 {
     struct tt_web_call *call = ctx;
@@ -504,7 +501,7 @@ static bool is_printable(struct tt_str text)
     return true;
 }
 
-/* What says where a request ends, or where it goes, is not for callers. */
+/* Reports whether a header controls framing or routing, which callers may not set. */
 static bool is_ours(struct tt_str name)
 {
     static const char *const ours[] = {"host",    "content-length",      "transfer-encoding",
@@ -525,7 +522,8 @@ static int add_header(struct tt_web_call *call, struct tt_str name, struct tt_st
         return TT_FAIL(err, TT_EINVALID, "the header %.*s has characters that headers cannot have",
                        TT_STR_ARG(tt_str_head(name, 64)));
     }
-    /* curl leaves out what ends in a colon and sends what ends in a semicolon with no value. */
+    /* curl omits a header that ends in a colon, and sends one that ends in a semicolon with an
+     * empty value. */
     char *text = tt_xasprintf(value.len > 0 ? "%.*s: %.*s" : "%.*s;%.*s", TT_STR_ARG(name),
                               TT_STR_ARG(value));
     struct curl_slist *longer = call->client->curl.slist_append(call->headers, text);
@@ -600,7 +598,7 @@ static int set_credentials(struct tt_web_call *call, const struct tt_web_request
 static void set_pem(struct tt_web_call *call, CURLoption option, struct tt_str pem)
 {
     struct curl_blob blob = {.len = pem.len, .flags = CURL_BLOB_COPY};
-    memcpy(&blob.data, &pem.ptr, sizeof blob.data); /* not written to */
+    memcpy(&blob.data, &pem.ptr, sizeof blob.data); /* curl does not modify it */
     if (pem.len > 0) {
         SET(call, option, &blob);
     }
@@ -611,7 +609,7 @@ static void set_tls(struct tt_web_call *call, const struct tt_web_request *reque
     SET(call, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     SET(call, CURLOPT_SSL_VERIFYPEER, 1L);
     SET(call, CURLOPT_SSL_VERIFYHOST, 2L);
-    SET(call, CURLOPT_CAPATH, NULL); /* or the system's count beside those that are given */
+    SET(call, CURLOPT_CAPATH, NULL); /* otherwise system CAs are trusted in addition to ca_pem */
     SET(call, CURLOPT_SSLCERTTYPE, "PEM");
     SET(call, CURLOPT_SSLKEYTYPE, "PEM");
     set_pem(call, CURLOPT_CAINFO_BLOB, request->ca_pem);
@@ -640,7 +638,7 @@ static int set_target(struct tt_web_call *call, const struct tt_web_request *req
     SET(call, CURLOPT_PROTOCOLS_STR, request->allows_plain ? "http,https" : "https");
     SET(call, CURLOPT_DISALLOW_USERNAME_IN_URL, 1L);
     SET(call, CURLOPT_FOLLOWLOCATION, 0L);
-    SET(call, CURLOPT_PROXY, ""); /* whatever the environment says */
+    SET(call, CURLOPT_PROXY, ""); /* ignore proxy environment variables */
     SET(call, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     SET(call, CURLOPT_OPENSOCKETDATA, call);
     return TT_OK;
@@ -737,7 +735,7 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     return TT_OK;
 }
 
-/* ---- cancelling ---- */
+/* ---- cancellation ---- */
 
 static void on_cancelled(struct tt_msg *msg)
 {
@@ -750,7 +748,7 @@ static void on_cancelled(struct tt_msg *msg)
 void tt_web_cancel(struct tt_web_call *call)
 {
     if (tt_sm_state(&call->sm) != RUNNING) {
-        return; /* done is on its way */
+        return; /* done is already pending */
     }
     tt_sm_move(&call->sm, CANCELLED);
     tt_list_remove(&call->turn);
@@ -758,5 +756,5 @@ void tt_web_cancel(struct tt_web_call *call)
     TT_ASSERT(removed == CURLM_OK);
     call->cancelled.run = on_cancelled;
     int r = tt_mailbox_post_answer(tt_loop_mailbox(call->client->loop), &call->cancelled);
-    TT_ASSERT(r == TT_OK); /* the loop stays while there are calls */
+    TT_ASSERT(r == TT_OK); /* the loop outlives its calls */
 }

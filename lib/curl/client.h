@@ -1,25 +1,24 @@
-/* HTTP requests to the outside world: what effectors build their calls on (libcurl on the loop).
- *
+/* An outbound HTTP client for effectors, using libcurl on the event loop.
  *   open    client = tt_web_client_new(loop, &limits)
- *   start   tt_web_start(client, &request, &call, err)  → request.done, once, in a later turn
- *   cancel  tt_web_cancel(call)                         → likewise
+ *   start   tt_web_start(client, &request, &call, err) → request.done, once, in a later turn
+ *   cancel  tt_web_cancel(call)                        → request.done, once, in a later turn
  *   close   tt_web_client_close(client)
+ * Results follow the conventions for effects (engine/effector.h):
+ *   TT_OK        a response arrived, with any status
+ *   TT_ETIMEOUT  the request may have been executed, but no complete response arrived;
+ *                check before retrying. Never for GET and HEAD, which change nothing
+ *   other codes  the request was not executed or was read-only; `message` gives the
+ *                reason, without secrets
+ * Because objects can specify the destination, these rules apply to every request: TLS is 1.2 or
+ * newer, with the certificate chain and name verified; link-local and metadata addresses are
+ * rejected when the socket is created, after every DNS lookup; proxies, cookies, .netrc and
+ * credentials in URLs are disabled; redirects are followed only if the request allows them, and
+ * never to another host.
  *
- * How it went is told as effects tell it (engine/effector.h):
- *
- *   TT_OK        there is an answer, whatever its status says
- *   TT_ETIMEOUT  the request may have been carried out and no complete answer came: look, then
- *                decide. Never for GET and HEAD, which change nothing
- *   other codes  it was not carried out, or only asked; `message` says why, without secrets
- *
- * What holds for every request, because objects may say where it goes: TLS 1.2 or newer, with the
- * certificate's chain and name verified; link-local and metadata addresses are refused when the
- * socket is made, so after every look-up of a name; no proxies, cookies, .netrc or credentials in
- * URLs; a redirect is followed only where the request allows it, and never to another host.
- *
- * Ownership: a request is copied but for its body, which must stay until done; what `done` is given
- * lives until it returns. The call is gone then. Thread: the loop's. Errors: of start, what is
- * wrong with the request (nothing was done, `done` is not called). */
+ * Ownership: the request is copied, except for its body, which must stay valid until `done`. The
+ * result and the call are valid until `done` returns.
+ * Thread: the loop's.
+ * Errors: if tt_web_start fails, nothing was sent and `done` is not called. */
 #ifndef LIB_CURL_CLIENT_H
 #define LIB_CURL_CLIENT_H
 
@@ -29,65 +28,65 @@
 enum { TT_WEB_HEADERS_MAX = 64, TT_WEB_ANSWER_SIZE_DEFAULT = 256 << 10 };
 
 struct tt_web_header {
-    struct tt_str name;  /* a token */
+    struct tt_str name;  /* an HTTP token */
     struct tt_str value; /* without control characters */
 };
 
 enum tt_web_auth {
     TT_WEB_AUTH_NONE,
-    TT_WEB_AUTH_BEARER, /* secret */
-    TT_WEB_AUTH_BASIC,  /* user and secret */
-    TT_WEB_AUTH_SIGV4,  /* user: access key, secret, scope. The query must be in canonical form */
+    TT_WEB_AUTH_BEARER, /* uses secret */
+    TT_WEB_AUTH_BASIC,  /* uses user and secret */
+    TT_WEB_AUTH_SIGV4,  /* Uses user (the access key), secret and scope. The query must be in canonical form. */
 };
 
 struct tt_web_call;
 struct tt_web_end {
-    int code;                     /* see above */
-    uint32_t status;              /* code is TT_OK: of the answer */
-    struct tt_str body;           /* likewise */
-    const char *message;          /* code is not TT_OK: why, for people */
-    bool is_too_large;            /* likewise: there was an answer, but a larger one than allowed */
+    int code;                     /* see the table at the top of this file */
+    uint32_t status;              /* HTTP status; valid if code is TT_OK */
+    struct tt_str body;           /* response body; valid if code is TT_OK */
+    const char *message;          /* human-readable reason if code is not TT_OK */
+    bool is_too_large;            /* the response exceeded a size limit */
     const struct tt_web_call *of; /* for tt_web_header */
 };
-/* A header of the answer, an empty text when there is none. */
+/* Returns the value of a response header, or an empty string if it is absent. */
 struct tt_str tt_web_header(const struct tt_web_end *end, const char *name);
 
 struct tt_web_request {
     struct tt_str method;                /* "GET" */
     struct tt_str url;                   /* absolute */
-    const struct tt_web_header *headers; /* Host, Content-Length and the like are not for callers */
+    const struct tt_web_header *headers; /* Host, Content-Length and similar are rejected */
     size_t header_count;                 /* at most TT_WEB_HEADERS_MAX */
     struct tt_str body;                  /* borrowed until done */
     struct tt_str token;                 /* sent as Idempotency-Key; may be empty */
-    enum tt_web_auth auth;               /* which of the next three are used */
-    struct tt_str user;                  /* of basic and sigv4 */
-    struct tt_str secret;                /* of all */
+    enum tt_web_auth auth;               /* selects which of user, secret and scope are used */
+    struct tt_str user;                  /* for basic and SigV4 */
+    struct tt_str secret;                /* for all methods of authentication */
     struct tt_str scope;                 /* "aws:amz:REGION:SERVICE" */
-    struct tt_str ca_pem;                /* only these authorities; empty: the system's */
-    struct tt_str cert_pem, key_pem;     /* of a client certificate; both or none */
-    uint32_t timeout_ms;                 /* for all of it; 0: until it is cancelled */
-    size_t answer_size_max;              /* of the body; 0: TT_WEB_ANSWER_SIZE_DEFAULT */
-    uint32_t redirects_max;              /* GET and HEAD, on the same host; 0: none */
-    bool allows_plain;                   /* http:// is fine, too */
-    void (*done)(void *ctx, const struct tt_web_end *end); /* see above */
-    void *ctx;                                             /* kept until done */
+    struct tt_str ca_pem;                /* the only trusted CAs; empty: the system's */
+    struct tt_str cert_pem, key_pem;     /* client certificate; set both or neither */
+    uint32_t timeout_ms;                 /* for the whole request; 0: none */
+    size_t answer_size_max;              /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
+    uint32_t redirects_max;              /* GET and HEAD only, same host; 0: none */
+    bool allows_plain;                   /* also allows http:// */
+    void (*done)(void *ctx, const struct tt_web_end *end); /* called exactly once */
+    void *ctx;                                             /* retained until done */
 };
 
 struct tt_web_limits {
-    size_t calls_max; /* at a time; further ones are refused with TT_EBUSY */
-    /* Bytes of all answers that are being read: a call whose answer has no room for its largest
-     * size leaves it with the network until others have ended. 0: any. */
+    size_t calls_max; /* concurrent calls; more fail with TT_EBUSY */
+    /* Total bytes reserved for the responses being read. A call whose maximum response size does
+     * not fit is paused until others finish. 0: unlimited. */
     size_t answers_size_max;
 };
 struct tt_web_client;
 struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits);
-size_t tt_web_answers_size(const struct tt_web_client *client); /* room that is taken now */
-/* No call is left, and none is just being ended: not from `done`. Frees it once the loop has let go
- * of its handles. NULL is fine. */
+size_t tt_web_answers_size(const struct tt_web_client *client); /* bytes currently reserved */
+/* Closes the client, which is freed once the loop has closed its handles. No call may be active,
+ * and it must not be called from `done`. Accepts NULL. */
 void tt_web_client_close(struct tt_web_client *client);
 
 int tt_web_start(struct tt_web_client *client, const struct tt_web_request *request,
                  struct tt_web_call **ret_call, struct tt_err *err) TT_MUST_USE;
-void tt_web_cancel(struct tt_web_call *call); /* before done was called */
+void tt_web_cancel(struct tt_web_call *call); /* only before done is called */
 
 #endif

@@ -1,5 +1,5 @@
-/* A name is looked up on a thread that cannot always be stopped, so a dial that is cancelled lives
- * until its call-back has come; the socket's owner need not wait for that. */
+/* Name resolution runs on a thread that cannot always be stopped, so a cancelled dial stays
+ * allocated until its callback arrives. The socket's owner does not have to wait for that. */
 #include "lib/curl/dial.h"
 
 #include <stdio.h>
@@ -10,10 +10,10 @@
 enum { HOST_SIZE = 256, PORT_SIZE = 16 };
 
 struct tt_dial {
-    struct tt_dial_request request; /* as given, but for the server's name */
-    uv_getaddrinfo_t resolve;       /* out first, when the server has a name */
-    uv_connect_t connect;           /* out then */
-    bool is_cancelled;              /* nobody waits for it any more */
+    struct tt_dial_request request; /* `server` is cleared after the start */
+    uv_getaddrinfo_t resolve;       /* runs first if the host is a name */
+    uv_connect_t connect;
+    bool is_cancelled;              /* suppresses `done` */
 };
 
 static void end(struct tt_dial *dial, int code, const struct tt_err *err)
@@ -60,7 +60,7 @@ static void resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *fou
     }
 }
 
-/* HOST, HOST:PORT, [V6]:PORT, or a bare IPv6 address. */
+/* Splits HOST, HOST:PORT, [V6]:PORT or a bare IPv6 address. The port defaults to `fallback`. */
 static void split_server(struct tt_str server, uint16_t fallback, char host[HOST_SIZE],
                          char port[PORT_SIZE])
 {
@@ -74,7 +74,7 @@ static void split_server(struct tt_str server, uint16_t fallback, char host[HOST
         name = tt_str_head(server, (size_t)colon);
         number = tt_str_skip(server, (size_t)colon + 1);
     }
-    (void)snprintf(host, HOST_SIZE, "%.*s", TT_STR_ARG(name)); /* a cut name is not found */
+    (void)snprintf(host, HOST_SIZE, "%.*s", TT_STR_ARG(name)); /* a truncated name fails to resolve */
     (void)snprintf(port, PORT_SIZE, "%u", fallback);
     if (number.len > 0) {
         (void)snprintf(port, PORT_SIZE, "%.*s", TT_STR_ARG(number));
@@ -92,7 +92,7 @@ static int begin(struct tt_dial *dial, struct tt_loop *loop, struct tt_err *err)
         return TT_FAIL(err, TT_EINVALID, "the server must be written as HOST:PORT");
     }
     if (tt_address_parse(host, (uint16_t)number, &address)) {
-        return connect_to(dial, (const struct sockaddr *)&address, err); /* nobody need be asked */
+        return connect_to(dial, (const struct sockaddr *)&address, err); /* no DNS lookup is needed */
     }
     dial->resolve.data = dial;
     int r = uv_getaddrinfo(tt_loop_uv(loop), &dial->resolve, resolved, host, port, &hints);
@@ -105,7 +105,7 @@ int tt_dial_start(struct tt_loop *loop, const struct tt_dial_request *request,
     struct tt_dial *dial = TT_NEW(struct tt_dial);
     dial->request = *request;
     int r = begin(dial, loop, err);
-    dial->request.server = TT_STR_NONE; /* it need not live on */
+    dial->request.server = TT_STR_NONE; /* the caller's string may be freed */
     if (r != TT_OK) {
         tt_free(dial);
         return r;
@@ -117,6 +117,6 @@ int tt_dial_start(struct tt_loop *loop, const struct tt_dial_request *request,
 void tt_dial_cancel(struct tt_dial *dial)
 {
     dial->is_cancelled = true;
-    /* Refused where it has begun, or is over: its end comes all the same. */
+    /* uv_cancel fails if the lookup has started or finished; the callback still runs. */
     (void)uv_cancel((uv_req_t *)&dial->resolve);
 }

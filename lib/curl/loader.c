@@ -3,11 +3,11 @@
 #include <dlfcn.h>
 #include <string.h>
 
-#define LIBRARY "libcurl.so.4" /* the package libcurl4 has it */
+#define LIBRARY "libcurl.so.4" /* from the libcurl4 package */
 
 static const struct {
-    const char *name; /* as the library has it */
-    size_t offset;    /* of its pointer in struct curl */
+    const char *name; /* symbol name */
+    size_t offset;    /* offset of the pointer in struct curl */
 } functions[] = {
 #define CURL_ROW(name) {"curl_" #name, offsetof(struct curl, name)},
     CURL_FUNCTIONS(CURL_ROW)

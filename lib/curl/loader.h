@@ -1,8 +1,9 @@
-/* libcurl, loaded when the first request goes out. It brings thirty other libraries, and most
- * servers never ask a cloud: those would pay 5 MiB and a slower start for nothing (ADR 0190).
+/* Loads libcurl on the first outbound request. It depends on about thirty other libraries, which
+ * would cost 5 MiB and startup time on the many servers that never call a cloud API (ADR 0190).
  *
- * Ownership: the library stays loaded; the table is the caller's. Thread: any. Errors: of open,
- * what the system says: it is not installed, or older than 7.88. */
+ * Ownership: the library stays loaded; the caller owns the function table.
+ * Thread: any.
+ * Errors: curl_open reports the loader's message if libcurl is missing or older than 7.88. */
 #ifndef LIB_CURL_LOADER_H
 #define LIB_CURL_LOADER_H
 
@@ -36,7 +37,7 @@
     X(url_get)                                                                                     \
     X(url_set)
 
-/* Each function by its name without "curl_". */
+/* The libcurl functions, named without the "curl_" prefix. */
 struct curl {
 #define CURL_MEMBER(name) __typeof__(curl_##name) *(name);
     CURL_FUNCTIONS(CURL_MEMBER)

@@ -1,6 +1,6 @@
-/* Accounts live as long as a connection of their client does. A request only ever runs on a
- * connection, so an account without connections has no requests either. Whatever an account counts
- * its share counts, too: that of all known clients, or that of all strangers. */
+/* An account exists as long as its client has a connection. Requests run only on connections, so an
+ * account without connections has no requests. Everything charged to an account is also charged to
+ * its share: the one for all authenticated clients or the one for all unauthenticated clients. */
 #include "lib/http/server_internal.h"
 
 #include <inttypes.h>
@@ -19,7 +19,7 @@ static struct http_account *account_ref(struct tt_http_server *server, struct ht
         memcpy(account->key, name, view.len + 1);
         account->share = share;
         int r = tt_map_set(server->accounts, view, account, NULL);
-        TT_ASSERT(r == 0); /* bounded by the connections */
+        TT_ASSERT(r == 0); /* bounded by the number of connections */
     }
     account->refs++;
     share->connections++;
@@ -29,7 +29,7 @@ static struct http_account *account_ref(struct tt_http_server *server, struct ht
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri)
 {
     char name[sizeof((struct http_account *)NULL)->key];
-    (void)snprintf(name, sizeof name, "id:%.*s", TT_STR_ARG(uri)); /* cut: two would share one */
+    (void)snprintf(name, sizeof name, "id:%.*s", TT_STR_ARG(uri)); /* identities that are equal after truncation share an account */
     return account_ref(server, &server->known, name);
 }
 

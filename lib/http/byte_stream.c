@@ -1,8 +1,8 @@
-/* TLS: a thin wrapper of tt_tls_stream, which does all the work.
- * In the clear (unix socket or TCP): connect → open → closed. flush tries to write at once; what
- * the kernel does not take moves to a second buffer that belongs to one uv_write, while new bytes
- * collect in the first. Failures (refused, reset, timeout) close the handle; `closed` runs when
- * handle and timer are gone. */
+/* The TLS stream is a thin wrapper around tt_tls_stream.
+ * A plaintext stream (Unix socket or TCP) goes from connecting to open to closed. flush tries to
+ * write immediately. Bytes that the kernel does not accept move to a second buffer owned by one
+ * uv_write, while new bytes collect in the first. A failure (refused, reset, timeout) closes the
+ * handle, and `closed` runs once both the handle and the timer are closed. */
 #include "lib/http/byte_stream.h"
 
 #include <stdio.h>
@@ -15,12 +15,12 @@
 /* ---- TLS ---- */
 
 struct tls_bytes {
-    struct tt_byte_stream base;          /* what the user holds */
-    struct tt_tls_stream *stream;        /* does the work; frees itself after closed */
-    struct tt_byte_stream_events events; /* the user's */
-    void *ctx;                           /* of events */
-    const char *alpn;                    /* static or NULL: what was asked for */
-    bool has_wrong_alpn;                 /* closed tells it */
+    struct tt_byte_stream base;          /* public part */
+    struct tt_tls_stream *stream;        /* frees itself after closed */
+    struct tt_byte_stream_events events;
+    void *ctx;
+    const char *alpn;                    /* static; required protocol, or NULL */
+    bool has_wrong_alpn;                 /* reported through closed */
 };
 
 static struct tls_bytes *tls_of(const struct tt_byte_stream *stream)
@@ -129,32 +129,32 @@ static int connect_tls(const struct tt_byte_stream_config *config,
     return 0;
 }
 
-/* ---- in the clear ---- */
+/* ---- plaintext ---- */
 
 enum { READ_SIZE = 64 * 1024, CONNECT_MS = 10000, WHERE_SIZE = 128 };
 
 struct plain_bytes {
-    struct tt_byte_stream base; /* what the user holds */
+    struct tt_byte_stream base; /* public part */
     union {
-        uv_stream_t stream;              /* what both are */
+        uv_stream_t stream;              /* common base */
         uv_pipe_t pipe;                  /* unix socket */
-        uv_tcp_t tcp;                    /* any other */
-    } socket;                            /* a handle */
+        uv_tcp_t tcp;
+    } socket;
     uv_connect_t connect;                /* in flight until is_open */
     uv_write_t write;                    /* in flight when is_writing */
     struct tt_timer timer;               /* connect timeout */
-    struct tt_byte_stream_events events; /* the user's */
-    void *ctx;                           /* of events */
-    struct tt_buf out;                   /* queued */
-    struct tt_buf busy;                  /* belongs to `write` */
-    struct tt_err err;                   /* code 0: clean end */
-    char where[WHERE_SIZE];              /* a path, or a host; cut when it is long */
-    uint32_t handles;                    /* not yet closed */
-    bool is_open;                        /* connected; stays true */
-    bool is_paused;                      /* the user wants no data */
-    bool is_writing;                     /* busy is in a uv_write; one at a time */
-    bool is_closing;                     /* handles are closing: of the events only closed is due */
-    char read[READ_SIZE];                /* the next bytes, lent to data */
+    struct tt_byte_stream_events events;
+    void *ctx;
+    struct tt_buf out;                   /* queued bytes */
+    struct tt_buf busy;                  /* owned by `write` */
+    struct tt_err err;                   /* code 0: clean close */
+    char where[WHERE_SIZE];              /* path or host, for messages; may be truncated */
+    uint32_t handles;                    /* handles still open */
+    bool is_open;                        /* set once connected; never cleared */
+    bool is_paused;                      /* reading is paused */
+    bool is_writing;                     /* the single uv_write is in flight */
+    bool is_closing;                     /* only the closed event remains */
+    char read[READ_SIZE];                /* read buffer, lent to the data event */
 };
 
 static struct plain_bytes *plain_of(const struct tt_byte_stream *stream)
@@ -369,7 +369,7 @@ static int connect_socket(struct plain_bytes *p, const struct tt_byte_stream_con
     if (!tt_address_parse(config->host, config->port, &address)) {
         return UV_EINVAL;
     }
-    (void)uv_tcp_nodelay(&p->socket.tcp, 1); /* a matter of speed only */
+    (void)uv_tcp_nodelay(&p->socket.tcp, 1); /* only an optimization */
     return uv_tcp_connect(&p->connect, &p->socket.tcp, (const struct sockaddr *)&address,
                           on_connect);
 }
@@ -397,7 +397,7 @@ static int connect_plain(const struct tt_byte_stream_config *config,
                    0);
     r = connect_socket(p, config);
     if (r < 0) {
-        connect_fail(p, r); /* told through `closed` */
+        connect_fail(p, r); /* reported through `closed` */
     }
     *ret_stream = &p->base;
     return 0;

@@ -1,9 +1,8 @@
-/* Calls and the pool.
- *
- * A call: start → waiting (no free stream) → on a connection → ended → done. Every end, whatever
- * its cause, puts the call on the `ended` list; done runs at the end of the turn, so never inside
- * start, cancel or a callback of the codec. One timer serves all deadlines and the once-a-second
- * look at the connections (keep-alive, idle). */
+/* Calls and the connection pool.
+ * A call goes from start to waiting (if no stream is free), to a connection, to ended, to done.
+ * However it ends, it is put on the `ended` list, and `done` runs at the end of the turn, never
+ * inside start, cancel or a codec callback. One timer serves all deadlines and the once-a-second
+ * keepalive and idle checks. */
 #include "lib/http/client_internal.h"
 
 #include "base/intmath.h"
@@ -26,12 +25,13 @@ static uint64_t now_of(const struct tt_http_client *client)
 
 static void idle_turn(uv_idle_t *idle)
 {
-    (void)idle; /* its being active keeps the loop from blocking with work left */
+    (void)idle; /* an active idle handle keeps the loop from blocking */
 }
 
 static void on_prepare(uv_prepare_t *prepare);
 
-/* Both only run while there is work: a loop may have a thousand clients that have none. */
+/* The idle and prepare handles run only while there is work, because a loop may have a thousand
+ * idle clients. */
 void http_client_wake(struct tt_http_client *client)
 {
     if (!uv_is_closing((uv_handle_t *)&client->idle)) {
@@ -90,7 +90,7 @@ static struct http_client_conn *conn_with_room(struct tt_http_client *client)
     return best;
 }
 
-/* Connections that can serve a waiting call now or soon. */
+/* Counts the connections that can serve a waiting call now or soon. */
 static uint32_t usable_count(const struct tt_http_client *client, bool only_connecting)
 {
     uint32_t count = 0;
@@ -141,7 +141,7 @@ static void on_prepare(uv_prepare_t *prepare)
     struct tt_http_client *client = prepare->data;
     if (!tt_list_empty(&client->ended) || !tt_list_empty(&client->dirty)) {
         tt_loop_mark(client->config.loop, "http client");
-        deliver_ended(client); /* first: new calls go out in this turn */
+        deliver_ended(client); /* first, so that new calls are sent in this turn */
         http_client_pump(client);
         uint32_t left = client->conn_count;
         while (left > 0 && !tt_list_empty(&client->dirty)) {
@@ -189,7 +189,7 @@ static void on_timer(struct tt_timer *timer)
     http_client_timer(client, next);
 }
 
-/* Waiting calls have no connection to hope for any more. */
+/* Fails all waiting calls because no connection can be opened. */
 static void fail_waiting(struct tt_http_client *client, const struct tt_err *why)
 {
     char text[256] = "";
@@ -216,7 +216,7 @@ void http_client_conn_gone(struct http_client_conn *conn, const struct tt_err *e
     if (tt_list_empty(&client->waiting) || usable_count(client, false) > 0) {
         return;
     }
-    /* One that was open and went away is replaced; one that never opened ends the hope. */
+    /* Replace a connection that had been open. If it never opened, fail the waiting calls. */
     struct tt_err open_err;
     tt_err_init(&open_err);
     if (!conn->is_open) {

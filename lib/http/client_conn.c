@@ -1,10 +1,9 @@
-/* One connection of the client: byte stream + nghttp2 session.
- *
- * connecting → open → leaving (GOAWAY or idle: no new calls) → closing → gone.
- * As in the server nothing is written or closed inside a callback: the turn's end flushes. A call
- * ends when its stream closes; when the connection goes first, a call whose headers had not left
- * ends as TT_EUNAVAILABLE (safe to repeat), the others as TT_ECLOSED; TLS itself failing (a refused
- * certificate) is TT_ETLS for all. */
+/* One client connection: a byte stream and an nghttp2 session.
+ *   connecting → open → draining (GOAWAY or idle: no new calls) → closing → closed
+ * As in the server, nothing is written or closed inside a callback; the end of the turn flushes. A
+ * call ends when its stream closes. If the connection is lost first, a call whose headers were not
+ * sent fails with TT_EUNAVAILABLE (safe to retry) and the others with TT_ECLOSED. A TLS failure,
+ * such as a rejected certificate, is TT_ETLS for all calls. */
 #include "lib/http/client_internal.h"
 
 #include <stdio.h>
@@ -34,7 +33,7 @@ void http_client_conn_doom(struct http_client_conn *conn, int code, const char *
     http_client_conn_dirty(conn);
 }
 
-/* ---- what comes ---- */
+/* ---- receiving ---- */
 
 static void take_status(struct tt_http_call *call, struct tt_str value)
 {
@@ -64,7 +63,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-/* What was read makes room for more: on the connection, and on the stream unless that is paused. */
+/* Credits received bytes to the connection's flow-control window, and to the stream's unless the
+ * call is paused. */
 static int count_read(nghttp2_session *session, int32_t stream_id, struct tt_http_call *call,
                       size_t size)
 {
@@ -189,8 +189,8 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     return 0;
 }
 
-/* A request that cannot go out any more (GOAWAY came first) never becomes a stream, so its stream
- * is never closed: it ends here. */
+/* Ends a call whose request cannot be sent because GOAWAY arrived first. Such a request never opens
+ * a stream, so no stream close follows. */
 static int on_frame_not_sent(nghttp2_session *session, const nghttp2_frame *frame, int error_code,
                              void *user)
 {
@@ -228,7 +228,7 @@ nghttp2_session_callbacks *http_client_callbacks(void)
     return cb;
 }
 
-/* ---- what goes ---- */
+/* ---- sending ---- */
 
 static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *buf, size_t length,
                          uint32_t *data_flags, nghttp2_data_source *source, void *user)
@@ -237,7 +237,7 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *b
     (void)user;
     struct tt_http_call *call = call_of(session, stream_id);
     if (!call) {
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* ended meanwhile: its memory is not ours */
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the call has ended; its body may be freed */
     }
     struct tt_str rest = tt_str_head(tt_str_skip(call->body, call->body_sent), length);
     if (rest.len > 0) {
@@ -252,7 +252,7 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *b
 
 static size_t put(nghttp2_nv *nv, struct tt_str name, struct tt_str value)
 {
-    /* nghttp2 takes non-const pointers but does not write through them; it copies both. */
+    /* nghttp2 takes non-const pointers but only copies from them. */
     memcpy(&nv->name, &name.ptr, sizeof nv->name);
     memcpy(&nv->value, &value.ptr, sizeof nv->value);
     nv->namelen = name.len;
@@ -281,7 +281,7 @@ void http_client_conn_submit(struct http_client_conn *conn, struct tt_http_call 
     nghttp2_data_provider provider = {.read_callback = read_body};
     int32_t id = nghttp2_submit_request(conn->session, NULL, nv, count,
                                         call->body.len > 0 ? &provider : NULL, call);
-    if (id < 0) { /* stream ids used up, or out of memory */
+    if (id < 0) { /* stream IDs or memory exhausted */
         struct tt_err err;
         tt_err_init(&err);
         (void)TT_FAIL(&err, TT_EUNAVAILABLE, "cannot open a stream: %s", nghttp2_strerror(id));
@@ -340,7 +340,7 @@ void http_client_conn_flush(struct http_client_conn *conn)
     if (conn->is_open && !conn->is_doomed) {
         fill(conn);
         conn->stream->ops->flush(conn->stream);
-        fill(conn); /* what did not fit before; `writable` goes on from here */
+        fill(conn); /* what did not fit before; `writable` continues */
         conn->stream->ops->flush(conn->stream);
     }
     if (conn->is_doomed) {
@@ -359,7 +359,7 @@ void http_client_conn_flush(struct http_client_conn *conn)
     }
 }
 
-/* ---- the stream ---- */
+/* ---- byte stream events ---- */
 
 static void stream_opened(void *ctx)
 {
@@ -401,7 +401,7 @@ static void end_call_of_gone(struct tt_http_call *call, const struct http_client
     }
     const char *peer = conn->client->authority;
     if (err &&
-        err->code == TT_ETLS) { /* in TLS 1.3 a server refuses after the client's handshake */
+        err->code == TT_ETLS) { /* TLS 1.3 servers reject after the client's handshake */
         (void)TT_FAIL(&end, TT_ETLS, "connection to %s lost: %s", peer, why);
     } else if (call->is_sent) {
         (void)TT_FAIL(&end, TT_ECLOSED, "connection to %s lost%s%s", peer, err ? ": " : "", why);

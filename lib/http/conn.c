@@ -1,12 +1,11 @@
-/* A connection: from accepted socket to freed memory, whatever protocol it speaks.
- *
- * accept → handshake → open (ALPN chooses the protocol) → [draining] → closing → closed.
- * Output is never written inside a protocol callback: a connection with something to say is put on
- * the server's dirty list, and the turn's end flushes each of them with one coalesced write. The
- * same place closes and aborts streams, so that no connection goes away under a callback of its
- * own. A connection is a stranger's until a certificate or the handler says whose it is.
- * Failure modes: the peer goes (closed), a protocol violation or flood (doomed), a peer that
- * does not read or write (sweep). */
+/* The protocol-independent lifecycle of a server connection:
+ *   accept → handshake → open (ALPN selects the protocol) → [draining] → closing → closed
+ * Output is never written inside a protocol callback. A connection with pending output joins the
+ * server's dirty list, and the end of the turn flushes each with one coalesced write. Streams are
+ * also closed and aborted there, so a connection is never freed inside its own callback. A
+ * connection is unauthenticated until a certificate or the handler identifies the client.
+ * Failure modes: the peer disconnects (closed), violates the protocol or floods (aborted), or stops
+ * reading or writing (detected by the sweep). */
 #include "lib/http/server_internal.h"
 
 #include <unistd.h>
@@ -35,7 +34,7 @@ void http_conn_doom(struct http_conn *conn)
 void http_conn_write(struct http_conn *conn, struct tt_str bytes)
 {
     if (tt_tls_stream_write(conn->stream, bytes) < 0) {
-        http_conn_doom(conn); /* cannot be: fill stops a frame before the maximum */
+        http_conn_doom(conn); /* unreachable: fill stops one frame short of the limit */
     }
 }
 
@@ -55,7 +54,7 @@ bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max)
     return ++*counter <= max;
 }
 
-/* The client is known from now on. */
+/* Marks the connection as authenticated and moves it to the account of `identity`. */
 static void know(struct http_conn *conn, struct tt_str identity)
 {
     tt_stranger_remove(&conn->stranger);
@@ -75,7 +74,7 @@ bool http_conn_may_begin(const struct http_conn *conn)
     return share->exchanges < share->exchanges_max;
 }
 
-/* Strangers are bounded by making room. */
+/* Applies only to authenticated connections; unauthenticated ones are limited by eviction. */
 static bool is_over_limit(const struct http_conn *conn)
 {
     const struct tt_http_limits *limits = &conn->server->limits;
@@ -200,14 +199,14 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
     }
 }
 
-/* Most connections have none to call: looking at each exchange would only pull it into the cache.
- */
+/* Runs the pending drain callbacks. Most connections have none, so a flag avoids touching every
+ * exchange. */
 static void drain_callbacks(struct http_conn *conn)
 {
     if (!conn->wants_drain) {
         return;
     }
-    conn->wants_drain = false; /* who still waits says so again */
+    conn->wants_drain = false; /* exchanges that still wait set it again */
     struct tt_list *node = conn->exchanges.next;
     for (uint32_t left = conn->exchange_count; left > 0 && node != &conn->exchanges; left--) {
         struct tt_list *next = node->next;
@@ -219,7 +218,7 @@ static void drain_callbacks(struct http_conn *conn)
 void http_conn_flush(struct http_conn *conn)
 {
     tt_list_remove(&conn->dirty_link);
-    if (conn->is_doomed) { /* also while it is closing, which takes a moment */
+    if (conn->is_doomed) { /* also while closing, which is not immediate */
         conn->is_closing = true;
         tt_tls_stream_abort(conn->stream);
         return;
@@ -245,19 +244,19 @@ void http_conn_flush(struct http_conn *conn)
     }
 }
 
-/* True when the peer keeps us waiting with this exchange for too long. */
+/* Reports whether the peer has stalled this exchange for too long. */
 static bool is_stalled(const struct tt_http_exchange *ex, uint64_t now_ms)
 {
-    if (ex->state == HTTP_EX_RECEIVING) { /* progress_ms: when it began */
+    if (ex->state == HTTP_EX_RECEIVING) { /* progress_ms is the start of the request */
         return now_ms - ex->progress_ms >
                ex->server->limits.header_timeout_ms + ex->body_len / HTTP_BODY_BYTES_PER_MS;
     }
-    /* Who has a session may look at one page of its output for long; TCP finds those who are gone.
-     */
+    /* Upgraded sessions are exempt, because a user may pause their output for a long time. TCP
+     * detects dead peers. */
     return !ex->on_data && ex->out_bytes > 0 && now_ms - ex->progress_ms > HTTP_STALL_MS;
 }
 
-/* False: the connection was doomed for a stalled exchange. */
+/* Returns false if a stalled exchange caused the connection to be aborted. */
 static bool sweep_exchanges(struct http_conn *conn, uint64_t now_ms)
 {
     struct tt_list *node = conn->exchanges.next;

@@ -1,12 +1,11 @@
-/* Exchanges: the pool, the queue of outgoing parts, and the response calls.
- *
- * RECEIVING → HANDLING → (STREAMING →) ENDED → back to the pool when the protocol has sent the last
- * byte or the stream is gone. A request answered early (too large, too many) goes from RECEIVING to
- * ENDED. When the stream goes while the handler has the exchange, `cancelled` is called first.
- *
- * No allocation on the way of a common request: the arena keeps a chunk, body and copy buffers stay
- * with a pooled exchange while they are small, a few parts are inline. Parts with an owner are sent
- * from where they lie: their only copy is the one into the TLS queue. */
+/* Exchanges: their pool, the queue of outgoing parts, and the response functions.
+ * An exchange goes from RECEIVING to HANDLING, optionally STREAMING, and ENDED. It returns to the
+ * pool once the protocol has sent the last byte or the stream is lost. A request that is rejected
+ * early (too large, too many) goes from RECEIVING directly to ENDED. If the stream is lost while
+ * the handler has the exchange, `cancelled` is called first.
+ * A typical request allocates nothing: the arena keeps a chunk, small body and copy buffers stay
+ * with the pooled exchange, and the first parts are inline. Parts with an owner are sent in place
+ * and copied only into the TLS queue. */
 #include "lib/http/server_internal.h"
 
 #include "base/intmath.h"
@@ -58,7 +57,7 @@ static void exchange_free(struct tt_http_exchange *ex)
     tt_free(ex);
 }
 
-/* Back to the state of a new exchange, keeping small buffers. */
+/* Resets an exchange for reuse, keeping small buffers. */
 static void exchange_reset(struct tt_http_exchange *ex)
 {
     if (ex->body_cap > HTTP_KEEP_MAX) {
@@ -119,7 +118,7 @@ void http_exchange_close(struct tt_http_exchange *ex)
         tt_stranger_progress(&conn->stranger);
     }
     exchange_reset(ex);
-    ex->link.next = server->pool.next; /* front: the warmest is used first */
+    ex->link.next = server->pool.next; /* LIFO, for cache locality */
     ex->link.prev = &server->pool;
     server->pool.next->prev = &ex->link;
     server->pool.next = &ex->link;
@@ -239,7 +238,8 @@ static void push_owned(struct tt_http_exchange *ex, const struct tt_http_part *p
                                          part->release ? part->release : release_nothing});
 }
 
-/* Queues a whole body: owned parts as they are, the others copied once into one buffer. */
+/* Queues a complete body. Owned parts are queued in place, and the others are copied into one
+ * buffer. */
 static void queue_whole(struct tt_http_exchange *ex, const struct tt_http_part *parts, size_t count)
 {
     size_t copied = 0;
@@ -292,11 +292,11 @@ void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *c
     tt_http_respond(ex, status, &header, 1, &part, 1);
 }
 
-/* The Kubernetes reason of an HTTP status: that of the first error code with it. */
+/* Returns the Kubernetes reason of the first error code with this HTTP status. */
 static const char *status_reason(int status)
 {
     static const struct {
-        int status;         /* HTTP; the first entry with it counts */
+        int status;         /* HTTP status; the first match wins */
         const char *reason; /* static */
     } reasons[] = {
 #define REASON(name, value, http, reason, retryable, exit_code) {(http), (reason)},
@@ -346,7 +346,7 @@ void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
     TT_ASSERT(ex->state == HTTP_EX_HANDLING);
     TT_ASSERT(header_count <= HTTP_RESPONSE_HEADERS_MAX);
     ex->state = HTTP_EX_STREAMING;
-    ex->on_drain = on_drain; /* the body still counts: it lies in memory until the end */
+    ex->on_drain = on_drain; /* the request body stays charged until the end */
     ex->progress_ms = http_now(ex->server);
     ex->conn->protocol->respond(ex, status, headers, header_count);
     http_conn_dirty(ex->conn);
@@ -373,13 +373,13 @@ void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused)
     if (paused) {
         tt_tls_stream_pause(ex->conn->stream, true);
     }
-    http_conn_dirty(ex->conn); /* goes on at the end of the turn */
+    http_conn_dirty(ex->conn); /* resumes at the end of the turn */
 }
 
 static void release_copy(const void *owner)
 {
     struct tt_bytes *bytes;
-    memcpy(&bytes, &owner, sizeof bytes); /* the owner of a copied part is ours, and not const */
+    memcpy(&bytes, &owner, sizeof bytes); /* casts away const; the copy is owned here */
     tt_bytes_unref(bytes);
 }
 
@@ -387,7 +387,7 @@ int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part 
                          size_t part_count)
 {
     TT_ASSERT(ex->state == HTTP_EX_STREAMING);
-    if (ex->request.method == TT_HTTP_HEAD) { /* an answer without a body */
+    if (ex->request.method == TT_HTTP_HEAD) { /* the response has no body */
         for (size_t i = 0; i < part_count; i++) {
             release_part(&parts[i]);
         }
@@ -397,7 +397,8 @@ int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part 
     for (size_t i = 0; i < part_count; i++) {
         size += parts[i].bytes.len;
     }
-    /* One write may pass the maximum when nothing is queued: a part is never split by the user. */
+    /* A write may exceed the limits if nothing is queued, so that callers never have to split a
+     * part. */
     const struct tt_http_limits *limits = &ex->server->limits;
     const struct http_account *account = ex->conn->account;
     bool is_over = ex->out_bytes + size > limits->response_backlog_max ||

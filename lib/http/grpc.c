@@ -1,9 +1,8 @@
-/* A gRPC call is an HTTP/2 call with a 5-byte prefix before each message and its outcome in the
- * trailers (or, for errors without a message, in the first headers).
- *
- * Streaming: each message is handed over as soon as it is whole. Unary: the one message stays in
- * `in` until done. A broken stream (compressed or oversized message, bytes left over, two answers
- * to a unary call) cancels the call and is reported as TT_EPROTO or TT_ETOOLARGE. */
+/* A gRPC call is an HTTP/2 call with a 5-byte prefix before each message and its status in the
+ * trailers (or in the initial headers, for an error without messages).
+ * A streaming call delivers each message as soon as it is complete. A unary call keeps its message
+ * in `in` until done. A malformed stream (a compressed or oversized message, trailing bytes, or two
+ * responses to a unary call) cancels the call and is reported as TT_EPROTO or TT_ETOOLARGE. */
 #include "lib/http/grpc.h"
 
 #include <stdio.h>
@@ -15,13 +14,13 @@ enum {
     PREFIX = 5,
     MESSAGE_MAX = 16 << 20,
     REQUEST_MAX = 16 << 20,
-    TEXT_MIN = 64, /* of a peer's text that is always told */
+    TEXT_MIN = 64, /* minimum bytes of the peer's message to report */
 };
 #define DOTS "... "
 
 static const struct {
-    const char *name; /* static; as gRPC spells it */
-    int code;         /* TT_E… nearest to it */
+    const char *name; /* static; gRPC's spelling */
+    int code;         /* closest tutti error code */
 } statuses[] = {
     [TT_GRPC_OK] = {"OK", TT_OK},
     [TT_GRPC_CANCELLED] = {"CANCELLED", TT_ECANCELED},
@@ -73,7 +72,7 @@ static size_t prefix_size(const char *prefix)
 static void take_header(struct tt_http_call *http, struct tt_str name, struct tt_str value,
                         bool trailer)
 {
-    (void)trailer; /* an error without a message has them in the first headers */
+    (void)trailer; /* trailers-only responses use the initial headers */
     struct tt_grpc_call *call = http->ctx;
     uint64_t status;
     if (tt_str_eq(name, TT_STR("grpc-status"))) {
@@ -83,7 +82,7 @@ static void take_header(struct tt_http_call *http, struct tt_str name, struct tt
     } else if (tt_str_eq(name, TT_STR("grpc-message"))) {
         struct tt_str cut = tt_str_head(value, sizeof call->text - 1);
         ptrdiff_t size = tt_uri_decode(cut, false, call->text, sizeof call->text - 1);
-        if (size < 0) { /* not valid escapes: show it as it came */
+        if (size < 0) { /* invalid escapes: keep the raw text */
             memcpy(call->text, cut.ptr, cut.len);
             size = (ptrdiff_t)cut.len;
         }
@@ -91,9 +90,8 @@ static void take_header(struct tt_http_call *http, struct tt_str name, struct tt
     }
 }
 
-/* What of the text fits into one frame of an error behind used bytes. The rest is cut from its
- * start: a chain of "this failed: that failed: …" has its cause at the end.
- */
+/* Returns the suffix of `text` that fits in an error frame after `used` bytes. The start is dropped
+ * because a chain of wrapped errors ends with its cause. */
 static const char *end_of(const char *text, size_t used)
 {
     size_t length = strlen(text);
@@ -104,7 +102,7 @@ static const char *end_of(const char *text, size_t used)
     size_t room = used + TEXT_MIN < TT_ERR_MSG_SIZE ? TT_ERR_MSG_SIZE - 1 - used : TEXT_MIN;
     const char *end = text + (length > room ? length - room : 0);
     while (((unsigned char)*end & 0xc0) == 0x80) {
-        end++; /* never from the middle of a character */
+        end++; /* do not split a character */
     }
     return end;
 }
@@ -115,7 +113,8 @@ static void break_call(struct tt_grpc_call *call, int code)
     tt_http_call_cancel(&call->http);
 }
 
-/* The first whole message in bytes; its end in *ret_end. 0: incomplete; 1: found; else TT_E…. */
+/* Finds the first complete message in `bytes`. Returns 1 if found, 0 if incomplete, or an error
+ * code. */
 static int find_message(const struct tt_grpc_call *call, struct tt_str bytes,
                         struct tt_str *ret_message)
 {
@@ -137,7 +136,7 @@ static int find_message(const struct tt_grpc_call *call, struct tt_str bytes,
     return 1;
 }
 
-/* Hands over every whole message; returns the bytes used. */
+/* Delivers all complete messages and returns the number of bytes consumed. */
 static size_t deliver(struct tt_grpc_call *call, struct tt_str bytes)
 {
     size_t used = 0;
@@ -147,7 +146,7 @@ static size_t deliver(struct tt_grpc_call *call, struct tt_str bytes)
         used += PREFIX + message.len;
         call->message(call, message);
         if (call->http.is_ended) {
-            return bytes.len; /* cancelled inside */
+            return bytes.len; /* cancelled by the callback */
         }
     }
     if (found < 0) {
@@ -160,7 +159,7 @@ static size_t deliver(struct tt_grpc_call *call, struct tt_str bytes)
 static void take_data(struct tt_http_call *http, struct tt_str bytes)
 {
     struct tt_grpc_call *call = http->ctx;
-    if (call->message && call->in.len == 0) { /* the common case: nothing left over */
+    if (call->message && call->in.len == 0) { /* common case: nothing is buffered */
         bytes = tt_str_skip(bytes, deliver(call, bytes));
     }
     if (bytes.len == 0) {
@@ -193,7 +192,7 @@ static int status_of_http(int status)
     }
 }
 
-/* What the whole call comes to; fills err unless 0. */
+/* Returns the call's final result, and fills `err` on failure. */
 static int outcome(struct tt_grpc_call *call, const struct tt_err *http_err, struct tt_err *err)
 {
     if (call->broken != 0) {
@@ -239,7 +238,7 @@ static void finished(struct tt_http_call *http, const struct tt_err *http_err)
     tt_err_init(&err);
     int r = outcome(call, http_err, &err);
     tt_buf_fini(&call->request);
-    struct tt_buf in = call->in; /* reply points into it; done may start the call anew */
+    struct tt_buf in = call->in; /* reply points into it, and done may restart the call */
     call->in = (struct tt_buf){0};
     tt_http_call_fini(http);
     call->done(call, r < 0 ? &err : NULL);
@@ -276,7 +275,7 @@ int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, stru
     tt_buf_init(&call->request, REQUEST_MAX);
     tt_buf_append(&call->request, prefix, sizeof prefix);
     tt_buf_str(&call->request, message);
-    /* A whole message and what one DATA frame may carry beyond it. */
+    /* Allow one complete message plus the excess of one DATA frame. */
     tt_buf_init(&call->in, size_max + PREFIX + (64 << 10));
     call->status = -1;
     call->text[0] = '\0';

@@ -1,11 +1,13 @@
-/* gRPC calls over tt_http_client: unary and server streaming.
+/* Unary and server-streaming gRPC calls over tt_http_client.
  *
- * Success is grpc-status 0 in the trailers and nothing else; a stream that ends without it is
- * TT_ECLOSED. Messages arrive whole, reassembled across DATA frames, never compressed.
- * Ownership: the call is the caller's until done. Thread: that of the loop. Errors: the gRPC code
- * is in status; done's err carries the tutti code nearest to it (NOT_FOUND → TT_ENOTFOUND …) and
- * the peer's message. Source: gRPC over HTTP2 protocol description (requests, responses, status
- * codes). */
+ * Only grpc-status 0 in the trailers means success; a stream that ends without a status is
+ * TT_ECLOSED. Messages are reassembled across DATA frames and never compressed. Source: "gRPC over
+ * HTTP2" (requests, responses, status codes).
+ *
+ * Ownership: the caller owns the call and keeps it valid until done.
+ * Thread: the loop's.
+ * Errors: `status` holds the gRPC code. The error passed to `done` has the closest tutti code (such
+ * as TT_ENOTFOUND for NOT_FOUND) and the peer's message. */
 #ifndef LIB_HTTP_GRPC_H
 #define LIB_HTTP_GRPC_H
 
@@ -36,24 +38,25 @@ struct tt_grpc_call {
     /* Set before start. */
     const char *path;        /* "/runtime.v1.RuntimeService/Version", static */
     uint64_t timeout_ms;     /* also sent as grpc-timeout; 0 = none */
-    size_t message_size_max; /* of one answer; 0 = 16 MiB */
-    /* Each message, borrowed until return (protobuf bytes). NULL: unary, see reply. */
+    size_t message_size_max; /* per response message; 0 = 16 MiB */
+    /* Receives each protobuf message, valid until it returns. NULL selects a unary call; see
+     * `reply`. */
     void (*message)(struct tt_grpc_call *call, struct tt_str bytes);
     void (*done)(struct tt_grpc_call *call, const struct tt_err *err); /* err NULL: status 0 */
-    void *ctx;                                                         /* the user's */
-    /* Answer. */
-    int status;                   /* enum tt_grpc_status; -1 when none arrived */
+    void *ctx;
+    /* The response. */
+    int status;                   /* enum tt_grpc_status; -1 if none arrived */
     char text[TT_GRPC_TEXT_SIZE]; /* grpc-message, decoded */
-    struct tt_str reply;          /* unary: the message, inside done only */
-    /* The codec's. */
+    struct tt_str reply;          /* unary response; valid only inside done */
+    /* Private to grpc.c. */
     struct tt_http_call http;
     struct tt_buf request;            /* 5-byte prefix and the message */
-    struct tt_buf in;                 /* bytes of messages not yet whole */
-    struct tt_http_header headers[3]; /* of http */
-    char timeout_text[24];            /* of grpc-timeout: digits and "m" */
-    int broken;                       /* a TT_E… found while decoding; 0 */
+    struct tt_buf in;                 /* bytes of incomplete messages */
+    struct tt_http_header headers[3];
+    char timeout_text[24];            /* grpc-timeout value: digits and "m" */
+    int broken;                       /* decoding error code; 0: none */
 };
-/* message is copied. Failure: done is not called. */
+/* Starts a call with a copy of `message`. On failure, `done` is not called. */
 int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, struct tt_str message,
                   struct tt_err *err) TT_MUST_USE;
 void tt_grpc_cancel(struct tt_grpc_call *call);

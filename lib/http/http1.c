@@ -1,14 +1,13 @@
-/* HTTP/1.1 on llhttp (strict mode: what smuggling needs is refused).
- *
- * One request at a time: the parser pauses at the end of a message; what the client has pipelined
- * behind it waits in `pending` while the stream is paused, and is parsed when the answer is out.
- * An upgrade takes the parser out: what comes goes to the exchange, until either side ends.
- * Responses: a head with content-length, or chunks for streams (for HTTP/1.0 clients the end of the
- * connection ends the body). Failure modes: a malformed message is answered 400 and the connection
- * ends; an answer given before the request was complete ends it too, after the client had time to
- * read it (linger: its further bytes are thrown away).
- *
- *   reading → (message complete) paused → answered → reading | lingering → closing */
+/* HTTP/1.1 on llhttp, in strict mode to prevent request smuggling.
+ *   reading → (message complete) paused → responded → reading | lingering → closing
+ * Requests are handled one at a time. The parser pauses at the end of a message, and pipelined
+ * bytes wait in `pending`, with the stream paused, until the response is sent. After an upgrade,
+ * input bypasses the parser and goes to the exchange until either side closes. Responses have a
+ * content-length, or are chunked if streamed (for HTTP/1.0 clients, closing the connection ends the
+ * body).
+ * Failure modes: a malformed message gets a 400 and closes the connection. A response sent before
+ * the request is complete also closes it, after a linger period in which input is discarded so that
+ * the client can read the response. */
 #include "lib/http/server_internal.h"
 
 #include <llhttp.h>
@@ -19,18 +18,18 @@
 enum { PENDING_MAX = 64 * 1024, LINE_MAX_SIZE = HTTP_HEADER_BYTES_MAX, PIECE_MAX = 16 * 1024 };
 
 struct http1 {
-    llhttp_t parser;             /* its data is this */
-    struct http_conn *conn;      /* owns it: conn->state */
-    struct tt_http_exchange *ex; /* being received or answered; NULL between requests */
-    struct tt_buf url;           /* of the message being parsed */
-    struct tt_buf name;          /* header in pieces */
-    struct tt_buf value;         /* of that header, in pieces */
-    struct tt_buf pending;       /* received while the parser waits */
-    bool is_paused;              /* a complete message waits for its answer */
-    bool is_chunked;             /* the response */
+    llhttp_t parser;             /* parser.data points to this struct */
+    struct http_conn *conn;      /* owns this struct as conn->state */
+    struct tt_http_exchange *ex; /* the current exchange; NULL between requests */
+    struct tt_buf url;           /* target of the message being parsed */
+    struct tt_buf name;          /* accumulates the current header name */
+    struct tt_buf value;         /* accumulates the current header value */
+    struct tt_buf pending;       /* bytes received while the parser is paused */
+    bool is_paused;              /* a complete request awaits its response */
+    bool is_chunked;             /* the response is chunked */
     bool close_after;            /* no keep-alive */
     bool wrote_end;              /* last chunk written */
-    bool is_lingering;           /* the last answer is out: input is thrown away */
+    bool is_lingering;           /* final response sent; input is discarded */
     bool is_done;                /* the stream may be closed */
 };
 
@@ -109,7 +108,7 @@ static int on_headers_complete(llhttp_t *parser)
     if (!parser->upgrade) { /* the header alone, without `connection: upgrade` */
         ex->request.upgrade = TT_STR_NONE;
     }
-    parser->upgrade = 0; /* it is the handler's to answer; else it is a plain request */
+    parser->upgrade = 0; /* the handler decides whether to upgrade */
     const char *method = llhttp_method_name((llhttp_method_t)llhttp_get_method(parser));
     ex->request.method = http_request_method(tt_str_c(method));
     h1->close_after = !llhttp_should_keep_alive(parser);
@@ -149,7 +148,8 @@ static const llhttp_settings_t parser_settings = {
     .on_message_complete = on_message_complete,
 };
 
-/* The message cannot be parsed on: answer what was decided, else 400, and end. */
+/* Handles a parse error: responds with the recorded rejection status or 400, and closes the
+ * connection. */
 static void parse_failed(struct http1 *h1)
 {
     struct http_conn *conn = h1->conn;
@@ -168,7 +168,8 @@ static void parse_failed(struct http1 *h1)
     conn->linger_until_ms = http_now(conn->server) + HTTP_LINGER_MS;
 }
 
-/* Parses until a message is complete, the bytes are used up or broken. Returns the bytes left. */
+/* Parses until a message is complete, the input ends or an error occurs. Returns the unparsed
+ * bytes. */
 static struct tt_str parse(struct http1 *h1, struct tt_str bytes)
 {
     llhttp_errno_t r = llhttp_execute(&h1->parser, bytes.ptr, bytes.len);
@@ -199,7 +200,7 @@ static void give(struct http1 *h1, struct tt_str bytes)
     }
 }
 
-/* What came right behind the request, then whatever comes. */
+/* Delivers the bytes that arrived right after the upgrade request, then resumes reading. */
 static void go_on_upgraded(struct http1 *h1)
 {
     if (h1->ex->is_paused) {
@@ -235,7 +236,7 @@ static int h1_receive(struct http_conn *conn, struct tt_str bytes)
     return tt_buf_ok(&h1->pending) ? 0 : TT_ETOOLARGE;
 }
 
-/* The answer is out: take up the next request, or end. */
+/* Finishes the current exchange, then parses the next request or closes the connection. */
 static void next_request(struct http1 *h1)
 {
     struct http_conn *conn = h1->conn;
@@ -304,8 +305,8 @@ static bool h1_fill(struct http_conn *conn)
     return h1->ex != NULL;
 }
 
-/* llhttp's "NOT_FOUND" as "Not Found". Pods may answer with any number: one without a name has no
- * phrase (llhttp_status_name would end the process). */
+/* Writes the reason phrase, turning llhttp's "NOT_FOUND" into "Not Found". Pods may respond with
+ * any status, so an unknown one gets no phrase (llhttp_status_name would abort). */
 static void put_phrase(struct tt_buf *head, int status)
 {
     enum { STATUS_MAX = 1000 };
@@ -322,12 +323,12 @@ static void put_phrase(struct tt_buf *head, int status)
     }
 }
 
-/* The headers that say where the body ends, and what becomes of the connection then. */
+/* Writes the headers that delimit the body and control connection reuse. */
 static void put_framing(struct http1 *h1, const struct tt_http_exchange *ex, bool has_length,
                         struct tt_buf *head)
 {
     if (ex->on_data) {
-        h1->close_after = true; /* there is no way back to HTTP */
+        h1->close_after = true; /* an upgraded connection cannot return to HTTP */
         return;
     }
     if (ex->state != HTTP_EX_ENDED && !has_length) {
@@ -342,7 +343,7 @@ static void put_framing(struct http1 *h1, const struct tt_http_exchange *ex, boo
     }
 }
 
-/* Writes status line and headers; false when they do not fit. */
+/* Writes the status line and headers. Returns false if they do not fit. */
 static bool write_head(struct http1 *h1, struct tt_http_exchange *ex, int status,
                        const struct tt_http_header *headers, size_t header_count)
 {
@@ -372,7 +373,7 @@ static bool write_head(struct http1 *h1, struct tt_http_exchange *ex, int status
     return tt_buf_ok(head);
 }
 
-/* A header value with a line break would let its author write headers of our answer. */
+/* Reports whether the header values are free of line breaks, which would allow header injection. */
 static bool headers_are_clean(const struct tt_http_header *headers, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -399,17 +400,17 @@ static void h1_respond(struct tt_http_exchange *ex, int status,
 
 static void h1_resume(struct tt_http_exchange *ex)
 {
-    TT_ASSERT(h1_of(ex->conn)->ex == ex); /* the next fill takes it from there */
+    TT_ASSERT(h1_of(ex->conn)->ex == ex); /* the next fill sends the output */
 }
 
 static void h1_abort(struct tt_http_exchange *ex)
 {
-    http_conn_doom(ex->conn); /* only the end of the connection says that the body is incomplete */
+    http_conn_doom(ex->conn); /* only closing signals an incomplete body */
 }
 
 static void h1_cut_request(struct tt_http_exchange *ex)
 {
-    TT_ASSERT(h1_of(ex->conn)->close_after); /* ended by lingering */
+    TT_ASSERT(h1_of(ex->conn)->close_after); /* lingering ends the request */
 }
 
 static void h1_drain(struct http_conn *conn)

@@ -1,16 +1,16 @@
 /* HTTP/2 on nghttp2.
- *
- * receive: bytes → nghttp2_session_mem_recv → callbacks: a stream's headers and body collect in its
- * exchange, END_STREAM hands it to the handler, which may answer inside the callback.
- * fill: nghttp2_session_mem_send → TLS queue. DATA frames use NO_COPY: the payload goes from where
- * it lies straight into the TLS queue. Floods: resets have a budget per second (a reset stream has
- * cost us a handler call), all control frames too. A header block over the limit of request.c is
- * decoded, for the sake of HPACK's table, and its stream answered 431, up to four times that limit;
- * beyond it, and beyond any budget, the connection ends with ENHANCE_YOUR_CALM. nghttp2 itself
- * bounds CONTINUATION frames (8 where it knows how), queued SETTINGS and PING answers, and a single
- * field of 64 KiB: that one ends the connection with COMPRESSION_ERROR. A stream that is
- * answered before its request is complete is reset with NO_ERROR behind the answer, so that the
- * client stops sending. */
+ * Receiving: nghttp2_session_mem_recv invokes callbacks that collect a stream's headers and body in
+ * its exchange. END_STREAM passes the exchange to the handler, which may respond inside the
+ * callback. A stream that gets its response before the request is complete is then reset with
+ * NO_ERROR, so that the client stops sending.
+ * Sending: nghttp2_session_mem_send fills the TLS queue. DATA frames use NO_COPY, so payloads go
+ * directly into that queue.
+ * Floods: resets (each may have cost a handler call) and control frames have per-second budgets. A
+ * header block of up to four times the limit in request.c is still decoded, to keep the HPACK table
+ * in sync, and gets a 431. A larger block or an exceeded budget ends the connection with
+ * ENHANCE_YOUR_CALM. nghttp2 itself limits CONTINUATION frames (to 8, in versions that support it),
+ * queued SETTINGS and PING acknowledgements, and a single field to 64 KiB, which ends the
+ * connection with COMPRESSION_ERROR. */
 #include "lib/http/server_internal.h"
 
 #include <nghttp2/nghttp2.h>
@@ -25,9 +25,9 @@ enum {
 
 struct http2 {
     nghttp2_session *session;    /* owned; its user data is the connection */
-    uint32_t continuation_count; /* of the header block being received */
-    bool is_refused;             /* over a limit */
-    bool is_deaf;                /* the session cannot read on; it only says so and ends */
+    uint32_t continuation_count; /* in the current header block */
+    bool is_refused;             /* a limit was exceeded */
+    bool is_deaf;                /* the session cannot read on; it reports that and ends */
 };
 
 static struct http2 *h2_of(const struct http_conn *conn)
@@ -117,7 +117,7 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, 
     if (hd->type == NGHTTP2_CONTINUATION) {
         if (++h2->continuation_count > CONTINUATION_FRAMES_MAX) {
             calm_down(conn);
-            return NGHTTP2_ERR_CALLBACK_FAILURE; /* nothing after it can be trusted to end */
+            return NGHTTP2_ERR_CALLBACK_FAILURE; /* the header block may never end */
         }
         return 0;
     }
@@ -199,7 +199,7 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
     enum { FRAME_HEADER = 9 };
     TT_ASSERT(frame->data.padlen == 0);
     if (!http_conn_may_fill(conn)) {
-        return NGHTTP2_ERR_WOULDBLOCK; /* nghttp2 asks again at the next fill */
+        return NGHTTP2_ERR_WOULDBLOCK; /* nghttp2 retries at the next fill */
     }
     http_conn_write(conn, tt_str((const char *)header, FRAME_HEADER));
     while (length > 0) {
@@ -254,7 +254,7 @@ static size_t put_header(nghttp2_nv *nv, struct tt_str name, struct tt_str value
     return 1;
 }
 
-/* In out; snprintf would be a tenth of a small response's cost. */
+/* Formats `value` into `out`. snprintf would account for a tenth of a small response's cost. */
 static struct tt_str digits(uint64_t value, char out[TT_U64_DIGITS_MAX])
 {
     return tt_str(out, tt_u64_digits(value, out));

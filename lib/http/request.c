@@ -1,8 +1,8 @@
-/* What HTTP/1.1 and HTTP/2 do alike with an incoming request: keep the headers that routes care
- * for, collect the body, apply the limits, hand it to the handler.
- *
- * Limits answer before the request is whole: the exchange then ends, what still comes of the body
- * is thrown away. 431 for headers, 413 for the body, 429 for a client with too much in flight. */
+/* Request handling shared by HTTP/1.1 and HTTP/2: keeps the headers that routes use, collects the
+ * body, applies the limits and calls the handler.
+ * A limit can reject a request before it is complete; the exchange then ends and the rest of the
+ * body is discarded. The status is 431 for headers, 413 for the body, and 429 for a client with too
+ * much in flight. */
 #include "lib/http/server_internal.h"
 
 #include "base/intmath.h"
@@ -19,7 +19,7 @@ static struct tt_str keep(struct tt_http_exchange *ex, struct tt_str text)
     return tt_str(copy, text.len);
 }
 
-/* Counts a header against the limits; false when it must be dropped. */
+/* Charges a header to the limits. Returns false if it exceeds them and must be dropped. */
 static bool count_header(struct tt_http_exchange *ex, size_t name_len, size_t value_len)
 {
     ex->header_count++;
@@ -51,8 +51,8 @@ void http_request_target(struct tt_http_exchange *ex, struct tt_str target)
 enum tt_http_method http_request_method(struct tt_str text)
 {
     static const struct {
-        struct tt_str name;         /* upper case, as it comes */
-        enum tt_http_method method; /* OTHER is in no row */
+        struct tt_str name;         /* upper case, as received */
+        enum tt_http_method method; /* never TT_HTTP_OTHER */
     } methods[] = {{{"GET", 3}, TT_HTTP_GET},         {{"POST", 4}, TT_HTTP_POST},
                    {{"PUT", 3}, TT_HTTP_PUT},         {{"PATCH", 5}, TT_HTTP_PATCH},
                    {{"DELETE", 6}, TT_HTTP_DELETE},   {{"HEAD", 4}, TT_HTTP_HEAD},
@@ -77,12 +77,13 @@ static void header_content_length(struct tt_http_exchange *ex, struct tt_str val
     ex->content_length = length;
 }
 
-/* The header's place in the request; NULL when routes do not care for it. Names are lower case. */
+/* Returns the member of `request` that stores the lower-case header `name`, or NULL if routes do
+ * not use it. */
 static struct tt_str *header_slot(struct tt_http_request *request, struct tt_str name)
 {
     const struct {
         struct tt_str name;  /* lower case */
-        struct tt_str *slot; /* in request */
+        struct tt_str *slot;
     } slots[] = {
         {{"accept", 6}, &request->accept},
         {{"content-type", 12}, &request->content_type},
@@ -100,7 +101,7 @@ static struct tt_str *header_slot(struct tt_http_request *request, struct tt_str
     return NULL;
 }
 
-/* Each counts, so each is kept. */
+/* Appends a header to a list that keeps every occurrence. */
 static void keep_each(struct tt_http_exchange *ex, struct http_headers *list, struct tt_str name,
                       struct tt_str value)
 {
@@ -143,7 +144,7 @@ void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct
         keep_each(ex, &ex->headers, name, value);
     }
     if (slot) {
-        if (!slot->ptr) { /* of a repeated header the first counts; :authority comes before host */
+        if (!slot->ptr) { /* the first occurrence wins; :authority precedes host */
             *slot = keep(ex, value);
         }
     } else if (tt_str_starts(name, TT_STR("impersonate-"))) {
@@ -190,7 +191,8 @@ void tt_http_allow(struct tt_http_exchange *ex)
     ex->is_allowed = true;
 }
 
-/* Of a body without a length (UINT64_MAX) nobody knows yet. */
+/* Lets the handler authenticate a request whose body may exceed the unauthenticated limit, which
+ * includes a body of unknown length (UINT64_MAX). */
 static void announce(struct tt_http_exchange *ex)
 {
     const struct tt_http_server *server = ex->server;
@@ -217,7 +219,7 @@ void http_request_headers_done(struct tt_http_exchange *ex)
     }
 }
 
-/* Room for `more` bytes and the padding. */
+/* Grows the body buffer for `more` bytes plus the padding. */
 static void grow_body(struct tt_http_exchange *ex, size_t more)
 {
     size_t needed = ex->body_len + more;

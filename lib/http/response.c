@@ -7,16 +7,16 @@
 enum { HEAD_MAX = 32 << 10 };
 
 struct tt_http_response {
-    llhttp_t parser;                                             /* its data is this */
-    struct tt_http_response_events events;                       /* the user's */
-    void *ctx;                                                   /* of events */
-    struct tt_arena *arena;                                      /* owned; of headers */
-    struct tt_http_header headers[TT_HTTP_RESPONSE_HEADERS_MAX]; /* in the order they came */
-    size_t header_count;                                         /* of headers */
-    struct tt_buf name;                                          /* of a header, in pieces */
-    struct tt_buf value;                                         /* likewise */
-    bool is_head;                                                /* there is no body */
-    bool is_done;                                                /* complete */
+    llhttp_t parser;                                             /* parser.data points to this struct */
+    struct tt_http_response_events events;
+    void *ctx;
+    struct tt_arena *arena;                                      /* owned; holds the header strings */
+    struct tt_http_header headers[TT_HTTP_RESPONSE_HEADERS_MAX]; /* in the order received */
+    size_t header_count;
+    struct tt_buf name;                                          /* accumulates the current header name */
+    struct tt_buf value;                                         /* accumulates the current header value */
+    bool is_head;                                                /* the response has no body */
+    bool is_done;
 };
 
 static int on_name(llhttp_t *parser, const char *at, size_t size)
@@ -60,8 +60,8 @@ static int on_headers_complete(llhttp_t *parser)
     struct tt_http_response *response = parser->data;
     bool is_final = parser->status_code >= 200;
     if (!is_final && !parser->upgrade) {
-        response->header_count = 0;                 /* 100 Continue: the answer is still to come */
-    } else if (is_final && response->events.head) { /* who upgrades has no answer to pass on */
+        response->header_count = 0;                 /* 100 Continue: the final response follows */
+    } else if (is_final && response->events.head) { /* an upgrade has no response to forward */
         response->events.head(response->ctx);
     }
     return response->is_head ? SKIP_BODY : HPE_OK;
@@ -135,7 +135,7 @@ enum tt_http_response_state tt_http_response_read(struct tt_http_response *respo
 enum tt_http_response_state tt_http_response_end(struct tt_http_response *response)
 {
     if (!response->is_done) {
-        (void)llhttp_finish(&response->parser); /* completes it, or it stays incomplete */
+        (void)llhttp_finish(&response->parser); /* completes a body delimited by the close */
     }
     return response->is_done ? TT_HTTP_RESPONSE_DONE : TT_HTTP_RESPONSE_BROKEN;
 }

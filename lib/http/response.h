@@ -1,8 +1,8 @@
-/* An HTTP/1.1 answer out of bytes, wherever they come from: status and headers, then the body.
+/* An incremental parser for an HTTP/1.1 response, independent of the transport.
  *
- * Ownership: headers lie in the response until it is freed; pieces of the body are borrowed.
- * Thread: one. Errors: BROKEN for what is no HTTP, or has more or larger headers than there is room
- * for. */
+ * Ownership: headers are valid until the parser is freed; body chunks are borrowed.
+ * Thread: one.
+ * Errors: TT_HTTP_RESPONSE_BROKEN for malformed HTTP and for too many or oversized headers. */
 #ifndef LIB_HTTP_RESPONSE_H
 #define LIB_HTTP_RESPONSE_H
 
@@ -10,24 +10,25 @@
 
 enum { TT_HTTP_RESPONSE_HEADERS_MAX = 64 };
 enum tt_http_response_state {
-    TT_HTTP_RESPONSE_MORE,     /* goes on with further bytes */
+    TT_HTTP_RESPONSE_MORE,     /* more input is needed */
     TT_HTTP_RESPONSE_DONE,     /* complete */
-    TT_HTTP_RESPONSE_UPGRADED, /* 101: what is left of the bytes is another protocol's */
+    TT_HTTP_RESPONSE_UPGRADED, /* 101: the remaining input belongs to another protocol */
     TT_HTTP_RESPONSE_BROKEN,
 };
 struct tt_http_response;
 struct tt_http_response_events {
-    void (*head)(void *ctx);                      /* status and headers are there; may be NULL */
-    void (*body)(void *ctx, struct tt_str bytes); /* a piece of it; borrowed */
+    void (*head)(void *ctx);                      /* status and headers are available; may be NULL */
+    void (*body)(void *ctx, struct tt_str bytes); /* receives a borrowed chunk */
 };
-/* is_head: the answer to a HEAD request, which has no body whatever its headers say. */
+/* Creates a parser. Set `is_head` for the response to a HEAD request, which has no body regardless
+ * of its headers. */
 struct tt_http_response *tt_http_response_new(const struct tt_http_response_events *events,
                                               void *ctx, bool is_head);
-void tt_http_response_free(struct tt_http_response *response); /* NULL is fine */
-/* Takes bytes off *input. */
+void tt_http_response_free(struct tt_http_response *response); /* accepts NULL */
+/* Parses bytes from *input, advances it, and returns the parser's state. */
 enum tt_http_response_state tt_http_response_read(struct tt_http_response *response,
                                                   struct tt_str *input);
-/* The connection has ended: that may be how the body ends. */
+/* Signals the end of the connection, which may delimit the body, and returns the final state. */
 enum tt_http_response_state tt_http_response_end(struct tt_http_response *response);
 int tt_http_response_status(const struct tt_http_response *response); /* 0 until it is known */
 const struct tt_http_header *tt_http_response_headers(const struct tt_http_response *response,

@@ -1,10 +1,9 @@
-/* The server: listener, end-of-turn flush, sweep, stop.
- *
- * The flush runs in uv_prepare: after all callbacks of a turn, before the loop blocks. While a
- * connection is dirty an idle handle is active, so that the loop does not block with output
- * waiting, whatever made it after the flush (another prepare callback, a very fast reader). Stop:
- * listener closed, connections drained until drain_ms, then cut; when the last one is gone the
- * handles are closed and `closed` runs. */
+/* The server's listener, end-of-turn flush, sweep and shutdown.
+ * The flush runs in uv_prepare, after all callbacks of a turn and before the loop blocks. An idle
+ * handle is active while any connection is dirty, so the loop never blocks on output that was
+ * produced after the flush (by another prepare callback or for a very fast reader).
+ * Stopping closes the listener, drains connections for drain_ms and then aborts them. After the
+ * last connection, the handles are closed and `closed` runs. */
 #include "lib/http/server_internal.h"
 
 #include <nghttp2/nghttp2.h>
@@ -12,7 +11,7 @@
 #include "base/intmath.h"
 #include "base/log.h"
 
-enum { ACCOUNTS_MAX = 1 << 20 }; /* more than there are descriptors: those closing count, too */
+enum { ACCOUNTS_MAX = 1 << 20 }; /* above the descriptor limit, since closing connections count too */
 
 static void apply_defaults(struct tt_http_limits *limits)
 {
@@ -40,7 +39,8 @@ static void apply_defaults(struct tt_http_limits *limits)
 #undef DEFAULT
 }
 
-/* A stranger has little to say: it asks for our health, joins, or is about to show a token. */
+/* Sets up the two shares. The unauthenticated limits are small, because such clients only check
+ * health, join, or are about to present a token. */
 static void make_shares(struct tt_http_server *server)
 {
     const struct tt_http_limits *limits = &server->limits;
@@ -48,7 +48,7 @@ static void make_shares(struct tt_http_server *server)
     server->known = (struct http_share){
         .body_bytes_max = limits->body_bytes_max,
         .out_bytes_max = limits->response_bytes_max,
-        .exchanges_max = UINT32_MAX, /* each client has a maximum */
+        .exchanges_max = UINT32_MAX, /* limited per client instead */
         .body_size_max = limits->body_size_max,
         .header_bytes_max = HTTP_HEADER_BYTES_MAX,
         .idle_timeout_ms = limits->idle_timeout_ms,
@@ -67,7 +67,7 @@ static void make_shares(struct tt_http_server *server)
 
 static void flush_dirty(struct tt_http_server *server)
 {
-    /* Connections made dirty again by their own flush wait for the next round. */
+    /* A connection that its own flush marks dirty again waits for the next round. */
     uint32_t left = server->conn_count;
     while (left > 0 && !tt_list_empty(&server->dirty)) {
         left--;
@@ -77,7 +77,7 @@ static void flush_dirty(struct tt_http_server *server)
 
 static void idle_turn(uv_idle_t *idle)
 {
-    (void)idle; /* its being active is what keeps the loop from blocking */
+    (void)idle; /* an active idle handle keeps the loop from blocking */
 }
 
 void http_server_has_dirty(struct tt_http_server *server)
@@ -92,7 +92,7 @@ static void on_prepare(uv_prepare_t *prepare)
         tt_loop_mark(server->loop, "http flush");
         flush_dirty(server);
     }
-    if (tt_list_empty(&server->dirty)) { /* also when a connection ended before its turn */
+    if (tt_list_empty(&server->dirty)) { /* also if a connection closed before its flush */
         uv_idle_stop(&server->idle);
     }
 }
@@ -116,7 +116,7 @@ static void on_sweep(struct tt_timer *timer)
     http_exchange_pool_trim(server, is_alone ? 0 : server->pool_count - server->pool_low / 4);
     server->pool_low = server->pool_count;
     if (is_alone && !server->is_stopping) {
-        tt_timer_stop(&server->sweep); /* until somebody comes */
+        tt_timer_stop(&server->sweep); /* until the next connection */
         server->is_sweeping = false;
     }
 }

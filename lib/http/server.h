@@ -1,12 +1,14 @@
-/* The HTTP server: TLS 1.3 with client certificates, HTTP/2 (ALPN h2) and HTTP/1.1, one instance
- * per API thread.
+/* The HTTP server: TLS 1.3 with client certificates, HTTP/2 (ALPN h2) and HTTP/1.1, with one
+ * instance per API thread.
  *
- * Each request is a struct tt_http_exchange: the handler gets it once the whole body is there,
- * answers now or later, in one piece or as a stream. All frames of a connection produced in one
- * loop turn leave in one write of up to 16 KiB records. Ownership: the server owns exchanges; a
- * handler may use one until it has responded (or ended its stream) or `cancelled` was called.
- * Thread: that of the loop; several servers share a port through SO_REUSEPORT.
- * Errors: protocol violations close the stream or connection; limits answer 413, 429 or 431. */
+ * Each request is a struct tt_http_exchange. The handler receives it once the body is complete and
+ * responds immediately or later, in full or as a stream. All frames that a connection produces in
+ * one loop turn are sent in one write, in records of up to 16 KiB.
+ *
+ * Ownership: the server owns the exchanges. A handler may use one until it has responded or ended
+ * its stream, or until `cancelled` is called.
+ * Thread: the loop's; several servers share a port through SO_REUSEPORT.
+ * Errors: protocol violations close the stream or connection; limits produce 413, 429 or 431. */
 #ifndef LIB_HTTP_SERVER_H
 #define LIB_HTTP_SERVER_H
 
@@ -27,7 +29,7 @@ enum tt_http_method {
     TT_HTTP_PATCH,
     TT_HTTP_DELETE,
     TT_HTTP_OPTIONS,
-    TT_HTTP_LOCK, /* and the next: RFC 4918 */
+    TT_HTTP_LOCK, /* LOCK and UNLOCK: RFC 4918 */
     TT_HTTP_UNLOCK,
     TT_HTTP_OTHER
 };
@@ -35,160 +37,165 @@ struct tt_http_header {
     struct tt_str name;  /* lower case */
     struct tt_str value; /* without line breaks */
 };
-/* One of several headers that may be repeated. */
+/* A node in a list of headers that may repeat. */
 struct tt_http_repeated {
-    struct tt_http_header header;  /* of the request's memory */
-    struct tt_http_repeated *next; /* in the order they came; NULL: the last */
+    struct tt_http_header header;  /* allocated in the request's arena */
+    struct tt_http_repeated *next; /* in the order received; NULL at the end */
 };
 struct tt_http_request {
-    enum tt_http_method method;  /* OTHER: none of those above */
+    enum tt_http_method method;
     struct tt_str path;          /* percent-encoded, without the query */
     struct tt_str query;         /* without '?' */
     struct tt_str authority;     /* :authority, or Host; empty when absent */
-    struct tt_str accept;        /* the headers routes care for; empty when absent */
+    struct tt_str accept;        /* this and the following headers are empty when absent */
     struct tt_str content_type;  /* as sent, with parameters */
-    struct tt_str authorization; /* a secret: never into a message or a log */
+    struct tt_str authorization; /* secret; never include it in a message or log */
     struct tt_str if_none_match; /* as sent; compared as a whole */
-    struct tt_str request_key;   /* Tutti-Request-Id: exactly-once retries */
-    struct tt_str upgrade;       /* the other protocol that is asked for; HTTP/1.1 only */
-    /* With an upgrade: headers sec-websocket-… and x-stream-protocol-version; NULL: none. */
+    struct tt_str request_key;   /* Tutti-Request-Id, for exactly-once retries */
+    struct tt_str upgrade;       /* requested protocol; HTTP/1.1 only */
+    /* The sec-websocket-* and x-stream-protocol-version headers of an upgrade; NULL if there are
+     * none. */
     const struct tt_http_repeated *handshake;
-    const struct tt_http_repeated *impersonation; /* headers impersonate-…; NULL: none */
-    const struct tt_http_repeated *headers;       /* all, of a server that keeps them; else NULL */
-    struct tt_str body; /* contiguous; NUL-padded by 64 readable bytes behind the end */
+    const struct tt_http_repeated *impersonation; /* impersonate-* headers; NULL: none */
+    const struct tt_http_repeated *headers;       /* all headers if keeps_headers is set, else NULL */
+    struct tt_str body; /* contiguous; followed by 64 readable NUL bytes */
 };
 struct tt_http_handler {
-    /* Whole and within the limits: answer now or later. */
+    /* Receives a complete request that is within the limits. May respond immediately or later. */
     void (*request)(void *ctx, struct tt_http_exchange *ex);
-    /* The peer went away or reset the stream before the response ended: drop every reference to ex.
-     * Not called after the end. */
+    /* Called if the peer disconnects or resets the stream before the response has ended. The
+     * handler must drop all references to `ex`. */
     void (*cancelled)(void *ctx, struct tt_http_exchange *ex);
-    void *ctx; /* first argument of both, and of on_drain */
+    void *ctx; /* passed to both callbacks and to on_drain */
 };
-/* A client is known once it has shown a certificate, or the handler has said who it is; it counts
- * by its identity. All others are strangers and count by network (lib/tls/unauthenticated.h). */
+/* Resource limits; 0 selects the default. A client is authenticated once it presents a certificate
+ * or the handler identifies it, and is then accounted by identity. Unauthenticated clients are
+ * accounted by network (lib/tls/unauthenticated.h). */
 struct tt_http_limits {
-    uint32_t connections_max; /* of all known clients; 0 = default for each */
-    uint32_t strangers_max;   /* connections of all others: for a newcomer one of them goes */
-    uint32_t connections_per_client_max; /* of a known one */
+    uint32_t connections_max; /* across all authenticated clients */
+    uint32_t strangers_max;   /* unauthenticated connections; a new one evicts another */
+    uint32_t connections_per_client_max; /* per authenticated client */
     uint32_t streams_per_connection_max; /* concurrent */
     uint32_t requests_per_client_max;    /* concurrent, per identity */
     size_t body_size_max;                /* default 2 MiB */
-    const char *large_path;              /* paths that begin so take larger ones; NULL: none do */
-    size_t large_body_size_max;          /* there, from known clients */
+    const char *large_path;              /* path prefix that allows larger bodies; NULL: none */
+    size_t large_body_size_max;          /* limit on large_path, for authenticated clients */
     size_t body_bytes_per_client_max;    /* buffered at once, per identity */
-    size_t body_bytes_max;               /* of all known clients together */
-    size_t response_backlog_max; /* bytes queued on a stream before tt_http_stream_write refuses */
-    /* Of all its answers: then streams wait for their own backlog to drain and new requests get 429
-     * until it reads. */
+    size_t body_bytes_max;               /* across all authenticated clients */
+    size_t response_backlog_max; /* bytes queued per stream before tt_http_stream_write fails */
+    /* Queued response bytes per client. Above this, streams wait for their own backlog to drain and
+     * new requests get 429 until the client reads. */
     size_t response_bytes_per_client_max;
-    size_t response_bytes_max;      /* of all known clients: then each has one write queued */
+    size_t response_bytes_max;      /* Across all authenticated clients. Above this, each stream queues one write at a time. */
     uint32_t resets_per_second_max; /* HTTP/2 rapid reset budget per connection */
-    uint64_t idle_timeout_ms;       /* without a request, 0 = 300 s; strangers: at most 10 s */
-    /* Of the handshake, and of a whole request but for its body, which takes a second more for each
-     * 16 KiB; 0 = 10 s. */
+    uint64_t idle_timeout_ms;       /* 0 = 300 s; at most 10 s if unauthenticated */
+    /* Timeout for the handshake and for receiving a request, plus one second per 16 KiB of body; 0
+     * = 10 s. */
     uint64_t header_timeout_ms;
 };
 struct tt_http_server_config {
-    struct tt_loop *loop;           /* keeps */
-    struct tt_tls_context *tls;     /* keeps */
+    struct tt_loop *loop;           /* retained */
+    struct tt_tls_context *tls;     /* retained */
     const char *host;               /* numeric address to bind */
-    uint16_t port;                  /* 0 = any free one */
+    uint16_t port;                  /* 0 = any free port */
     struct tt_http_limits limits;   /* copied */
-    struct tt_http_handler handler; /* copied; both functions are set */
-    bool keeps_headers;             /* for clients that sign them */
-    /* The headers of a stranger's request are there, with an authorization, and its body may be
-     * more than strangers can send: now is the time for tt_http_know or tt_http_allow. NULL: it is
-     * refused. */
+    struct tt_http_handler handler; /* copied; both callbacks are required */
+    bool keeps_headers;             /* keep all headers, for signed requests */
+    /* Called when an unauthenticated request has an Authorization header and its body may exceed
+     * the unauthenticated limit. The callback may call tt_http_authenticate or tt_http_allow;
+     * otherwise, or if it is NULL, an oversized body is rejected. */
     void (*announced)(void *ctx, struct tt_http_exchange *ex);
 };
-/* Call on the loop's thread or before it starts. */
+/* Creates a server and starts listening. Call it on the loop's thread or before the loop starts. */
 int tt_http_server_new(const struct tt_http_server_config *config,
                        struct tt_http_server **ret_server, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_http_server_port(const struct tt_http_server *server);
-/* Closes listeners and connections (GOAWAY first, streams get drain_ms); `closed` runs on the loop
- * when all is gone, then free. */
+/* Closes the listener and all connections, sending GOAWAY first and giving streams `drain_ms` to
+ * finish. `closed` runs on the loop once everything is closed; the server may then be freed. */
 void tt_http_server_stop(struct tt_http_server *server, uint64_t drain_ms,
                          void (*closed)(void *ctx), void *ctx);
 void tt_http_server_free(struct tt_http_server *server);
-/* Counts since the start, and what is open now. */
+/* Counters since the start, and the current number of connections. */
 struct tt_http_server_stats {
-    uint64_t requests;         /* complete, handed to the handler */
-    uint64_t rejected;         /* answered by the server itself: 400, 408, 413, 429, 431 */
-    uint64_t cancelled;        /* the peer went before the answer ended */
-    uint64_t connections_cut;  /* for a flood, a stall or a limit */
+    uint64_t requests;         /* complete requests passed to the handler */
+    uint64_t rejected;         /* by the server itself: 400, 408, 413, 429, 431 */
+    uint64_t cancelled;        /* the peer left before the response ended */
+    uint64_t connections_cut;  /* closed for a flood, a stall or a limit */
     uint64_t connections_seen; /* accepted */
-    uint32_t connections_open; /* now, not since the start */
+    uint32_t connections_open; /* current value */
 };
 void tt_http_server_get_stats(const struct tt_http_server *server,
                               struct tt_http_server_stats *ret_stats);
-/* Connections whose certificate has ended by now (Unix time) take no new requests (GOAWAY), and are
- * cut some seconds later: an identity holds no longer than its certificate. Call now and then. */
+/* Drains (GOAWAY) the connections whose certificate has expired at Unix time `wall_ms` and closes
+ * them a few seconds later, so that an identity never outlives its certificate. Call it
+ * periodically. */
 void tt_http_server_expire(struct tt_http_server *server, uint64_t wall_ms);
-/* Cuts every connection whose identity the predicate names (revocation). */
+/* Closes every connection whose peer identity matches `is_cut`, for revocation. */
 void tt_http_server_cut(struct tt_http_server *server,
                         bool (*is_cut)(void *ctx, const struct tt_peer_identity *peer), void *ctx);
 
-/* Answers 101 to a request with `upgrade`: from now on both sides send bytes of the other protocol.
- * What is written goes out as with a stream, which it is; `data` has what comes. */
+/* The parameters of tt_http_upgrade, which responds 101 to a request with `upgrade`. Both sides
+ * then send bytes of the other protocol: output uses the stream functions, and input goes to
+ * `data`. */
 struct tt_http_upgrade {
     const struct tt_http_header
-        *headers;        /* the protocol's own; `upgrade` and `connection` are ours */
+        *headers;        /* excluding `upgrade` and `connection`, which the server adds */
     size_t header_count; /* at most 16 */
-    void (*data)(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes); /* borrowed */
-    void (*on_drain)(void *ctx, struct tt_http_exchange *ex); /* as with tt_http_stream_begin */
+    void (*data)(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes); /* bytes are borrowed */
+    void (*on_drain)(void *ctx, struct tt_http_exchange *ex); /* as for tt_http_stream_begin */
 };
 void tt_http_upgrade(struct tt_http_exchange *ex, const struct tt_http_upgrade *upgrade);
-/* Does this header (in lower case) belong to the other protocol? */
+/* Reports whether the lower-case header `name` belongs to the handshake of an upgraded protocol. */
 bool tt_http_is_handshake(struct tt_str name);
-/* The first of these headers with this name; "" for none. */
+/* Returns the value of the first handshake header called `name`, or "" if there is none. */
 struct tt_str tt_http_handshake(const struct tt_http_request *request, const char *name);
-/* Back-pressure: no more data until it is false again. */
+/* Pauses or resumes input on an upgraded connection, for backpressure. */
 void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused);
 
 const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex);
 const struct tt_peer_identity *
 tt_http_peer(const struct tt_http_exchange *ex); /* NULL: no client certificate was presented */
-/* The request showed by other means than a certificate (a token) who sends it: from now on its
- * connection counts as that client's, and no longer as a stranger's. Cheap when it is known. */
+/* Records that the request was authenticated without a certificate, for example by a token. The
+ * connection is accounted to `identity` from then on. Cheap if it is already authenticated. */
 void tt_http_know(struct tt_http_exchange *ex, struct tt_str identity);
-/* Only the whole request will show who sends it: its body may be as large as a known client's, and
- * still counts among those of strangers. */
+/* Raises the body limit to that of authenticated clients, for a request that can only be
+ * authenticated once it is complete. The body is still charged to the unauthenticated share. */
 void tt_http_allow(struct tt_http_exchange *ex);
 struct tt_arena *tt_http_arena(struct tt_http_exchange *ex); /* lives as long as ex */
 void tt_http_set_user(struct tt_http_exchange *ex, void *user);
 void *tt_http_user(const struct tt_http_exchange *ex);
 struct tt_http_server *tt_http_exchange_server(const struct tt_http_exchange *ex);
 
-/* Answers in one piece. Body = the parts in order; each part is either borrowed until the call
- * returns (owner NULL: copied) or kept alive through owner/release (no copy: stored objects are
- * sent as they are). Ends the exchange. */
+/* One part of a response body. A part without an owner is copied during the call. A part with an
+ * owner is sent without copying, as stored objects are, and kept alive until `release`.
+ * tt_http_respond sends the parts in order and ends the exchange. */
 struct tt_http_part {
     struct tt_str bytes; /* may be empty */
-    const void *owner;   /* NULL: copy now; the exchange's arena: they lie there */
-    /* called once when the bytes are no longer needed; NULL: nothing to be done */
+    const void *owner;   /* NULL: copy now; may be the exchange's arena */
+    /* Called once when the bytes are no longer needed. May be NULL. */
     void (*release)(const void *owner);
 };
 void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_http_header *headers,
                      size_t header_count, const struct tt_http_part *parts, size_t part_count);
-/* Convenience: content-type and one copied body. */
+/* Responds with `content_type` and a copy of `body`. */
 void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *content_type,
                           struct tt_str body);
 
-/* Convenience: a Kubernetes Status failure; reason may be NULL (then that of the HTTP status). */
+/* Responds with a Kubernetes Status failure. A NULL `reason` is derived from the HTTP status. */
 void tt_http_respond_status(struct tt_http_exchange *ex, int status, const char *reason,
                             struct tt_str message);
 
-/* Streams (watch, list in chunks, logs). write refs the bytes; TT_EBUSY when the backlog is full:
- * nothing was taken (owners stay the caller's), wait for on_drain. */
+/* Streamed responses, for watches, chunked lists and logs. tt_http_stream_write takes ownership of
+ * the parts. If the backlog is full, it returns TT_EBUSY and takes nothing; wait for on_drain
+ * before retrying. */
 void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
                           const struct tt_http_header *headers, size_t header_count,
                           void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count) TT_MUST_USE;
 size_t
-tt_http_stream_backlog(const struct tt_http_exchange *ex); /* bytes not yet handed to the kernel */
+tt_http_stream_backlog(const struct tt_http_exchange *ex); /* bytes not yet written to the kernel */
 void tt_http_stream_end(struct tt_http_exchange *ex);
-void tt_http_stream_abort(struct tt_http_exchange *ex); /* RST_STREAM / connection close */
+void tt_http_stream_abort(struct tt_http_exchange *ex); /* sends RST_STREAM or closes the connection */
 
 #endif

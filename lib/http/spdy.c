@@ -1,7 +1,6 @@
-/* Frames have a head of 8 bytes: for data the stream, for control frames version and type; then
- * flags and a size of 24 bits. A header block is a stream of zlib that goes on from frame to frame;
- * ours has only stored blocks, each followed by an empty one, which makes the reader hand over what
- * it has. */
+/* A frame has an 8-byte header: the stream ID (data frames) or version and type (control frames),
+ * then flags and a 24-bit size. Header blocks form one zlib stream across frames. This codec writes
+ * only stored blocks, each followed by an empty block that makes the reader flush its output. */
 #include "lib/http/spdy.h"
 
 enum {
@@ -12,7 +11,7 @@ enum {
     RST_STREAM = 3,
     PING = 6,
     FLAG_FIN = 1,
-    BLOCK_MAX = 4096, /* of our headers; a stored block of zlib holds 65,535 */
+    BLOCK_MAX = 4096, /* bytes of headers; a zlib stored block holds 65,535 */
 };
 
 static void put_u16(struct tt_buf *out, uint32_t value)
@@ -40,7 +39,7 @@ static void put_control(struct tt_buf *out, uint32_t type, size_t size)
 {
     put_u16(out, VERSION);
     put_u16(out, type);
-    put_u32(out, (uint32_t)size); /* without flags */
+    put_u32(out, (uint32_t)size); /* no flags */
 }
 
 static void put_block(struct tt_buf *out, const struct tt_buf *text)
@@ -56,7 +55,7 @@ static void put_block(struct tt_buf *out, const struct tt_buf *text)
 void tt_spdy_open(struct tt_spdy *spdy, uint32_t id, const struct tt_http_header *headers,
                   size_t header_count, struct tt_buf *out)
 {
-    static const uint8_t zlib[2] = {0x78, 0x01}; /* no dictionary, window of 32 KiB */
+    static const uint8_t zlib[2] = {0x78, 0x01}; /* no dictionary, 32 KiB window */
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, BLOCK_MAX);
     TT_ASSERT(id % 2 == 1 && header_count <= TT_SPDY_HEADERS_MAX);
@@ -70,7 +69,7 @@ void tt_spdy_open(struct tt_spdy *spdy, uint32_t id, const struct tt_http_header
     TT_ASSERT(tt_buf_ok(&text));
     put_control(out, SYN_STREAM, 10 + (spdy->has_context ? 0 : sizeof zlib) + 10 + text.len);
     put_u32(out, id);
-    put_u32(out, 0); /* belongs to no other stream */
+    put_u32(out, 0); /* no associated stream */
     put_u16(out, 0); /* priority */
     if (!spdy->has_context) {
         spdy->has_context = true;
@@ -106,7 +105,7 @@ void tt_spdy_fini(struct tt_spdy *spdy)
     tt_buf_fini(&spdy->control);
 }
 
-/* Collects up to `wanted` bytes; false: more have to come. */
+/* Fills `buf` up to `required` bytes. Returns false if more input is needed. */
 static bool collect(struct tt_buf *buf, size_t wanted, struct tt_str *input)
 {
     size_t missing = wanted > buf->len ? wanted - buf->len : 0;
@@ -116,7 +115,7 @@ static bool collect(struct tt_buf *buf, size_t wanted, struct tt_str *input)
     return buf->len >= wanted;
 }
 
-/* The next piece of a data frame; its end is told with the last one. */
+/* Returns the next chunk of a data frame. Only the last chunk carries is_end. */
 static bool take_data(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy_event *ret_event)
 {
     struct tt_str part = tt_str_head(*input, spdy->data_left);
@@ -134,7 +133,7 @@ static bool take_data(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy
     return true;
 }
 
-/* False: a frame that means nothing to us. */
+/* Decodes a control frame. Returns false if the frame is ignored. */
 static bool read_control(const struct tt_buf *frame, struct tt_spdy_event *ret_event)
 {
     uint32_t type = get_u32(frame->ptr) & 0xffff;
@@ -145,7 +144,7 @@ static bool read_control(const struct tt_buf *frame, struct tt_spdy_event *ret_e
                                                 : type == RST_STREAM ? TT_SPDY_RESET
                                                                      : TT_SPDY_PING,
                                         .id = get_u32(frame->ptr + HEAD) & 0x7fffffff};
-    return type != PING || ret_event->id % 2 == 0; /* odd: the answer to one of ours */
+    return type != PING || ret_event->id % 2 == 0; /* an odd ID is the reply to a client ping */
 }
 
 static void begin_data(struct tt_spdy *spdy, uint32_t id, uint32_t flags, uint32_t size)

@@ -1,17 +1,17 @@
-/* Towards the tunnel: its queue takes what came, and beyond half of it the exchange is paused.
- * Towards the client: what the exchange refuses is held, and the tunnel is paused meanwhile; what
- * came when the tunnel ended is still written before `ended`. */
+/* Client input is queued in the tunnel, and the exchange is paused once that queue is half full.
+ * Tunnel input that the exchange rejects is held, with the tunnel paused. Bytes that are still held
+ * when the tunnel closes are written before `ended`. */
 #include "lib/http/splice.h"
 
-enum { HELD_MAX = 1 << 20 }; /* one read of the tunnel; a pause takes effect with the next */
+enum { HELD_MAX = 1 << 20 }; /* fits one tunnel read, after which a pause takes effect */
 
 struct tt_http_splice {
-    struct tt_http_tunnel *tunnel;       /* frees itself after closed; NULL after that */
+    struct tt_http_tunnel *tunnel;       /* frees itself after closed; then NULL */
     struct tt_http_exchange *ex;         /* NULL: dropped */
-    struct tt_http_splice_events events; /* the user's */
-    void *ctx;                           /* of events */
-    struct tt_buf held;                  /* for the client, not yet taken */
-    struct tt_buf sent;                  /* of the filter, for the tunnel; empty between calls */
+    struct tt_http_splice_events events;
+    void *ctx;
+    struct tt_buf held;                  /* client output not yet accepted */
+    struct tt_buf sent;                  /* filter output for the tunnel; empty between calls */
     bool is_accepted;                    /* the exchange was upgraded */
 };
 
@@ -22,7 +22,7 @@ static void splice_free(struct tt_http_splice *splice)
     tt_free(splice);
 }
 
-/* What the filter has for the tunnel. */
+/* Sends the filter's output to the tunnel, and closes the tunnel on error. */
 static void send_filtered(struct tt_http_splice *splice, int code)
 {
     if (splice->tunnel && splice->sent.len > 0 &&
@@ -58,7 +58,7 @@ static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_
     splice->events.accepted(splice->ctx, headers, header_count);
 }
 
-/* False: the client has to read first. */
+/* Writes the held bytes. Returns false if the client must read first. */
 static bool write_held(struct tt_http_splice *splice)
 {
     const struct tt_http_part part = {.bytes = tt_buf_view(&splice->held)};
@@ -83,7 +83,7 @@ static void tunnel_data(void *ctx, struct tt_str bytes)
         tt_buf_str(&splice->held, bytes);
     }
     if (!tt_buf_ok(&splice->held)) {
-        tt_http_tunnel_close(splice->tunnel); /* cannot be: it was paused long before */
+        tt_http_tunnel_close(splice->tunnel); /* unreachable: the tunnel is paused much earlier */
     } else if (!write_held(splice)) {
         tt_http_tunnel_pause(splice->tunnel, true);
     }
@@ -108,7 +108,7 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
         splice_free(splice);
     } else if (!splice->is_accepted || write_held(splice)) {
         end(splice, err);
-    } /* else the client reads the rest first: drained */
+    } /* otherwise tt_http_splice_drained ends the splice */
 }
 
 int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunnel_config *tunnel,
@@ -143,13 +143,13 @@ int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunne
 void tt_http_splice_data(struct tt_http_splice *splice, struct tt_str bytes)
 {
     if (!splice->tunnel) {
-        return; /* the other side is gone; its last bytes are on their way */
+        return; /* the tunnel has closed; its last bytes are being sent */
     }
     const struct tt_http_filter *filter = splice->events.filter;
     if (filter) {
         int r = filter->from_client(splice->events.filter_ctx, bytes, &splice->sent, &splice->held);
         send_filtered(splice, r);
-        (void)write_held(splice); /* else with the next, or when the client has read */
+        (void)write_held(splice); /* retried on the next data or drain */
     } else if (tt_http_tunnel_write(splice->tunnel, bytes) != TT_OK) {
         tt_http_tunnel_close(splice->tunnel);
     }

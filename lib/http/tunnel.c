@@ -1,8 +1,7 @@
-/* What a refusal
- * says (some hundred bytes of text) becomes the message of the error.
- *
- *   connecting → asking → open → closed
- *                      ↘ refused ↗ */
+/* The body of a rejection (a few hundred bytes of text) becomes the error message.
+ *   connecting → requesting → open → closed
+ *                          ↘ rejected ↗
+ */
 #include "lib/http/tunnel.h"
 
 #include "base/mem.h"
@@ -10,26 +9,26 @@
 #include "lib/http/response.h"
 
 enum {
-    QUEUE_MAX = 256 << 10, /* a whole read still fits when it is half full */
+    QUEUE_MAX = 256 << 10, /* a whole read still fits when half full */
     HEADERS_MAX = 16,
     REQUEST_MAX = 64 << 10,
-    REASON_MAX = 4096, /* of a refusal's body */
+    REASON_MAX = 4096, /* bytes kept of a rejection's body */
 };
 
 struct tt_http_tunnel {
-    struct tt_byte_stream *stream;       /* frees itself after closed, and this goes with it */
-    struct tt_http_tunnel_events events; /* the user's */
-    void *ctx;                           /* of events */
-    struct tt_http_response *answer; /* owned; until the other protocol begins, and its status */
-    struct tt_buf request;           /* until it is connected */
-    struct tt_buf reason;            /* the start of a refusal's body */
-    bool is_plain;                   /* nothing is asked: there is no HTTP */
-    bool is_open;                    /* the other protocol has the connection */
-    bool is_closing;                 /* only closed is due */
-    struct tt_err err;               /* of the refusal; code 0: none */
+    struct tt_byte_stream *stream;       /* frees itself after closed, as does this struct */
+    struct tt_http_tunnel_events events;
+    void *ctx;
+    struct tt_http_response *answer; /* owned; parses the upgrade response */
+    struct tt_buf request;           /* buffered until connected */
+    struct tt_buf reason;            /* the start of a rejection's body */
+    bool is_plain;                   /* raw connection without HTTP */
+    bool is_open;                    /* the other protocol has taken over */
+    bool is_closing;                 /* only the closed event remains */
+    struct tt_err err;               /* the rejection; code 0: none */
 };
 
-/* ---- the answer ---- */
+/* ---- upgrade response ---- */
 
 static void on_body(void *ctx, struct tt_str bytes)
 {
@@ -66,7 +65,7 @@ static void refused(struct tt_http_tunnel *tunnel)
     tt_http_tunnel_close(tunnel);
 }
 
-/* The headers that belong to the other protocol. */
+/* Copies the response's handshake headers to `picked` and returns their number. */
 static size_t pick_handshake(const struct tt_http_tunnel *tunnel,
                              struct tt_http_header picked[HEADERS_MAX])
 {
@@ -100,7 +99,7 @@ static void read_answer(struct tt_http_tunnel *tunnel, struct tt_str bytes)
     }
 }
 
-/* ---- the connection ---- */
+/* ---- connection ---- */
 
 static void stream_opened(void *ctx)
 {
@@ -111,7 +110,7 @@ static void stream_opened(void *ctx)
         return;
     }
     int r = tunnel->stream->ops->write(tunnel->stream, tt_buf_view(&tunnel->request));
-    TT_ASSERT(r == TT_OK || tunnel->is_closing); /* the first bytes of a queue that is larger */
+    TT_ASSERT(r == TT_OK || tunnel->is_closing); /* the queue is empty and larger than any request */
     tunnel->stream->ops->flush(tunnel->stream);
 }
 
@@ -172,7 +171,7 @@ static int write_request(struct tt_http_tunnel *tunnel, const struct tt_http_tun
     return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-/* ---- the user's calls ---- */
+/* ---- public functions ---- */
 
 int tt_http_tunnel_open(const struct tt_http_tunnel_config *config,
                         struct tt_http_tunnel **ret_tunnel, struct tt_err *err)

@@ -1,12 +1,15 @@
-/* A connection that is taken over from HTTP/1.1 by another protocol (`upgrade`), as a client: exec
- * sessions and forwarded ports. Also one without any HTTP, to have it in the same hands.
+/* A client connection that is upgraded from HTTP/1.1 to another protocol (RFC 9110, 7.8), for exec
+ * sessions and port forwarding. It also supports raw connections without HTTP behind the same
+ * interface.
  *
- * connect → request → 101: opened, then bytes in both directions → closed. Any other answer is a
- * refusal, told through `closed`; nothing is ever sent behind it, so that no further request can
- * travel under our identity.
- * Ownership: frees itself after `closed`. Thread: that of the loop. Errors: the refusal's text
- * under the code nearest to its status; TT_EUNAVAILABLE when nobody answers. Source: RFC 9110, 7.8.
- */
+ * The tunnel connects and sends the request. A 101 response opens it for bytes in both directions.
+ * Any other response is a rejection, reported through `closed`; nothing is sent after it, so no
+ * further request can use this client's identity.
+ *
+ * Ownership: the tunnel frees itself after `closed`.
+ * Thread: the loop's.
+ * Errors: a rejection's text, with the code closest to its status; TT_EUNAVAILABLE if the peer is
+ * unreachable. */
 #ifndef LIB_HTTP_TUNNEL_H
 #define LIB_HTTP_TUNNEL_H
 
@@ -14,37 +17,39 @@
 
 struct tt_http_tunnel;
 struct tt_http_tunnel_events {
-    /* headers: the protocol's own, as of tt_http_request.handshake; borrowed. */
+    /* Receives the protocol's borrowed handshake headers, selected as for
+     * tt_http_request.handshake. */
     void (*opened)(void *ctx, const struct tt_http_header *headers, size_t header_count);
-    void (*data)(void *ctx, struct tt_str bytes);        /* borrowed until return */
-    void (*writable)(void *ctx);                         /* the queue went down */
-    void (*closed)(void *ctx, const struct tt_err *err); /* NULL: clean end. Last call. */
+    void (*data)(void *ctx, struct tt_str bytes);        /* bytes are valid until return */
+    void (*writable)(void *ctx);                         /* the write queue has shrunk */
+    void (*closed)(void *ctx, const struct tt_err *err); /* last callback; err NULL: clean close */
 };
 struct tt_http_tunnel_config {
-    struct tt_loop *loop;       /* keeps */
-    struct tt_tls_context *tls; /* refs; NULL: in the clear */
-    const char *host;           /* numeric address or, with TLS, name; all strings copied */
-    uint16_t port;              /* of TCP */
+    struct tt_loop *loop;       /* retained */
+    struct tt_tls_context *tls; /* referenced; NULL: plaintext */
+    const char *host;           /* numeric address, or a name with TLS; all strings are copied */
+    uint16_t port;
     const char *server_name;    /* TLS: expected SPIFFE URI or name */
-    bool is_plain;              /* no HTTP: bytes go at once; the next four do not count */
+    bool is_plain;              /* raw connection: the next four members are ignored */
     const char *method;         /* "GET" or "POST" */
-    struct tt_str path;         /* with the query, encoded */
-    struct tt_str upgrade;      /* the protocol that is asked for */
-    const struct tt_http_repeated *handshake; /* its headers; NULL: none */
-    struct tt_http_tunnel_events events;      /* copied; all are set */
-    void *ctx;                                /* of events; kept */
+    struct tt_str path;         /* encoded, including the query */
+    struct tt_str upgrade;      /* the requested protocol */
+    const struct tt_http_repeated *handshake; /* protocol headers; NULL: none */
+    struct tt_http_tunnel_events events;      /* copied; all are required */
+    void *ctx;                                /* retained; passed to the events */
 };
 int tt_http_tunnel_open(const struct tt_http_tunnel_config *config,
                         struct tt_http_tunnel **ret_tunnel, struct tt_err *err) TT_MUST_USE;
-/* In `closed`: how the request was refused. The status is 0 when nothing was answered; the body is
- * cut after some KiB. */
+/* Returns the HTTP status of a rejected upgrade, or 0 if there was no response, and its body
+ * truncated to a few KiB. Call it from `closed`. */
 int tt_http_tunnel_refusal(const struct tt_http_tunnel *tunnel, struct tt_str *ret_body);
-/* Queues a copy, which leaves at once; TT_EBUSY: nothing was taken. Not before opened. */
+/* Queues a copy of `bytes` and flushes it. Returns TT_EBUSY if nothing was queued. Call it only
+ * after `opened`. */
 int tt_http_tunnel_write(struct tt_http_tunnel *tunnel, struct tt_str bytes) TT_MUST_USE;
-/* More than a write should be added to: wait for `writable`. */
+/* Reports whether the caller should wait for `writable` before writing more. */
 bool tt_http_tunnel_is_full(const struct tt_http_tunnel *tunnel);
-void tt_http_tunnel_pause(struct tt_http_tunnel *tunnel, bool paused); /* back-pressure */
+void tt_http_tunnel_pause(struct tt_http_tunnel *tunnel, bool paused); /* for backpressure */
 void tt_http_tunnel_close(
-    struct tt_http_tunnel *tunnel); /* what is queued still goes; idempotent */
+    struct tt_http_tunnel *tunnel); /* flushes queued bytes; idempotent */
 
 #endif

@@ -1,11 +1,11 @@
-/* A reply is decoded into an arena, so that a hostile or broken peer can cost no more memory
- * than the arena's maximum and nothing has to be freed field by field. */
+/* Replies are decoded into an arena, which bounds the memory that a hostile or faulty peer can
+ * consume and avoids freeing field by field. */
 #include "lib/http/unary.h"
 
 #include "base/mem.h"
 
 enum {
-    REQUEST_SIZE_MAX = 4 << 20, /* a container's texts, a resource's arguments */
+    REQUEST_SIZE_MAX = 4 << 20, /* fits a container spec or a resource's arguments */
     REPLY_SIZE_MAX = 16 << 20,
     ARENA_CHUNK = 8 << 10,
     ARENA_MAX = 64 << 20,
@@ -18,7 +18,7 @@ static void *arena_take(void *ctx, size_t size)
 
 static void arena_leave(void *ctx, void *p)
 {
-    (void)ctx; /* the arena goes as a whole */
+    (void)ctx; /* the arena is freed as a whole */
     (void)p;
 }
 

@@ -1,8 +1,9 @@
-/* Unary gRPC calls of protobuf messages: encode, send, decode.
+/* Unary gRPC calls with protobuf messages: encodes the request, sends it and decodes the reply.
  *
- * Ownership: a call is the caller's until done; request messages are borrowed until start returns;
- * the reply lives in the call's arena until tt_unary_fini. Thread: that of the loop.
- * Errors: as in grpc.h; a reply that does not decode is TT_EPROTO. */
+ * Ownership: the caller owns the call and keeps it valid until done. The request is borrowed until
+ * tt_unary_start returns. The reply lives in the call's arena until tt_unary_fini.
+ * Thread: the loop's.
+ * Errors: as in grpc.h; TT_EPROTO for a reply that cannot be decoded. */
 #ifndef LIB_HTTP_UNARY_H
 #define LIB_HTTP_UNARY_H
 
@@ -11,22 +12,24 @@
 #include "lib/http/grpc.h"
 
 struct tt_unary {
-    struct tt_grpc_call grpc; /* filled in by start; its status is for done to read */
-    const ProtobufCMessageDescriptor *reply_type; /* set by the caller: what the answer must be */
-    size_t reply_size_max;   /* set by the caller: bytes; 0: as much as a list may have */
-    size_t memory_size_max;  /* set by the caller: of the decoded reply; 0: 64 MiB */
-    struct tt_arena *arena;  /* of the reply; owned */
-    ProtobufCMessage *reply; /* NULL when it failed */
-    /* Once; err NULL: reply is there. */
+    struct tt_grpc_call grpc; /* set by start; `done` may read its status */
+    const ProtobufCMessageDescriptor *reply_type; /* set by the caller */
+    size_t reply_size_max;   /* set by the caller; encoded bytes; 0: 16 MiB */
+    size_t memory_size_max;  /* set by the caller; decoded bytes; 0: 64 MiB */
+    struct tt_arena *arena;  /* owned; holds the reply */
+    ProtobufCMessage *reply; /* NULL on failure */
+    /* Called once. If `err` is NULL, `reply` is set. */
     void (*done)(struct tt_unary *call, const struct tt_err *err);
-    void *ctx; /* the caller's, for done */
+    void *ctx;
 };
-/* Failure: done is not called. path: kept until done. timeout_ms 0: none. */
+/* Starts a call. `path` must stay valid until done, and a `timeout_ms` of 0 means no timeout. On
+ * failure, `done` is not called. */
 int tt_unary_start(struct tt_http_client *client, struct tt_unary *call, const char *path,
                    const ProtobufCMessage *request, uint64_t timeout_ms,
                    struct tt_err *err) TT_MUST_USE;
 void tt_unary_fini(struct tt_unary *call);
-/* Decodes untrusted bytes into the arena; NULL when they are no such message or too large. */
+/* Decodes untrusted bytes into `arena`. Returns NULL if they are not a valid message of `type` or
+ * are too large. */
 ProtobufCMessage *tt_unary_decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
                                   struct tt_arena *arena) TT_MUST_USE;
 

@@ -1,7 +1,6 @@
-/* One pass per part, no look-ahead beyond the two hex digits of an escape. Parts without an escape
- * stay views of the input; the others are decoded into the arena, which is never longer than the
- * input. Refused: what another program might read differently (NUL, bad escapes, dot segments, an
- * escaped slash inside a segment). */
+/* Each part is decoded in one pass. Parts without escapes remain views of the input; the others are
+ * decoded into the arena and never grow. Input that another parser might interpret differently is
+ * rejected: NUL, bad escapes, dot segments and escaped slashes in a segment. */
 #include "lib/http/uri.h"
 
 static int hex_value(char c)
@@ -67,7 +66,7 @@ void tt_uri_encode(struct tt_buf *buf, struct tt_str text)
     }
 }
 
-/* Decodes into the arena when there is something to decode. */
+/* Decodes `part` into the arena, or returns it unchanged if it has no escapes. */
 static int decode_part(struct tt_str part, bool plus_is_space, struct tt_arena *arena,
                        struct tt_str *ret_part, struct tt_err *err)
 {

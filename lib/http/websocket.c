@@ -1,4 +1,4 @@
-/* A frame: flags and kind, size in 7, 16 or 64 bits, a mask of 4 bytes, the payload. */
+/* A frame consists of flags and opcode, a 7-, 16- or 64-bit size, a 4-byte mask and the payload. */
 #include "lib/http/websocket.h"
 
 #include <openssl/evp.h>
@@ -12,14 +12,14 @@ void tt_websocket_accept(struct tt_str key, char out[TT_WEBSOCKET_ACCEPT_SIZE])
     unsigned size = 0;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1024);
-    tt_buf_str(&text, tt_str_head(key, 512)); /* it has 24 */
+    tt_buf_str(&text, tt_str_head(key, 512)); /* a valid key has 24 bytes */
     tt_buf_c(&text, magic);
     int ok = EVP_Digest(text.ptr, text.len, digest, &size, EVP_sha1(), NULL);
     TT_ASSERT(ok == 1 && tt_base64_encoded_size(size) == TT_WEBSOCKET_ACCEPT_SIZE - 1);
     (void)tt_base64_encode(digest, size, out);
 }
 
-/* Bytes of the head, as far as it is known. */
+/* Returns the size of the frame header, based on the bytes read so far. */
 static size_t head_wanted(const struct tt_websocket *socket)
 {
     size_t size = socket->head_size < 2 ? 0 : socket->head[1] & 0x7fU;
@@ -37,7 +37,7 @@ static int begin_payload(struct tt_websocket *socket)
     }
     bool is_control = opcode >= TT_WEBSOCKET_CLOSE;
     bool is_known = opcode <= TT_WEBSOCKET_BINARY || (is_control && opcode <= TT_WEBSOCKET_PONG);
-    bool is_lost = opcode == 0 && socket->kind == 0; /* goes on with nothing */
+    bool is_lost = opcode == 0 && socket->kind == 0; /* continuation without a message */
     if ((first & RESERVED) != 0 || (socket->head[1] & MASKED) == 0 || !is_known || is_lost ||
         (is_control && (size > CONTROL_MAX || (first & FIN) == 0))) {
         return TT_EPROTO;

@@ -1,9 +1,9 @@
-/* WebSocket frames, as a server: what a client's bytes say, and what is sent back.
+/* The server side of WebSocket framing (RFC 6455, sections 4.2.2 and 5). This is a codec without
+ * I/O. Messages are delivered in chunks as they arrive, and the caller enforces any size limit.
  *
- * A codec without I/O. Messages come in pieces as they arrive; their maximum is the reader's
- * business. Ownership: pieces lie in the codec until the next call. Thread: one. Errors: TT_EPROTO
- * for frames that break the rules (not masked, extensions, control frames in parts).
- * Source: RFC 6455, 4.2.2 and 5. */
+ * Ownership: a chunk is valid until the next call on the codec.
+ * Thread: one.
+ * Errors: TT_EPROTO for invalid frames (unmasked, extension bits, fragmented control frames). */
 #ifndef LIB_HTTP_WEBSOCKET_H
 #define LIB_HTTP_WEBSOCKET_H
 
@@ -14,31 +14,31 @@ enum tt_websocket_kind {
     TT_WEBSOCKET_TEXT = 1,
     TT_WEBSOCKET_BINARY = 2,
     TT_WEBSOCKET_CLOSE = 8,
-    TT_WEBSOCKET_PING = 9, /* answer with a PONG of the same bytes */
+    TT_WEBSOCKET_PING = 9, /* respond with a PONG of the same bytes */
     TT_WEBSOCKET_PONG = 10,
 };
 struct tt_websocket_piece {
-    enum tt_websocket_kind kind; /* of the message it belongs to */
+    enum tt_websocket_kind kind; /* type of the enclosing message */
     struct tt_str bytes;         /* unmasked */
-    bool is_first;               /* a message begins with it */
+    bool is_first;               /* first chunk of its message */
 };
 struct tt_websocket {
-    uint8_t head[14];                   /* of the frame that is being read */
-    size_t head_size;                   /* bytes in it */
-    uint64_t left;                      /* of its payload */
-    size_t mask_at;                     /* which byte of the mask is next */
-    enum tt_websocket_kind kind;        /* of the message that goes on in further frames */
-    bool in_payload;                    /* the head is whole */
-    bool is_first;                      /* of the message: nothing of it was told yet */
-    char piece[TT_WEBSOCKET_PIECE_MAX]; /* what was told last */
+    uint8_t head[14];                   /* header of the frame being read */
+    size_t head_size;                   /* bytes in head */
+    uint64_t left;                      /* payload bytes remaining */
+    size_t mask_at;                     /* index of the next mask byte */
+    enum tt_websocket_kind kind;        /* type of the message that continuation frames extend */
+    bool in_payload;                    /* the header is complete */
+    bool is_first;                      /* no chunk of this message was delivered yet */
+    char piece[TT_WEBSOCKET_PIECE_MAX]; /* backs the most recent chunk */
 };
-/* What the answer's sec-websocket-accept says to this sec-websocket-key. */
+/* Computes the sec-websocket-accept value for a sec-websocket-key. */
 void tt_websocket_accept(struct tt_str key, char out[TT_WEBSOCKET_ACCEPT_SIZE]);
-/* A zeroed struct begins. Takes bytes off *input until there is a piece: true. False: all is used
- * up, or *ret_code says what is wrong. */
+/* Consumes *input up to the next chunk and returns true. Returns false if the input is exhausted or
+ * invalid; *ret_code distinguishes the two. Start with a zeroed `socket`. */
 bool tt_websocket_next(struct tt_websocket *socket, struct tt_str *input,
                        struct tt_websocket_piece *ret_piece, int *ret_code);
-/* A whole message: two parts, the first of which may be empty. */
+/* Appends a complete message whose payload is `first` (may be empty) followed by `second`. */
 void tt_websocket_put(struct tt_buf *out, enum tt_websocket_kind kind, struct tt_str first,
                       struct tt_str second);
 

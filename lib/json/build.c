@@ -1,17 +1,17 @@
-/* One walk over the template: a container is put into the one around it before it is filled, so
- * that nothing is left to do when it ends. */
+/* Walks the template once. Each container is attached to its parent before it is filled, so closing
+ * it needs no work. */
 #include "lib/json/build.h"
 
 enum { DEPTH_MAX = 8 };
 
 struct builder {
     yyjson_mut_doc *doc;             /* borrowed */
-    yyjson_mut_val *root;            /* NULL: nothing was put yet */
-    yyjson_mut_val *open[DEPTH_MAX]; /* containers around the place at hand, the outer ones first */
-    size_t depth;                    /* of open */
-    struct tt_str name;              /* of the next member */
-    const struct tt_json_in *in;     /* what fills the next hole; borrowed */
-    size_t left;                     /* from in on */
+    yyjson_mut_val *root;            /* NULL: nothing was built yet */
+    yyjson_mut_val *open[DEPTH_MAX]; /* open containers, outermost first */
+    size_t depth;
+    struct tt_str name;              /* name of the next member */
+    const struct tt_json_in *in;     /* borrowed; argument for the next placeholder */
+    size_t left;                     /* arguments remaining */
 };
 
 static bool put(struct builder *builder, yyjson_mut_val *value)
@@ -89,7 +89,7 @@ static bool fill(struct builder *builder, bool may_miss)
     return put(builder, value_of(builder->doc, in));
 }
 
-/* What begins at `at`, which is no name; *ret_size: its characters. */
+/* Processes the non-name token at `at` and returns its length in *ret_size. */
 static bool step(struct builder *builder, const char *at, size_t *ret_size)
 {
     yyjson_mut_doc *doc = builder->doc;

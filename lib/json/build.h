@@ -1,16 +1,15 @@
-/* JSON values from a template with holes:
- *
+/* Builds JSON values from a template with placeholders:
  *   TT_JSON_BUILD(doc, "{metadata: {name: %, labels: %?}, replicas: %}",
  *                 TT_IN(name), TT_IN(labels), TT_IN(replicas))
+ * Names are unquoted. All values except `true` come from placeholders, in order. An argument's C
+ * type determines the JSON value: a string, an integer, a boolean, a value of the same document
+ * (attached) or a parsed value (copied). A "%?" placeholder is omitted, with its name, if the
+ * argument is "", 0, false or a NULL parsed value.
  *
- * Names stand without quotes; values but `true` come through holes, in order. The type of what is
- * put in decides what comes out: text, whole number, boolean, a value of the same document (put
- * there) or a parsed one (copied). A hole with "?" and its name are left out when there is nothing
- * to say:
- * "", 0, false, no parsed value.
- * Ownership: texts are copied into the document; the template is a literal. Thread: one per arena.
- * Errors: NULL when the arena is full, or when a value of the document is NULL: so builds nest, and
- * one check at the end is enough. */
+ * Ownership: strings are copied into the document; the template must be a literal.
+ * Thread: one per arena.
+ * Errors: NULL if the arena is exhausted or a value of the same document is NULL, so builds can
+ * nest with one check at the end. */
 #ifndef LIB_JSON_BUILD_H
 #define LIB_JSON_BUILD_H
 
@@ -24,10 +23,10 @@ enum tt_json_in_type {
     TT_JSON_IN_COPY,
 };
 struct tt_json_in {
-    enum tt_json_in_type type; /* which of the members counts */
+    enum tt_json_in_type type; /* selects the member below */
     struct tt_str text;        /* copied */
-    int64_t number;            /* of BOOL, too: 0 or 1 */
-    yyjson_mut_val *own;       /* of the same document, and nowhere in it yet */
+    int64_t number;            /* also BOOL: 0 or 1 */
+    yyjson_mut_val *own;       /* unattached value of the same document */
     yyjson_val *copy;          /* NULL: none */
 };
 static inline struct tt_json_in tt_json_in_text(struct tt_str text)
@@ -65,7 +64,8 @@ static inline struct tt_json_in tt_json_in_copy(yyjson_val *copy)
              : tt_json_in_own, yyjson_val *                                                        \
              : tt_json_in_copy)(value)
 
-/* doc may be NULL: the arena was full already. */
+/* Builds a value from `template`. `doc` may be NULL after an earlier allocation failure, which
+ * yields NULL. */
 #define TT_JSON_BUILD(doc, template, ...)                                                          \
     tt_json_build_from((doc), (template), (const struct tt_json_in[]){__VA_ARGS__},                \
                        sizeof((const struct tt_json_in[]){__VA_ARGS__}) /                          \

@@ -4,9 +4,10 @@
 #include <emmintrin.h>
 #endif
 
-enum { BLOCK = 64 }; /* bytes that are looked at together */
+enum { BLOCK = 64 }; /* bytes scanned at a time */
 
-/* Behind the quote that ends the string that starts at text[at]; the text's end when none does. */
+/* Returns the offset after the closing quote of the string whose content starts at text[at], or the
+ * end of the text. */
 static size_t string_end(struct tt_str text, size_t at)
 {
     for (;;) {
@@ -21,7 +22,7 @@ static size_t string_end(struct tt_str text, size_t at)
         if (slashes % 2 == 0) {
             return end + 1;
         }
-        at = end + 1; /* what lies before is an escaped quote: no slash to count again */
+        at = end + 1; /* skip the escaped quote and its backslashes */
     }
 }
 
@@ -35,10 +36,10 @@ static unsigned bit_of(struct tt_str name, const struct tt_str names[], size_t c
     return 0;
 }
 
-/* Where brackets and quotes are in 64 bytes of text: a bit each. */
+/* Bitmasks of the structural characters in one 64-byte block. */
 struct marks {
-    uint64_t quotes, slashes; /* " and \ */
-    uint64_t opens, closes;   /* of either kind */
+    uint64_t quotes, slashes; /* quotes and backslashes */
+    uint64_t opens, closes;   /* both braces and square brackets */
 };
 
 #ifdef __SSE2__
@@ -56,7 +57,7 @@ static struct marks marks_of(const char text[BLOCK])
 {
     const __m128i_u *at = (const __m128i_u *)text;
     const __m128i part[4] = {at[0], at[1], at[2], at[3]};
-    const __m128i space = _mm_set1_epi8(' '); /* makes { of [, and } of ] */
+    const __m128i space = _mm_set1_epi8(' '); /* folds [ to { and ] to } */
     const __m128i folded[4] = {_mm_or_si128(at[0], space), _mm_or_si128(at[1], space),
                                _mm_or_si128(at[2], space), _mm_or_si128(at[3], space)};
     return (struct marks){equal(part, '"'), equal(part, '\\'), equal(folded, '{'),
@@ -77,14 +78,14 @@ static struct marks marks_of(const char text[BLOCK])
 }
 #endif
 
-/* What a block begins with, as the one before it left it. */
+/* Scanner state carried from one block to the next. */
 struct scan {
-    uint64_t in_string;  /* all bits, or none */
-    uint64_t is_escaped; /* 1: its first byte follows a backslash */
-    uint64_t depth;      /* brackets that are open */
+    uint64_t in_string;  /* all ones or zero */
+    uint64_t is_escaped; /* 1: the block's first byte follows a backslash */
+    uint64_t depth;      /* open brackets */
 };
 
-/* The quotes that no backslash precedes. */
+/* Returns the mask of unescaped quotes. */
 static uint64_t real_quotes(struct scan *scan, const struct marks *marks)
 {
     uint64_t escaped = scan->is_escaped;
@@ -99,10 +100,10 @@ static uint64_t real_quotes(struct scan *scan, const struct marks *marks)
     return marks->quotes & ~escaped;
 }
 
-/* Takes the marks within strings away. */
+/* Clears the brackets that are inside strings. */
 static void drop_strings(struct scan *scan, struct marks *marks)
 {
-    uint64_t inside = real_quotes(scan, marks); /* becomes: from each quote to the next */
+    uint64_t inside = real_quotes(scan, marks); /* prefix XOR marks the string interiors */
     inside ^= inside << 1;
     inside ^= inside << 2;
     inside ^= inside << 4;
@@ -115,7 +116,7 @@ static void drop_strings(struct scan *scan, struct marks *marks)
     marks->closes &= ~inside;
 }
 
-/* The bit of the bracket that closes the last one that is open; 0: it is in a later block. */
+/* Returns the bit of the bracket that brings the depth to 0, or 0 if it is in a later block. */
 static uint64_t last_close(struct scan *scan, const struct marks *marks)
 {
     for (uint64_t rest = marks->opens | marks->closes; rest != 0; rest &= rest - 1) {
@@ -128,8 +129,8 @@ static uint64_t last_close(struct scan *scan, const struct marks *marks)
     return 0;
 }
 
-/* Behind the bracket that closes the one at text[at]; the text's end when none does. Most of a text
- * lies deeper than what is looked for: it is passed over by blocks. */
+/* Returns the offset after the bracket that closes the one at text[at], or the end of the text.
+ * Scans by blocks, because most of a document is nested below the members being searched. */
 static size_t nested_end(struct tt_str text, size_t at)
 {
     struct scan scan = {.depth = 0};
@@ -149,8 +150,8 @@ static size_t nested_end(struct tt_str text, size_t at)
     return text.len;
 }
 
-/* Which of these has the object whose members begin at text[at]? Written by our own encoder: valid
- * and without blanks. *ret_value: where the value of the last one found begins. */
+/* Implements tt_json_find_members and sets *ret_value to the offset of the last matching member's
+ * value. */
 static unsigned find_members(struct tt_str text, size_t at, const struct tt_str names[],
                              size_t count, size_t *ret_value)
 {
@@ -188,11 +189,11 @@ struct tt_str tt_json_find_str(struct tt_str text, struct tt_str part, struct tt
         find_members(text, at + 1, &name, 1, &at) == 0 || at == text.len || text.ptr[at] != '"') {
         return TT_STR("");
     }
-    size_t end = string_end(text, at + 1); /* no further than the quote where the text is cut */
+    size_t end = string_end(text, at + 1); /* the text may be truncated right after the quote */
     return end > at + 1 ? tt_str(text.ptr + at + 1, end - at - 2) : TT_STR("");
 }
 
-/* Behind the value that begins at text[at]. */
+/* Returns the offset after the value that starts at text[at]. */
 static size_t value_end(struct tt_str text, size_t at)
 {
     char c = at < text.len ? text.ptr[at] : '\0';
@@ -203,7 +204,7 @@ static size_t value_end(struct tt_str text, size_t at)
         return nested_end(text, at);
     }
     while (at < text.len && text.ptr[at] != ',' && text.ptr[at] != '}') {
-        at++; /* a number, or a word */
+        at++; /* a number or literal */
     }
     return at;
 }
@@ -217,7 +218,7 @@ struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name)
     return tt_str(text.ptr + at, value_end(text, at) - at);
 }
 
-/* Where a member lies, with the comma before it; both 0: it is not there. */
+/* The extent of a member, including the comma before it. Both offsets are 0 if it is absent. */
 struct place {
     size_t begin, end; /* offsets */
 };
@@ -228,7 +229,7 @@ static struct place find_member(struct tt_str text, struct tt_str name)
     if (find_members(text, 1, &name, 1, &value) == 0) {
         return (struct place){0, 0};
     }
-    size_t begin = value - name.len - 3; /* its quotes, and the colon */
+    size_t begin = value - name.len - 3; /* two quotes and the colon */
     return (struct place){begin - (text.ptr[begin - 1] == ','), value_end(text, value)};
 }
 

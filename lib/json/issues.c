@@ -1,5 +1,5 @@
-/* Findings and paths. The happy path of a request never comes here: a path is a chain of frames on
- * the walker's stack, and text is made only when something is wrong. */
+/* Issues and field paths. A valid request never reaches this code: paths are chains of frames on
+ * the walker's stack and are formatted only to report an issue. */
 #include "lib/json/issues.h"
 
 #include <stdarg.h>
@@ -106,7 +106,7 @@ struct tt_str tt_field_path_format(const struct tt_field_path *path, struct tt_a
         const struct tt_field_path *frame = frames[--count];
         bool is_member = !frame->is_key && frame->name.len > 0;
         if (frame->name.len + 2 > PATH_SIZE_MAX - buf.len) {
-            break; /* unread: below a name of half a megabyte may be thousands of fields */
+            break; /* do not copy a huge name for each of thousands of fields */
         }
         tt_buf_c(&buf, !is_member ? "[" : buf.len > 0 ? "." : "");
         if (is_member || frame->is_key) {

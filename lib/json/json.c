@@ -1,17 +1,16 @@
-/* Parsing and values.
- *
- * Happy path of tt_json_parse: one look at the text bounds its depth (counting brackets is enough
- * for almost every body), yyjson parses it into the arena, one recursive pass turns the flat result
- * into a mutable tree that shares its strings and finds duplicate members on the way.
- * Failure modes: too large, too deep, malformed, duplicate member, NUL in a string, arena full;
- * each is refused before anything was handed out. Depth is bounded before yyjson runs, because
- * neither it nor later passes bound it themselves. */
+/* JSON parsing.
+ * Happy path of tt_json_parse: a scan of the text bounds its depth (counting brackets suffices for
+ * almost every body), and yyjson parses it into the arena. One recursive pass then converts the
+ * flat result into a mutable tree that shares its strings, and detects duplicate members.
+ * Failure modes: too large, too deep, malformed, duplicate member, NUL in a string, or arena
+ * exhausted. Each is rejected before a document is returned. Depth is checked before yyjson runs,
+ * because neither it nor later passes limit depth. */
 #include "lib/json/json.h"
 
 #include <stdlib.h>
 
 enum {
-    NAIVE_MEMBERS_MAX = 24, /* up to here comparing each pair of names is the fastest */
+    NAIVE_MEMBERS_MAX = 24, /* up to this size, pairwise comparison is fastest */
     BLOCK = 64,
 };
 
@@ -35,7 +34,7 @@ static void *alc_realloc(void *ctx, void *ptr, size_t old_size, size_t size)
 static void alc_free(void *ctx, void *ptr)
 {
     (void)ctx;
-    (void)ptr; /* the arena's end frees all */
+    (void)ptr; /* freed with the arena */
 }
 
 void tt_json_alc(struct tt_arena *arena, yyjson_alc *ret_alc)
@@ -51,13 +50,13 @@ yyjson_mut_doc *tt_json_new(struct tt_arena *arena)
     return yyjson_mut_doc_new(&alc);
 }
 
-/* Opening brackets in the text, strings included: an upper bound of its depth. */
+/* Counts opening brackets, including those in strings, as an upper bound on the depth. */
 static size_t count_openings(struct tt_str text)
 {
     size_t total = 0, i = 0;
     for (; i + BLOCK <= text.len; i += BLOCK) {
         uint8_t count = 0;
-        for (size_t k = 0; k < BLOCK; k++) { /* constant length: becomes vector code */
+        for (size_t k = 0; k < BLOCK; k++) { /* the constant length enables vectorization */
             count = (uint8_t)(count + ((text.ptr[i + k] | 0x20) == '{'));
         }
         total += count;
@@ -68,8 +67,8 @@ static size_t count_openings(struct tt_str text)
     return total;
 }
 
-/* Exact as far as the text is JSON, and no further will it be parsed. Without a branch for each
- * byte: which way it goes cannot be foreseen. */
+/* Checks the exact depth, which is accurate for the valid prefix that the parser would read.
+ * Branch-free, because per-byte branches are unpredictable. */
 static bool depth_ok(struct tt_str text)
 {
     static const int8_t steps[UINT8_MAX + 1] = {['{'] = 1, ['['] = 1, ['}'] = -1, [']'] = -1};
@@ -84,13 +83,14 @@ static bool depth_ok(struct tt_str text)
     return depth <= TT_JSON_DEPTH_MAX;
 }
 
-/* Only an escape can have put one there: most texts have none, and most strings of the others. */
+/* Reports whether any string contains a NUL. Only an escape can produce one, so text and strings
+ * without escapes are skipped. */
 static bool has_nul(struct tt_str text, yyjson_val *root)
 {
     if (memchr(text.ptr, '\\', text.len) == NULL) {
         return false;
     }
-    /* Values lie flat behind the root: no recursion needed. */
+    /* Values are stored contiguously after the root, so no recursion is needed. */
     yyjson_val *end = unsafe_yyjson_get_next(root);
     for (yyjson_val *val = root; val < end; val++) {
         if (unsafe_yyjson_get_tag(val) == YYJSON_TYPE_STR && /* without YYJSON_SUBTYPE_NOESC */
@@ -123,10 +123,10 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
     yyjson_alc alc;
     tt_json_alc(arena, &alc);
     yyjson_read_err why;
-    /* Without YYJSON_READ_INSITU yyjson copies the text and leaves ours alone. */
+    /* Without YYJSON_READ_INSITU, yyjson copies the text and does not modify it. */
     union {
-        const char *in; /* the caller's text, not written to */
-        char *out;      /* the same, as yyjson wants it */
+        const char *in; /* the caller's text; never written */
+        char *out;      /* non-const alias for yyjson */
     } bytes = {.in = text.ptr};
     yyjson_doc *doc = yyjson_read_opts(bytes.out, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc, &why);
     if (doc == NULL) {
@@ -142,14 +142,14 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
     return TT_OK;
 }
 
-/* State of one immutable → mutable pass. */
+/* The state of one conversion from an immutable to a mutable document. */
 struct thaw {
-    struct tt_arena *arena;             /* borrowed; receives all that is made here */
+    struct tt_arena *arena;             /* borrowed; holds all allocations */
     yyjson_mut_doc *doc;                /* receives the values */
-    enum tt_json_duplicates duplicates; /* what to do about them */
-    struct tt_issues *issues;           /* NULL: refuse */
-    bool check;                         /* look for duplicates at all */
-    struct tt_err *err;                 /* the caller's; may be NULL */
+    enum tt_json_duplicates duplicates;
+    struct tt_issues *issues;           /* NULL: reject duplicates */
+    bool check;                         /* whether to detect duplicates */
+    struct tt_err *err;                 /* borrowed; may be NULL */
 };
 
 static int thaw_value(struct thaw *t, yyjson_val *val, const struct tt_field_path *path,
@@ -167,7 +167,7 @@ static struct tt_str ikey(yyjson_val *key)
 
 static bool same_key(yyjson_val *a, yyjson_val *b)
 {
-    /* Not by tag: it also says whether the text had escapes. */
+    /* Do not compare tags: they also record whether the text had escapes. */
     return tt_str_eq(ikey(a), ikey(b));
 }
 
@@ -183,11 +183,11 @@ static int thaw_duplicate(struct thaw *t, yyjson_val *key, const struct tt_field
     return TT_OK;
 }
 
-/* Members that a later one of the same name replaces, ordered as in the document. */
+/* The members that a later member of the same name overrides, in document order. */
 struct shadowed {
-    yyjson_val *few[NAIVE_MEMBERS_MAX]; /* room for small objects */
-    yyjson_val **keys;                  /* few, or arena memory */
-    size_t count;                       /* of keys; 0: nothing to leave out */
+    yyjson_val *few[NAIVE_MEMBERS_MAX]; /* inline storage for small objects */
+    yyjson_val **keys;                  /* points to `few` or into the arena */
+    size_t count;                       /* 0: nothing to omit */
 };
 
 static size_t find_same(yyjson_val *const *keys, size_t count, yyjson_val *key)
@@ -233,7 +233,7 @@ static int cmp_place(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-/* Sorting makes equal names neighbours: never quadratic. */
+/* Finds duplicates in a large object by sorting the names, which avoids quadratic time. */
 static int shadowed_large(struct thaw *t, yyjson_val *obj, const struct tt_field_path *path,
                           struct shadowed *out)
 {
@@ -255,7 +255,7 @@ static int shadowed_large(struct thaw *t, yyjson_val *obj, const struct tt_field
             if (r < 0) {
                 return r;
             }
-            out->keys[out->count++] = keys[i]; /* never overtakes the reading index */
+            out->keys[out->count++] = keys[i]; /* never overtakes the read index */
         }
     }
     qsort(out->keys, out->count, sizeof(yyjson_val *), cmp_place);
@@ -275,7 +275,8 @@ static int find_shadowed(struct thaw *t, yyjson_val *obj, const struct tt_field_
     return r;
 }
 
-/* False: no name is there twice, which is nearly always known without keeping a list. */
+/* Returns false if `obj` certainly has no duplicate names, which is the common case and needs no
+ * list. */
 static bool may_repeat(yyjson_val *obj)
 {
     size_t count = yyjson_obj_size(obj);
@@ -294,7 +295,7 @@ static bool may_repeat(yyjson_val *obj)
     return false;
 }
 
-/* gone: NULL when all members stay. */
+/* Converts the members of an object, except those in `omitted`, which may be NULL. */
 static int thaw_members(struct thaw *t, yyjson_val *val, const struct tt_field_path *path,
                         yyjson_mut_val *out, const struct shadowed *gone)
 {
@@ -346,7 +347,7 @@ static int thaw_array(struct thaw *t, yyjson_val *val, const struct tt_field_pat
     return TT_OK;
 }
 
-/* Recursion is bounded: the text's depth was checked. */
+/* The recursion is bounded because the depth was already checked. */
 static int thaw_value(struct thaw *t, yyjson_val *val, const struct tt_field_path *path,
                       yyjson_mut_val **ret)
 {
@@ -420,7 +421,7 @@ int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc *
     struct thaw t = {.arena = arena, .check = true, .err = err};
     int r = tt_json_read(arena, text, &doc, err);
     if (r == TT_OK && may_any_repeat(yyjson_doc_get_root(doc))) {
-        r = thaw_root(&t, yyjson_doc_get_root(doc), &unused); /* it knows, and says where */
+        r = thaw_root(&t, yyjson_doc_get_root(doc), &unused); /* detects duplicates exactly and reports their path */
     }
     if (r == TT_OK) {
         *ret_doc = doc;

@@ -1,17 +1,20 @@
-/* JSON documents over yyjson: parsing with caps, values in a request's arena, paths, comparing,
- * deterministic writing.
+/* JSON documents on top of yyjson: bounded parsing into a request's arena, path access, comparison
+ * and deterministic writing.
  *
- * Outside input goes through tt_json_parse or tt_json_read_strict only: they bound size and depth
- * before anything recursive sees it, refuse invalid UTF-8, lone surrogates, trailing bytes and NUL
- * inside strings, and deal with duplicate members. Numbers stay raw text (yyjson type RAW), so that
- * 2^53+1 and 1e400 leave as they came; numbers made by tutti are ints. Use tt_json_mut_to_i64 and
- * friends, never yyjson_mut_get_int, to read a number.
- * A document has at most TT_JSON_DEPTH_MAX levels by construction, so recursion over it is bounded;
- * whoever builds documents by other means (patches) goes through tt_json_check.
+ * External input must go through tt_json_parse or tt_json_read_strict. They limit size and depth
+ * before any recursive code runs, handle duplicate members, and reject invalid UTF-8, lone
+ * surrogates, trailing bytes and NUL in strings. Parsed numbers stay raw text (yyjson type RAW), so
+ * 2^53+1 and 1e400 round-trip; numbers created by tutti are integers. Read numbers with
+ * tt_json_mut_to_i64 and related functions, never with yyjson_mut_get_int.
  *
- * Ownership: documents and values live in the arena; nothing is freed one by one. Strings may
- * borrow from the input text where a function says so. Thread: one per arena.
- * Errors: TT_EBADREQUEST (malformed, with byte offset), TT_ETOOLARGE (size, depth, arena full). */
+ * A parsed document has at most TT_JSON_DEPTH_MAX levels, so recursion over it is bounded.
+ * Documents built in other ways, such as by patches, must pass tt_json_check.
+ *
+ * Ownership: documents and values live in the arena and are not freed individually. Strings borrow
+ * from the input only where documented.
+ * Thread: one per arena.
+ * Errors: TT_EBADREQUEST (malformed, with the byte offset), TT_ETOOLARGE (size, depth, arena
+ * exhausted). */
 #ifndef LIB_JSON_JSON_H
 #define LIB_JSON_JSON_H
 
@@ -26,51 +29,55 @@ enum {
     TT_JSON_SIZE_MAX = 3 << 20, /* bytes of text */
 };
 
-/* A yyjson allocator over an arena; *ret_alc borrows the arena. */
+/* Initializes a yyjson allocator that borrows `arena`. */
 void tt_json_alc(struct tt_arena *arena, yyjson_alc *ret_alc);
 
 enum tt_json_duplicates {
     TT_JSON_DUPLICATES_REFUSE, /* TT_EBADREQUEST naming the path */
-    TT_JSON_DUPLICATES_REPORT, /* an issue each (TT_ISSUE_DUPLICATE_FIELD); the last one is kept */
+    TT_JSON_DUPLICATES_REPORT, /* one TT_ISSUE_DUPLICATE_FIELD each; the last member wins */
 };
-/* Text → mutable document in the arena. Copies everything; text need not live on. issues is needed
- * only for …_REPORT. An empty text is TT_EBADREQUEST. */
+/* Parses `text` into a mutable document in the arena, copying everything. `issues` is needed only
+ * for TT_JSON_DUPLICATES_REPORT. Empty text is TT_EBADREQUEST. */
 int tt_json_parse(struct tt_arena *arena, struct tt_str text, enum tt_json_duplicates duplicates,
                   struct tt_issues *issues, yyjson_mut_doc **ret_doc,
                   struct tt_err *err) TT_MUST_USE;
-/* For text tutti itself stored: parsed without copying into a mutable tree (the fast way to read).
- * Caps hold as well; duplicates are not looked for. Strings are copied into the arena's document.
- */
+/* Parses text that tutti stored into an immutable document, which is faster than building a mutable
+ * tree. Applies the limits but does not check for duplicates. Strings are copied into the arena. */
 int tt_json_read(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
                  struct tt_err *err) TT_MUST_USE;
-/* The same for larger text, which is only looked into and kept as it came. */
+/* Parses text of up to `size_max` bytes into an immutable document, for large text that is only
+ * inspected and stored unchanged. Does not check for duplicates. */
 int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_max,
                        yyjson_doc **ret_doc, struct tt_err *err) TT_MUST_USE;
-/* The same for outside input that is only read: duplicates are refused. */
+/* Parses external input into an immutable document and rejects duplicate members. */
 int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
                         struct tt_err *err) TT_MUST_USE;
-/* Immutable → mutable copy, bounded by depth (a helper for updates of stored objects). */
+/* Creates a mutable document from the immutable `val`, for updating stored objects. The recursion
+ * is bounded by its depth. */
 int tt_json_mutable(struct tt_arena *arena, yyjson_val *val, yyjson_mut_doc **ret_doc,
                     struct tt_err *err) TT_MUST_USE;
-/* An empty document in the arena, without a root. NULL when the arena is full. */
+/* Creates an empty document without a root. Returns NULL if the arena is exhausted. */
 yyjson_mut_doc *tt_json_new(struct tt_arena *arena) TT_MUST_USE;
-/* Deep copy into (another or the same) document; NULL when the arena is full or too deep. */
+/* Deep-copies `val` into `doc`, which may be its own document. Returns NULL if the arena is
+ * exhausted or `val` is too deep. */
 yyjson_mut_val *tt_json_copy(yyjson_mut_doc *doc, yyjson_mut_val *val) TT_MUST_USE;
-/* The same without a copy of its strings: those of val have to live as long as doc. Changes of one
- * are not seen in the other. */
+/* Deep-copies `val` into `doc` but shares its strings, which must live as long as `doc`. Changes to
+ * either tree do not affect the other. */
 yyjson_mut_val *tt_json_copy_values(yyjson_mut_doc *doc, yyjson_mut_val *val) TT_MUST_USE;
-/* TT_ETOOLARGE when val is deeper than TT_JSON_DEPTH_MAX or has more than count_max values. */
+/* Returns TT_ETOOLARGE if `val` is deeper than TT_JSON_DEPTH_MAX or has more than `count_max`
+ * values. */
 int tt_json_check(yyjson_mut_val *val, size_t count_max, struct tt_err *err) TT_MUST_USE;
 
-/* Values. NULL-safe: NULL in, NULL / false / TT_STR_NONE out. */
+/* Accessors. All accept NULL and then return NULL, false or TT_STR_NONE. */
 struct tt_str tt_json_mut_str_of(yyjson_mut_val *val); /* borrowed; TT_STR_NONE when not a string */
 struct tt_str tt_json_str_of(yyjson_val *val);
-bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret); /* whole numbers in range only */
+bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret); /* only integers in range */
 bool tt_json_to_double(yyjson_mut_val *val, double *ret);
 bool tt_json_to_i64(yyjson_val *val, int64_t *ret);
-bool tt_json_is_number(yyjson_mut_val *val);                             /* raw or made by us */
+bool tt_json_is_number(yyjson_mut_val *val);                             /* parsed or created */
 yyjson_mut_val *tt_json_member(yyjson_mut_val *obj, struct tt_str name); /* borrowed or NULL */
-/* "metadata.name": dotted members, no escapes, at most 16 parts. NULL when any is missing. */
+/* Look up a dotted path such as "metadata.name" (no escapes, at most 16 parts). If a part is
+ * missing, they return NULL, TT_STR_NONE or `fallback`. */
 yyjson_mut_val *tt_json_mut_get(yyjson_mut_val *root, const char *dotted);
 yyjson_val *tt_json_get(yyjson_val *root, const char *dotted);
 struct tt_str tt_json_mut_get_str(yyjson_mut_val *root, const char *dotted);
@@ -81,36 +88,37 @@ struct tt_str tt_json_mut_get_text(yyjson_mut_val *root, const char *dotted);
 int64_t tt_json_mut_get_i64(yyjson_mut_val *root, const char *dotted, int64_t fallback);
 int64_t tt_json_get_i64(yyjson_val *root, const char *dotted, int64_t fallback);
 
-/* Changing. Names and strings are copied into the document. False: the arena is full or a part on
- * the way exists but is not an object. */
+/* Mutators. Names and strings are copied into the document. They return false if the arena is
+ * exhausted or an intermediate value exists but is not an object. */
 bool tt_json_put(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                  yyjson_mut_val *val) TT_MUST_USE; /* replaces in place or appends */
 bool tt_json_put_str(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                      struct tt_str value) TT_MUST_USE;
 bool tt_json_put_i64(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                      int64_t value) TT_MUST_USE;
-/* Creates missing objects on the way. */
+/* Set the value at a dotted path, creating missing intermediate objects. */
 bool tt_json_set(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted,
                  yyjson_mut_val *val) TT_MUST_USE;
 bool tt_json_set_str(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted,
                      struct tt_str value) TT_MUST_USE;
-bool tt_json_remove(yyjson_mut_val *obj, struct tt_str name); /* true: it was there */
+bool tt_json_remove(yyjson_mut_val *obj, struct tt_str name); /* true if the member existed */
 bool tt_json_remove_path(yyjson_mut_val *root, const char *dotted);
-/* Takes the item that the iterator gave last out of its list; the next one is the one behind it. */
+/* Removes the item that the iterator returned last. Iteration continues with the following item. */
 void tt_json_remove_item(yyjson_mut_arr_iter *items);
 
-/* Equality of meaning: member order does not matter, numbers compare as text first, then as values
- * when both are whole numbers. Bounded by the documents' depth. */
+/* Reports semantic equality. Member order is ignored, and numbers are compared as text and then by
+ * value if both are integers. The recursion is bounded by the documents' depth. */
 bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b);
-/* All that `part` says is in `whole`, whose objects may have more members; lists have the same
- * items. A null says "not there" to a merge, and so is within nothing. Doubt says no: of large
- * objects whose members are in quite another order. */
+/* Reports whether `part` is a subset of `whole`: objects in `whole` may have extra members, but
+ * lists must have the same items. A null means deletion in a merge, so it is never a subset. May
+ * return a false negative for large objects with very different member order. */
 bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole);
-/* Equality of meaning with a value that was read; doubt says no, likewise. */
+/* Reports whether a mutable value equals a parsed one. May return a false negative for large
+ * objects with very different member order. */
 bool tt_json_same(yyjson_mut_val *val, yyjson_val *read);
 
-/* Compact text, members in document order; the same document always gives the same bytes. Appends;
- * the buffer's `failed` tells when it did not fit. */
+/* Append compact, deterministic JSON with members in document order. The buffer's `failed` flag is
+ * set if it does not fit. */
 void tt_json_mut_write(struct tt_buf *buf, yyjson_mut_val *val);
 void tt_json_write(struct tt_buf *buf, yyjson_val *val);
 

@@ -1,34 +1,32 @@
 /* Merge patches and JSON patches.
- *
- * A JSON patch runs operation by operation on the target; pointers are RFC 6901. Work is bounded:
- * by the number of operations, by the values that may be copied, by the depth of a pointer and of
- * what is put under it (so that operations cannot build a tree deeper than TT_JSON_DEPTH_MAX), and
- * by the steps spent walking arrays and objects. Failure modes: each names the operation's index.
- */
+ * A JSON patch is applied one operation at a time, with RFC 6901 pointers. There are limits on the
+ * number of operations, the values copied, the steps spent walking arrays and objects, and the
+ * combined depth of a pointer and its value, so that no tree exceeds TT_JSON_DEPTH_MAX.
+ * Failure modes: errors name the operation's index. */
 #include "lib/json/patch.h"
 
 #include "base/map.h"
 
 enum {
-    STEPS_MAX = 4 << 20,       /* members and elements looked at: a tenth of a second */
-    INDEX_PAIRS_MIN = 1 << 12, /* comparisons that an index is worth making for */
+    STEPS_MAX = 4 << 20,       /* members and elements visited: about 0.1 s */
+    INDEX_PAIRS_MIN = 1 << 12, /* comparisons above which an index pays off */
 };
 
 struct patching {
-    yyjson_mut_doc *doc;  /* borrowed; the target's: new values are made in it */
-    yyjson_mut_val *root; /* the target as changed so far; an operation may replace it */
-    size_t index;         /* of the operation */
-    size_t steps;         /* spent */
-    size_t values;        /* copied */
-    struct tt_err *err;   /* the caller's; may be NULL */
+    yyjson_mut_doc *doc;  /* borrowed; the target's document */
+    yyjson_mut_val *root; /* the current root; an operation may replace it */
+    size_t index;         /* index of the current operation */
+    size_t steps;         /* steps spent */
+    size_t values;        /* values copied */
+    struct tt_err *err;   /* borrowed; may be NULL */
 };
-/* Where a pointer leads. */
+/* The location that a pointer resolves to. */
 struct place {
     yyjson_mut_val *parent; /* NULL: the root itself */
-    yyjson_mut_val *val;    /* what is there; NULL: nothing */
-    struct tt_str name;     /* member of an object parent, unescaped */
-    size_t at;              /* element of an array parent; its size for "-" */
-    unsigned depth;         /* of val */
+    yyjson_mut_val *val;    /* NULL: no value exists there */
+    struct tt_str name;     /* unescaped member name, if parent is an object */
+    size_t at;              /* index, if parent is an array; its size for "-" */
+    unsigned depth;
 };
 
 static int merge(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
@@ -39,12 +37,12 @@ static int no_memory(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the patch needs more memory than one request may use");
 }
 
-/* The members of a target by name. With many on both sides, looking each one up in the target's
- * list would take seconds. */
+/* An index of the target's members by name. Linear lookups would take seconds if both target and
+ * patch are large. */
 struct members {
     yyjson_mut_val *object; /* the target */
-    struct tt_map *keys; /* owned; name → its key in the object; NULL: few enough to go through */
-    bool has_gone;       /* a member was taken out of keys and is still in the object */
+    struct tt_map *keys; /* owned; name to key; NULL: few enough to scan */
+    bool has_gone;       /* a member was removed from keys but not yet from object */
 };
 
 static void members_init(struct members *members, yyjson_mut_val *object, size_t more)
@@ -63,7 +61,7 @@ static void members_init(struct members *members, yyjson_mut_val *object, size_t
     }
 }
 
-/* Takes out of the object what went. */
+/* Removes the deleted members from the object and frees the index. */
 static void members_fini(struct members *members)
 {
     yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(members->object);
@@ -93,7 +91,7 @@ static void members_remove(struct members *members, struct tt_str name)
     }
 }
 
-/* False: no memory. */
+/* Sets a member. Returns false if memory is exhausted. */
 static bool members_put(yyjson_mut_doc *doc, struct members *members, struct tt_str name,
                         yyjson_mut_val *val)
 {
@@ -102,7 +100,7 @@ static bool members_put(yyjson_mut_doc *doc, struct members *members, struct tt_
     }
     yyjson_mut_val *key = tt_map_get(members->keys, name);
     if (val != NULL && key != NULL) {
-        val->next = key->next->next; /* a key is followed by its value, that by the next key */
+        val->next = key->next->next; /* keys and values alternate in the list */
         key->next = val;
         return true;
     }
@@ -178,7 +176,7 @@ static int op_fail(struct patching *p, int code, struct tt_str path, const char 
                    TT_STR_ARG(tt_str_head(path, 100)), why);
 }
 
-/* ~0 and ~1 → '~' and '/'. */
+/* Unescapes ~0 to '~' and ~1 to '/'. */
 static bool unescape(struct patching *p, struct tt_str part, struct tt_str *ret)
 {
     if (tt_str_find(part, '~') < 0) {
@@ -202,7 +200,7 @@ static bool unescape(struct patching *p, struct tt_str part, struct tt_str *ret)
     return out != NULL;
 }
 
-/* "0", "12", or "-" for the end; no leading zeros. */
+/* Parses an array index without leading zeros, or "-" for the end. */
 static bool parse_index(struct tt_str part, size_t count, size_t *ret)
 {
     uint64_t index;
@@ -218,7 +216,7 @@ static bool parse_index(struct tt_str part, size_t count, size_t *ret)
     return true;
 }
 
-/* One step down from place->val. */
+/* Descends one level from loc->val. */
 static int descend(struct patching *p, struct place *place, struct tt_str part, struct tt_str path)
 {
     yyjson_mut_val *parent = place->val;
@@ -317,7 +315,7 @@ static size_t count_values(yyjson_mut_val *val, unsigned depth, unsigned *deepes
     return total;
 }
 
-/* A copy of val that may be put at `place`. */
+/* Copies `val` for insertion at `loc`, enforcing the size and depth limits. */
 static int copy_for(struct patching *p, const struct place *place, yyjson_mut_val *val,
                     struct tt_str path, yyjson_mut_val **ret)
 {

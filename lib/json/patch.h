@@ -1,11 +1,12 @@
-/* JSON Merge Patch (RFC 7386) and JSON Patch (RFC 6902), bounded.
+/* JSON Merge Patch (RFC 7386) and JSON Patch (RFC 6902), with resource limits. Both modify
+ * `target`, a value of `doc`, or return a new root in the same document. An error may leave the
+ * target partly modified, so callers patch a copy.
  *
- * Both change `target` (a value of doc) or return a new root in the same document; on an error the
- * target may be half changed, so callers patch a copy.
- * Ownership: values live in doc's arena. Thread: one.
- * Errors: TT_EBADREQUEST for a malformed patch (message names the operation's index), TT_EINVALID
- * for a patch that does not fit the target (a path that does not exist, a failed test; also with
- * the index: Kubernetes answers 422), TT_ETOOLARGE for bounds. */
+ * Ownership: values live in the document's arena.
+ * Thread: one.
+ * Errors: TT_EBADREQUEST for a malformed patch; TT_EINVALID for a patch that does not apply, such
+ * as a missing path or a failed test (422 in Kubernetes); TT_ETOOLARGE for an exceeded limit. The
+ * first two name the operation's index. */
 #ifndef LIB_JSON_PATCH_H
 #define LIB_JSON_PATCH_H
 
@@ -13,10 +14,11 @@
 
 enum {
     TT_JSON_PATCH_OPS_MAX = 10000,
-    TT_JSON_PATCH_VALUES_MAX = 200000, /* values in the result: copy operations cannot explode */
+    TT_JSON_PATCH_VALUES_MAX = 200000, /* values in the result; bounds copy amplification */
 };
 
-/* ret_root is usually target itself; a patch that is no object replaces it. */
+/* Apply `patch` to `target`. *ret_root is usually `target` itself; a merge patch that is not an
+ * object replaces it. */
 int tt_json_merge_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
                         yyjson_mut_val **ret_root, struct tt_err *err) TT_MUST_USE;
 int tt_json_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,

@@ -1,8 +1,7 @@
-/* JSONPath. A path is a chain of steps; a look-up takes a set of values through them one by one.
- *
- * Names and indexes lead from each value to one at most; the other steps may lead to many, and ".."
- * first adds all that lies below. Recursion is bounded: filters by FILTER_DEPTH_MAX, documents by
- * TT_JSON_DEPTH_MAX, look-ups as a whole by their budget. */
+/* A JSONPath is a chain of steps, and a lookup passes a set of values through each in turn. A name
+ * or index selects at most one value per input; the other steps may select many, and ".." first
+ * adds all descendants. Recursion is bounded by FILTER_DEPTH_MAX for filters and TT_JSON_DEPTH_MAX
+ * for documents, and total work by the budget. */
 #include "lib/json/path.h"
 
 enum { FILTER_DEPTH_MAX = 16, FOUND_FIRST = 8 };
@@ -10,14 +9,14 @@ enum { FILTER_DEPTH_MAX = 16, FOUND_FIRST = 8 };
 enum step_kind { STEP_NAME, STEP_INDEX, STEP_ALL, STEP_SLICE, STEP_FILTER };
 
 struct step {
-    enum step_kind kind;         /* says which of the members below count */
-    bool is_deep;                /* after "..": from the value and from all below it */
+    enum step_kind kind;         /* determines which members below are used */
+    bool is_deep;                /* after "..": also applies to all descendants */
     struct tt_str name;          /* STEP_NAME */
-    int64_t index;               /* STEP_INDEX; below 0: from the end. STEP_SLICE: the first */
-    int64_t end;                 /* STEP_SLICE: the first that is left out; INT64_MAX: none */
-    int64_t stride;              /* STEP_SLICE: above 0 */
+    int64_t index;               /* STEP_INDEX (negative: from the end); STEP_SLICE: start */
+    int64_t end;                 /* STEP_SLICE: exclusive end; INT64_MAX: none */
+    int64_t stride;              /* STEP_SLICE: positive */
     const struct filter *filter; /* STEP_FILTER */
-    struct step *also;           /* ['a','b']: another step from the same value, NULL none */
+    struct step *also;           /* next selector of a union such as ['a','b']; may be NULL */
     struct step *next;           /* NULL: the last */
 };
 
@@ -30,27 +29,27 @@ enum compare { COMPARE_EQ, COMPARE_NE, COMPARE_LE, COMPARE_GE, COMPARE_LT, COMPA
 
 struct operand {
     const struct tt_json_path *path; /* NULL: a constant */
-    bool is_from_root;               /* "$": of the document, not of the element */
+    bool is_from_root;               /* "$": relative to the document, not the element */
     yyjson_mut_val *constant;        /* NULL: a path */
 };
 
 struct filter {
-    enum filter_kind kind;       /* says which of the members below count */
+    enum filter_kind kind;       /* determines which members below are used */
     enum compare compare;        /* FILTER_COMPARE */
     const struct filter *first;  /* FILTER_OR, _AND, _NOT */
     const struct filter *second; /* FILTER_OR, _AND */
-    struct operand left;         /* FILTER_THERE, _COMPARE */
+    struct operand left;         /* FILTER_EXISTS, _COMPARE */
     struct operand right;        /* FILTER_COMPARE */
 };
 
 /* ---- parsing ---- */
 
 struct parser {
-    struct tt_arena *arena; /* borrowed; receives the steps */
+    struct tt_arena *arena; /* borrowed; holds the steps */
     struct tt_str text;     /* the whole path, for messages */
-    struct tt_str rest;     /* what is still to read */
-    unsigned depth;         /* filters open */
-    struct tt_err *err;     /* the caller's; may be NULL */
+    struct tt_str rest;     /* unparsed remainder */
+    unsigned depth;         /* filter nesting */
+    struct tt_err *err;     /* borrowed; may be NULL */
 };
 
 static int parse_path(struct parser *p, const struct tt_json_path **ret);
@@ -99,7 +98,7 @@ static bool ends_name(char c)
     return c == '\0' || strchr(" \t\r\n.[]*?@(){}'\"<>=!&|,", c) != NULL;
 }
 
-/* 'text' or "text"; a backslash takes the next character as it is. */
+/* Parses 'text' or "text", in which a backslash escapes the next character. */
 static int parse_quoted(struct parser *p, struct tt_str *ret)
 {
     char quote = peek(p);
@@ -135,7 +134,7 @@ static bool parse_number(struct parser *p, int64_t *ret)
     return is_number;
 }
 
-/* "3", "1:", ":3", "1:9:2". */
+/* Parses an index or slice: "3", "1:", ":3" or "1:9:2". */
 static int parse_index(struct parser *p, struct step *step)
 {
     bool has_first = parse_number(p, &step->index);
@@ -180,7 +179,7 @@ static int parse_selector(struct parser *p, struct step *step)
     return parse_filter(p, &step->filter);
 }
 
-/* Behind the "[": one selector or several with commas. */
+/* Parses one or more comma-separated selectors after the "[". */
 static int parse_brackets(struct parser *p, struct step *first)
 {
     struct step *step = first;
@@ -204,7 +203,7 @@ static int parse_brackets(struct parser *p, struct step *first)
     }
 }
 
-/* tls\.crt: a backslash takes the next character as it is, as between quotes. */
+/* Parses an unquoted name, in which a backslash escapes the next character (tls\.crt). */
 static int parse_name(struct parser *p, struct tt_str *ret)
 {
     size_t size = 0;
@@ -267,7 +266,7 @@ static int parse_path(struct parser *p, const struct tt_json_path **ret)
 
 /* ---- parsing filters ---- */
 
-/* Numbers, true, false and null are written as in JSON. */
+/* Parses a quoted string, or a number, true, false or null in JSON syntax. */
 static int parse_constant(struct parser *p, struct operand *ret)
 {
     int r = TT_OK;
@@ -349,7 +348,7 @@ static int parse_term(struct parser *p, const struct filter **ret)
     return r;
 }
 
-/* Terms with one operator between them; "&&" binds tighter than "||". */
+/* Parses terms joined by one operator; "&&" binds tighter than "||". */
 static int parse_chain(struct parser *p, enum filter_kind kind, const struct filter **ret)
 {
     bool is_or = kind == FILTER_OR;
@@ -419,19 +418,19 @@ bool tt_json_path_is_reference(const struct tt_json_path *path)
     return tt_json_path_is_definite(path);
 }
 
-/* ---- looking up ---- */
+/* ---- lookup ---- */
 
 struct search {
-    struct tt_arena *arena; /* borrowed; receives the lists */
-    yyjson_mut_val *root;   /* what "$" means in filters */
-    size_t *budget;         /* values that may still be looked at */
-    bool is_full;           /* the budget or the arena ended */
+    struct tt_arena *arena; /* borrowed; holds the lists */
+    yyjson_mut_val *root;   /* the value of "$" in filters */
+    size_t *budget;         /* values that may still be visited */
+    bool is_full;           /* the budget or the arena is exhausted */
 };
 
-/* A list that grows in the arena. */
+/* A growable, arena-allocated list. */
 struct list {
-    struct tt_json_found found; /* the values so far */
-    size_t room;                /* for items */
+    struct tt_json_found found;
+    size_t room;
 };
 
 static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val *val);
@@ -517,7 +516,7 @@ static void add_passing(struct search *s, struct list *list, yyjson_mut_val *val
     size_t i, count;
     yyjson_mut_val *item;
     if (yyjson_mut_is_obj(val) && passes(s, filter, val)) {
-        add(s, list, val); /* an object is asked itself: what the JSONPath of others does */
+        add(s, list, val); /* test the object itself, as other implementations do */
     }
     yyjson_mut_arr_foreach(val, i, count, item)
     {
@@ -570,7 +569,7 @@ static struct tt_json_found search_from(struct search *s, const struct tt_json_p
     return now.found;
 }
 
-/* The value of an operand; NULL when it leads nowhere. */
+/* Returns the value of an operand, or NULL if its path matches nothing. */
 static yyjson_mut_val *operand_value(struct search *s, const struct operand *operand,
                                      yyjson_mut_val *val)
 {
@@ -677,7 +676,8 @@ yyjson_mut_val *tt_json_share(yyjson_mut_doc *doc, yyjson_mut_val *val)
     return out;
 }
 
-/* An object or a list like `of` with one entry replaced or, in objects, added. */
+/* Returns a shallow copy of the object or list `of` with one entry replaced or, for an object,
+ * added. */
 static yyjson_mut_val *with_entry(yyjson_mut_doc *doc, yyjson_mut_val *of, const struct step *step,
                                   yyjson_mut_val *val)
 {

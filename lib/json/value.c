@@ -1,5 +1,5 @@
-/* Reading, changing, comparing and writing values. Recursion is bounded by TT_JSON_DEPTH_MAX:
- * parsing guarantees it, tt_json_check restores it after patches. */
+/* Reads, modifies, copies and compares values. Recursion is bounded by TT_JSON_DEPTH_MAX, which
+ * parsing guarantees and tt_json_check verifies after patches. */
 #include <stdlib.h>
 
 #include "lib/json/json.h"
@@ -44,10 +44,10 @@ int tt_json_check(yyjson_mut_val *val, size_t count_max, struct tt_err *err)
 
 struct copying {
     yyjson_mut_doc *doc; /* receives the copy */
-    bool shares;         /* texts stay where they are */
+    bool shares;         /* share strings instead of copying them */
 };
 
-/* Strings and numbers as text. */
+/* Copies a string or a raw number. */
 static yyjson_mut_val *copy_text(const struct copying *copying, yyjson_mut_val *val)
 {
     yyjson_mut_doc *doc = copying->doc;
@@ -122,7 +122,7 @@ struct tt_str tt_json_str_of(yyjson_val *val)
     return yyjson_is_str(val) ? tt_str(yyjson_get_str(val), yyjson_get_len(val)) : TT_STR_NONE;
 }
 
-/* "3", "-3"; also "3.0" and "3e2", which Kubernetes' decoder takes for whole numbers too. */
+/* Parses an integer such as "3" or "-3". Like Kubernetes' decoder, also accepts "3.0" and "3e2". */
 static bool raw_to_i64(struct tt_str text, int64_t *ret)
 {
     if (tt_str_to_i64(text, ret)) {
@@ -203,8 +203,8 @@ yyjson_mut_val *tt_json_member(yyjson_mut_val *obj, struct tt_str name)
     return name.ptr != NULL ? yyjson_mut_obj_getn(obj, name.ptr, name.len) : NULL;
 }
 
-/* Takes the next member off a dotted path, which is NULL after its last. Names are too short for
- * strlen and memchr to pay. */
+/* Returns the next name of a dotted path and advances *dotted, to NULL after the last. Names are
+ * too short for strlen and memchr to pay off. */
 static struct tt_str next_member(const char **dotted)
 {
     const char *name = *dotted;
@@ -332,7 +332,7 @@ bool tt_json_remove_path(yyjson_mut_val *root, const char *dotted)
     return false;
 }
 
-/* yyjson 0.10's own leaves the iterator on the item behind, which is then never given. */
+/* Works around yyjson 0.10, whose removal makes the iterator skip the following item. */
 void tt_json_remove_item(yyjson_mut_arr_iter *items)
 {
     yyjson_mut_val *removed = yyjson_mut_arr_iter_remove(items);
@@ -435,13 +435,13 @@ bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b)
                                 : a->tag == b->tag;
 }
 
-/* ---- beside a value that was read ---- */
+/* ---- comparison with a parsed value ---- */
 
 static bool matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact);
 
 static bool scalar_matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
 {
-    yyjson_mut_val other = {.tag = read->tag}; /* scalars have one layout in both */
+    yyjson_mut_val other = {.tag = read->tag}; /* scalars have the same layout in both */
     memcpy(&other.uni, &read->uni, sizeof other.uni);
     return !unsafe_yyjson_is_ctn(read) && (is_exact || !yyjson_mut_is_null(val)) &&
            tt_json_equal(val, &other);
@@ -449,7 +449,7 @@ static bool scalar_matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
 
 static bool members_match(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
 {
-    yyjson_obj_iter members = yyjson_obj_iter_with(read); /* goes on from the last one found */
+    yyjson_obj_iter members = yyjson_obj_iter_with(read); /* resumes after the last match */
     yyjson_mut_val *key, *item;
     size_t i, count, round_count = 0;
     if (is_exact && yyjson_obj_size(read) != yyjson_mut_obj_size(val)) {
@@ -460,7 +460,7 @@ static bool members_match(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
         size_t before = members.idx;
         yyjson_val *other =
             yyjson_obj_iter_getn(&members, unsafe_yyjson_get_str(key), unsafe_yyjson_get_len(key));
-        round_count += members.idx <= before; /* once for each member would be quadratic */
+        round_count += members.idx <= before; /* wrapping for every member would be quadratic */
         if (other == NULL || round_count > NAIVE_MEMBERS_MAX || !matches(item, other, is_exact)) {
             return false;
         }
@@ -490,7 +490,7 @@ static bool matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
     if (val == NULL || read == NULL) {
         return false;
     }
-    if (yyjson_mut_is_str(val)) { /* most are */
+    if (yyjson_mut_is_str(val)) { /* the common case */
         return yyjson_is_str(read) && tt_str_eq(tt_json_mut_str_of(val), tt_json_str_of(read));
     }
     if (yyjson_mut_is_obj(val)) {

@@ -1,11 +1,11 @@
-/* Compact text from values. Strings are copied in runs between characters that need an escape; text
- * that came through the parser is valid UTF-8 already. Recursion is bounded by TT_JSON_DEPTH_MAX.
- */
+/* Writes values as compact JSON. Strings are copied in runs between characters that need escaping;
+ * parsed text is already valid UTF-8. Recursion is bounded by TT_JSON_DEPTH_MAX. */
 #include "lib/json/json.h"
 
 enum { BLOCK = 64 };
 
-/* What follows the backslash; 0: as it is, 'u': \u00XX. */
+/* Returns the character that follows the backslash in the escape for `c`: 'u' for \u00XX, or 0 if
+ * it needs none. */
 static char escape_of(unsigned char c)
 {
     switch (c) {
@@ -28,7 +28,7 @@ static char escape_of(unsigned char c)
     }
 }
 
-/* Nonzero when one of 8 bytes is a quote, a backslash or a control character. */
+/* Returns nonzero if any of the 8 bytes is a quote, a backslash or a control character. */
 static uint64_t needs_escape(uint64_t v)
 {
     const uint64_t ones = 0x0101010101010101u, tops = 0x8080808080808080u;
@@ -40,7 +40,7 @@ static uint64_t needs_escape(uint64_t v)
 static bool is_clean_block(const char *p)
 {
     uint8_t found = 0;
-    for (size_t k = 0; k < BLOCK; k++) { /* constant length: becomes vector code */
+    for (size_t k = 0; k < BLOCK; k++) { /* the constant length enables vectorization */
         uint8_t c = (uint8_t)p[k];
         found |= (uint8_t)((c == '"') | (c == '\\') | (c < 0x20));
     }
@@ -54,7 +54,7 @@ static uint64_t load8(const char *p)
     return v;
 }
 
-/* The last bytes of a string of at least 4, some of them twice. */
+/* Loads the last bytes of a string of at least 4 bytes, repeating some if it is shorter than 8. */
 static uint64_t last_bytes(const char *p, size_t size)
 {
     uint32_t first, last;
@@ -76,7 +76,7 @@ static size_t clean_run(const char *p, size_t size)
         i += 8;
     }
     if (size >= 4 && size - i < 8 && needs_escape(last_bytes(p, size)) == 0) {
-        return size; /* most strings */
+        return size; /* the common case */
     }
     while (i < size && escape_of((unsigned char)p[i]) == 0) {
         i++;
@@ -88,7 +88,7 @@ static void write_string(struct tt_buf *buf, const char *p, size_t size)
 {
     size_t run = clean_run(p, size);
     char *out = run == size ? tt_buf_reserve(buf, size + 2) : NULL;
-    if (out != NULL) { /* nearly always: one copy */
+    if (out != NULL) { /* fast path: a single copy */
         out[0] = '"';
         memcpy(out + 1, p, size);
         out[size + 1] = '"';

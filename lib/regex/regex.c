@@ -1,43 +1,42 @@
-/* Thompson's construction and simulation: the tree becomes a program of small steps; all steps that
- * the text may have led to are followed at once, each at most once a character.
- *
- * Failure modes: a program longer than STEPS_MAX (counted repetitions write their part out) is
- * refused; work that runs out ends the match. */
+/* Thompson's construction and simulation. The tree is compiled to a program of simple steps, and
+ * matching follows all active steps in parallel, each at most once per character.
+ * Failure modes: a program longer than STEPS_MAX is rejected (counted repetitions are unrolled).
+ * Matching stops when the budget is exhausted. */
 #include "lib/regex/regex.h"
 
 #include "lib/regex/regex_tree.h"
 
 enum {
     STEPS_MAX = 16 << 10,
-    VISITS_MAX = 256 << 10, /* of tree nodes while it is made: repeated nothings count, too */
+    VISITS_MAX = 256 << 10, /* tree nodes visited while compiling, including empty repetitions */
     TEXT_SIZE_MAX = 4096,
     NO_CHARACTER = -1,
 };
 
 enum step_kind {
-    STEP_SET,   /* takes a character, goes on behind itself */
-    STEP_SPLIT, /* goes on at both */
-    STEP_JUMP,  /* goes on at a */
-    STEP_PLACE, /* goes on behind itself where the place is right */
+    STEP_SET,   /* consumes a character and continues with the next step */
+    STEP_SPLIT, /* continues at both a and b */
+    STEP_JUMP,  /* continues at a */
+    STEP_PLACE, /* continues with the next step if the assertion holds */
     STEP_MATCH,
 };
 struct step {
-    enum step_kind kind;      /* says which members below count */
-    uint16_t a, b;            /* steps: SPLIT, JUMP */
-    enum pattern_place place; /* PLACE */
+    enum step_kind kind;      /* determines which members below are used */
+    uint16_t a, b;            /* SPLIT, JUMP: target steps */
+    enum pattern_place place; /* ASSERT */
     struct pattern_set set;   /* SET */
 };
 struct tt_pattern {
-    struct step *steps; /* in the arena; begins with the first, MATCH is the last */
-    uint32_t count;     /* of steps */
-    uint32_t visits;    /* of tree nodes while it was made */
+    struct step *steps; /* in the arena; starts at index 0 and ends with MATCH */
+    uint32_t count;
+    uint32_t visits;    /* tree nodes visited while compiling */
 };
 
 struct writer {
-    struct step *steps; /* STEPS_MAX of them */
-    uint32_t count;     /* written */
-    uint32_t visits;    /* of nodes */
-    bool is_full;       /* a step or a visit found no room: the rest is not written */
+    struct step *steps; /* capacity STEPS_MAX */
+    uint32_t count;     /* steps written */
+    uint32_t visits;    /* tree nodes visited */
+    bool is_full;       /* a limit was exceeded; the program is incomplete */
 };
 
 static uint32_t write_step(struct writer *w, enum step_kind kind)
@@ -52,7 +51,7 @@ static uint32_t write_step(struct writer *w, enum step_kind kind)
 
 static void write_node(struct writer *w, const struct pattern_node *node);
 
-/* left, or nothing and on behind it. */
+/* Emits a program that matches `node` zero or one times. */
 static void write_optional(struct writer *w, const struct pattern_node *node)
 {
     uint32_t split = write_step(w, STEP_SPLIT);
@@ -95,7 +94,7 @@ static void write_either(struct writer *w, const struct pattern_node *node)
     w->steps[jump].a = (uint16_t)w->count;
 }
 
-/* Recursion is bounded by the depth of the tree, which the parser bounds. */
+/* The recursion is bounded by the tree depth, which the parser limits. */
 static void write_node(struct writer *w, const struct pattern_node *node)
 {
     w->is_full |= ++w->visits > VISITS_MAX;
@@ -138,7 +137,7 @@ int tt_pattern_new(struct tt_arena *arena, struct tt_str text, struct tt_pattern
     TT_AUTO_FREE struct step *steps = tt_xcalloc(STEPS_MAX, sizeof *steps);
     struct writer w = {.steps = steps};
     write_node(&w, root);
-    (void)write_step(&w, STEP_MATCH); /* is_full tells */
+    (void)write_step(&w, STEP_MATCH); /* is_full reports failure */
     struct tt_pattern *pattern =
         w.is_full ? NULL : tt_arena_alloc(arena, sizeof *pattern + w.count * sizeof *steps);
     if (pattern == NULL) {
@@ -159,16 +158,16 @@ uint64_t tt_pattern_work(const struct tt_pattern *pattern)
 
 /* ---- matching ---- */
 
-/* Steps that the text has led to: `at` says where a step stands in `members`. */
+/* A sparse set of active steps; `at` maps a step to its index in `members`. */
 struct crowd {
-    uint16_t *members; /* `count` of them */
-    uint16_t *at;      /* of every step; holds only when members agrees */
-    uint32_t count;    /* of members */
+    uint16_t *members;
+    uint16_t *at;      /* by step; valid only if `members` agrees */
+    uint32_t count;
 };
 struct match {
     const struct tt_pattern *pattern; /* borrowed */
-    int32_t before, behind;           /* the characters around the place; NO_CHARACTER: none */
-    uint64_t work;                    /* steps that are left */
+    int32_t before, behind;           /* characters around the position, or NO_CHARACTER */
+    uint64_t work;                    /* remaining budget */
     bool is_found;                    /* STEP_MATCH was reached */
 };
 
@@ -219,7 +218,7 @@ static bool set_has(const struct pattern_set *set, uint32_t c)
     return set->is_negated;
 }
 
-/* What follows from the members without a character; the crowd grows while it is walked. */
+/* Computes the epsilon closure of `set`, which grows during the iteration. */
 static void spread(struct match *match, struct crowd *crowd)
 {
     for (uint32_t i = 0; i < crowd->count && match->work > 0; i++, match->work--) {
@@ -253,7 +252,7 @@ static void take(struct match *match, const struct crowd *from, struct crowd *to
     }
 }
 
-/* The character at *at, which moves behind it; NO_CHARACTER at the end. */
+/* Decodes the character at *at and advances past it. Returns NO_CHARACTER at the end. */
 static int32_t next_character(struct tt_str text, size_t *at)
 {
     if (*at >= text.len) {

@@ -1,9 +1,11 @@
-/* Reading a regular expression, by recursive descent:
- *
- *   either := then ('|' then)*      then := repeat*
- *   repeat := atom ('*' | '+' | '?' | '{n}' | '{n,}' | '{n,m}') '?'?   (lazy ones match the same
- * texts) atom   := '(' flags? either ')' | '[' set ']' | '.' | '^' | '$' | '\' escape | character
- * Failure modes: what RE2 has and this has not is named, never read as something else. */
+/* A recursive descent parser for this grammar:
+ *   alternation := concat ('|' concat)*
+ *   concat      := repeat*
+ *   repeat      := atom ('*' | '+' | '?' | '{n}' | '{n,}' | '{n,m}') '?'?
+ *   atom        := '(' flags? alternation ')' | '[' set ']' | '.' | '^' | '$'
+ *                | '\' escape | character
+ * Lazy repetitions match the same strings as greedy ones.
+ * Failure modes: unsupported RE2 syntax is reported as an error, never misinterpreted. */
 #include <stdio.h>
 
 #include "lib/regex/regex_tree.h"
@@ -14,16 +16,16 @@ struct flags {
     bool any_case, dot_all, by_line; /* i, s, m */
 };
 struct reader {
-    struct tt_arena *arena; /* borrowed; of the tree */
-    struct tt_str rest;     /* not read yet */
-    struct flags flags;     /* in force */
-    unsigned depth;         /* of groups */
+    struct tt_arena *arena; /* borrowed; holds the tree */
+    struct tt_str rest;     /* unparsed remainder */
+    struct flags flags;     /* currently active */
+    unsigned depth;         /* group nesting */
     struct tt_err *err;     /* borrowed */
 };
 /* A set under construction. */
 struct ranges {
-    struct pattern_range items[RANGES_MAX]; /* the first `count` */
-    uint32_t count;                         /* of items; beyond RANGES_MAX: too many */
+    struct pattern_range items[RANGES_MAX];
+    uint32_t count;                         /* above RANGES_MAX: the set overflowed */
 };
 
 static int read_either(struct reader *r, const struct pattern_node **ret);
@@ -71,7 +73,7 @@ static bool take(struct reader *r, const char *text)
     return true;
 }
 
-/* The next character; only when there is one. */
+/* Consumes and returns the next character, which must exist. */
 static uint32_t take_character(struct reader *r)
 {
     uint8_t lead = (uint8_t)r->rest.ptr[0];
@@ -95,7 +97,7 @@ static void add(struct ranges *set, uint32_t first, uint32_t last)
     set->count++;
 }
 
-/* The part of first…last that lies in from…to, moved by `by`. */
+/* Adds the intersection of `range` and `letters`, shifted by `by`. */
 static void add_moved(struct ranges *set, const struct pattern_range *range,
                       const struct pattern_range *letters, int by)
 {
@@ -138,13 +140,13 @@ static int finish_set(struct reader *r, struct ranges *set, bool is_negated,
     return TT_OK;
 }
 
-/* \d, \w, \s and their opposites; false: c names none. */
+/* Adds the class \d, \w or \s, or its negation. Returns false if `c` names none of them. */
 static bool add_class(struct ranges *set, uint32_t c)
 {
     static const struct {
-        char name;                   /* lower case: the class; upper case: all but it */
-        unsigned count;              /* of ranges */
-        struct pattern_range all[4]; /* in order */
+        char name;                   /* lower case; the upper-case letter negates it */
+        unsigned count;
+        struct pattern_range all[4]; /* ascending */
     } classes[] = {
         {'d', 1, {{'0', '9'}}},
         {'w', 4, {{'0', '9'}, {'A', 'Z'}, {'_', '_'}, {'a', 'z'}}},
@@ -192,7 +194,7 @@ static int read_hex(struct reader *r, uint32_t *ret)
     return ok && value <= CODE_POINT_MAX ? TT_OK : refuse(r, "invalid escape sequence");
 }
 
-/* Behind a backslash: one character, as it is meant. */
+/* Parses the escaped character after a backslash. */
 static int read_escape(struct reader *r, uint32_t *ret)
 {
     static const char names[] = "tnrfva", meant[] = "\t\n\r\f\v\a";
@@ -212,8 +214,8 @@ static int read_escape(struct reader *r, uint32_t *ret)
 static bool add_named(struct reader *r, struct ranges *set)
 {
     static const struct {
-        const char *name;            /* as written */
-        struct pattern_range all[4]; /* {0, 0}: the end */
+        const char *name;
+        struct pattern_range all[4]; /* terminated by {0, 0} */
     } classes[] = {
         {"[:alnum:]", {{'0', '9'}, {'A', 'Z'}, {'a', 'z'}}},
         {"[:alpha:]", {{'A', 'Z'}, {'a', 'z'}}},
@@ -253,7 +255,7 @@ static int read_member(struct reader *r, uint32_t *ret)
     return TT_OK;
 }
 
-/* One class, character or range of a set. */
+/* Parses one class, character or range of a set. */
 static int read_part(struct reader *r, struct ranges *set)
 {
     uint32_t first = 0;
@@ -283,7 +285,7 @@ static int read_set(struct reader *r, const struct pattern_node **ret)
     bool is_negated = take(r, "^");
     int code = TT_OK;
     for (bool is_first = true; code == TT_OK && (is_first || !take(r, "]")); is_first = false) {
-        code = read_part(r, &set); /* a ] that comes first is one of them */
+        code = read_part(r, &set); /* a leading ] is a literal */
     }
     return code == TT_OK ? finish_set(r, &set, is_negated, ret) : code;
 }
@@ -304,8 +306,8 @@ static int place(struct reader *r, enum pattern_place where, const struct patter
 static int read_escaped(struct reader *r, const struct pattern_node **ret)
 {
     static const struct {
-        const char *name;         /* behind the backslash */
-        enum pattern_place where; /* what it stands for */
+        const char *name;         /* follows the backslash */
+        enum pattern_place where;
     } places[] = {{"A", PATTERN_TEXT_BEGIN},
                   {"z", PATTERN_TEXT_END},
                   {"b", PATTERN_WORD_EDGE},
@@ -329,7 +331,8 @@ static int read_escaped(struct reader *r, const struct pattern_node **ret)
     return code == TT_OK ? finish_set(r, &set, false, ret) : code;
 }
 
-/* Behind "(?": flags, then ':' for this group or ')' for the rest of the one around it. */
+/* Parses the flags after "(?". They end in ':' to apply to this group, or in ')' to apply to the
+ * rest of the enclosing one. */
 static int read_flags(struct reader *r, bool *ret_is_group)
 {
     bool on = true;
@@ -353,7 +356,7 @@ static int read_flags(struct reader *r, bool *ret_is_group)
         case 'm':
             r->flags.by_line = on;
             break;
-        case 'U': /* prefers shorter matches: the same texts match */
+        case 'U': /* ungreedy; does not change what matches */
             break;
         default:
             return refuse(r, "invalid or unsupported Perl syntax");
@@ -436,7 +439,8 @@ static bool read_number(struct tt_str *text, int *ret)
     return digits > 0;
 }
 
-/* "{2,5}"; false: it is no count, and the brace stands for itself. */
+/* Parses a count such as "{2,5}". Returns false if there is none, in which case the brace is a
+ * literal. */
 static bool read_count(struct reader *r, int *min, int *max)
 {
     struct tt_str text = tt_str_skip(r->rest, 1);
@@ -469,7 +473,7 @@ static int read_repeat(struct reader *r, const struct pattern_node **ret)
     } else if (!take(r, "*") && !read_count(r, &min, &max)) {
         return TT_OK;
     }
-    (void)take(r, "?"); /* lazy: the same texts match */
+    (void)take(r, "?"); /* lazy; does not change what matches */
     if (r->rest.len > 0 && strchr("*+?", r->rest.ptr[0]) != NULL) {
         return refuse(r, "invalid nested repetition operator");
     }
@@ -493,11 +497,10 @@ static bool is_end(const struct reader *r)
     return r->rest.len == 0 || r->rest.ptr[0] == '|' || r->rest.ptr[0] == ')';
 }
 
-/* Balanced, so that the depth of the tree is that of the groups: read as a list, joined in pairs.
- */
+/* Parses a concatenation into a balanced tree, so that long sequences do not make the tree deep. */
 static int read_then(struct reader *r, const struct pattern_node **ret)
 {
-    const struct pattern_node *levels[32] = {NULL}; /* [i]: 2^i parts, or NULL */
+    const struct pattern_node *levels[32] = {NULL}; /* [i]: a subtree of 2^i parts, or NULL */
     const struct pattern_node *part = NULL;
     int code = TT_OK;
     while (code == TT_OK && !is_end(r)) {

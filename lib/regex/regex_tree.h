@@ -1,6 +1,8 @@
-/* The tree of a regular expression: what pattern_parse.c reads and pattern.c turns into a program.
+/* The syntax tree of a regular expression, which regex_parse.c builds and regex.c compiles.
  *
- * Ownership: in the arena of the pattern. Thread: one. Errors: as of pattern.h. */
+ * Ownership: nodes live in the pattern's arena.
+ * Thread: one.
+ * Errors: as in regex.h. */
 #ifndef LIB_REGEX_REGEX_TREE_H
 #define LIB_REGEX_REGEX_TREE_H
 
@@ -8,12 +10,12 @@
 #include "base/str.h"
 
 enum pattern_kind {
-    PATTERN_EMPTY,  /* matches nothing at all, successfully */
+    PATTERN_EMPTY,  /* matches the empty string */
     PATTERN_SET,    /* one character of a set */
     PATTERN_THEN,   /* left, then right */
     PATTERN_EITHER, /* left or right */
     PATTERN_REPEAT, /* left, min to max times */
-    PATTERN_PLACE,  /* no character: a place in the text */
+    PATTERN_PLACE,  /* a zero-width assertion */
 };
 enum pattern_place {
     PATTERN_TEXT_BEGIN,
@@ -30,15 +32,15 @@ struct pattern_range {
 };
 struct pattern_set {
     const struct pattern_range *ranges; /* in any order */
-    uint32_t count;                     /* of ranges */
-    bool is_negated;                    /* all characters but these */
+    uint32_t count;
+    bool is_negated;                    /* matches all characters except these */
 };
 struct pattern_node {
-    enum pattern_kind kind;                  /* says which members below count */
-    const struct pattern_node *left, *right; /* parts */
+    enum pattern_kind kind;                  /* determines which members below are used */
+    const struct pattern_node *left, *right; /* children */
     struct pattern_set set;                  /* SET */
-    int min, max;                            /* REPEAT; max PATTERN_ENDLESS: no end */
-    enum pattern_place place;                /* PLACE */
+    int min, max;                            /* REPEAT; max may be REGEX_UNBOUNDED */
+    enum pattern_place place;                /* ASSERT */
 };
 int pattern_parse(struct tt_arena *arena, struct tt_str text, const struct pattern_node **ret_root,
                   struct tt_err *err) TT_MUST_USE;

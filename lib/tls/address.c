@@ -10,7 +10,7 @@
 
 #include "base/err.h"
 
-/* Both families keep the port at the same place. */
+/* Both address families store the port at the same offset. */
 enum { PORT_AT = offsetof(struct sockaddr_in, sin_port) };
 _Static_assert((size_t)PORT_AT == offsetof(struct sockaddr_in6, sin6_port), "one offset for both");
 
@@ -66,7 +66,7 @@ void tt_address_format(const struct sockaddr_storage *address, char out[TT_REMOT
 
 uint64_t tt_remote_network(const char *remote)
 {
-    enum { V4_TAG = 32 }; /* a bit that no /64 in use has alone */
+    enum { V4_TAG = 32 }; /* no /64 in use has only this bit set */
     char host[TT_REMOTE_SIZE];
     struct sockaddr_storage address;
     const char *port = strrchr(remote, ':');
@@ -103,7 +103,8 @@ static bool is_metadata_v4(uint32_t address)
 
 bool tt_address_is_metadata(const struct sockaddr *address)
 {
-    /* IPv4 as IPv6: mapped, and behind a translator (RFC 6052). */
+    /* IPv6 prefixes that embed IPv4 (mapped, and NAT64 from RFC 6052), then the IPv6 metadata
+     * addresses. */
     static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
     static const uint8_t translated[12] = {0x00, 0x64, 0xff, 0x9b};
     static const uint8_t amazon[16] = {0xfd, 0x00, 0x0e, 0xc2, [14] = 0x02, [15] = 0x54};

@@ -16,17 +16,16 @@
 #include "lib/tls/socket_bio.h"
 #include "lib/tls/verify.h"
 
-/* Happy path: new builds a `material` (an SSL_CTX and the stamps of the files it came from); ssl()
- * hands out connections of the newest one; reload builds another and swaps it in, so that old
- * connections keep theirs alive through OpenSSL's own reference counts.
- *
+/* Happy path: tt_tls_context_new builds a `material` (an SSL_CTX and the stamps of its source
+ * files). tt_tls_context_ssl creates connections from the newest material. A reload builds another
+ * and swaps it in; OpenSSL's reference counts keep the old one alive for existing connections.
  * Failure modes: a half-written pair of files (certificate newer than key) fails
- * SSL_CTX_check_private_key: the old material stays and the next reload tries again, because stamps
- * are remembered only with the material built from them.
- *
- * Verification is one callback for both sides: OpenSSL's chain check (times, purpose, signatures),
- * then the identity and its trust domain (verify.h), then the revocation set. So nobody can forget
- * one of them. Locks are OpenSSL's: contexts are the one thing of this layer that threads share. */
+ * SSL_CTX_check_private_key. The old material stays active and the next reload retries, because
+ * stamps are stored only with the material that was built from them.
+ * Clients and servers share one verification callback, so no check can be skipped: OpenSSL's chain
+ * check (validity period, purpose, signatures), then the identity and its trust domain (verify.h),
+ * then the revocation set. The locks are OpenSSL's; contexts are the only objects of this layer
+ * that threads share. */
 
 enum {
     PIN_SIZE = 32,
@@ -37,39 +36,39 @@ enum {
 };
 
 struct file_stamp {
-    struct timespec mtime; /* of the last write to the file */
+    struct timespec mtime;
     off_t size;            /* bytes */
-    ino_t inode;           /* another one after a rename over it */
+    ino_t inode;           /* changes when the file is replaced by a rename */
 };
 
 struct material {
     SSL_CTX *ctx;                         /* owned */
-    struct file_stamp stamps[FILE_COUNT]; /* of cert, key, CA when ctx was built; zero if no path */
+    struct file_stamp stamps[FILE_COUNT]; /* cert, key, CA at build time; zero if no path */
 };
 
 struct revoked {
-    char id[TT_REVOCATION_ID_SIZE];  /* of the revocation, padded with zeros */
-    uint64_t revision;               /* likewise */
-    char store_id[TT_STORE_ID_SIZE]; /* likewise */
+    char id[TT_REVOCATION_ID_SIZE];  /* revocation ID, zero-padded */
+    uint64_t revision;
+    char store_id[TT_STORE_ID_SIZE];
 };
 
 struct tt_tls_context {
-    CRYPTO_RWLOCK *lock;                 /* guards what may change below */
-    int ref_count;                       /* 1 after new */
-    char *paths[FILE_COUNT];             /* cert, key, CA; owned, NULL when not given */
+    CRYPTO_RWLOCK *lock;                 /* guards the mutable members below */
+    int ref_count;
+    char *paths[FILE_COUNT];             /* cert, key, CA; owned, NULL if not given */
     bool server;                         /* fixed */
     enum tt_tls_client_auth client_auth; /* fixed */
-    bool pinned;                         /* fixed: trust only the CA with this digest */
+    bool pinned;                         /* fixed: trust only the CA that matches `pin` */
     uint8_t pin[PIN_SIZE];               /* fixed: SHA-256 of the CA's DER */
-    char domain[TT_CLUSTER_NAME_SIZE];   /* fixed: whose identities count; "" when pinned */
+    char domain[TT_CLUSTER_NAME_SIZE];   /* fixed: accepted trust domain; "" if pinned */
     uint8_t alpn[ALPN_SIZE];             /* fixed: wire format, in order of preference */
-    unsigned alpn_size;                  /* bytes of it; 0: no ALPN */
+    unsigned alpn_size;                  /* bytes; 0: no ALPN */
     BIO_METHOD *bio_method;              /* owned, fixed */
-    struct material material;            /* the newest */
-    bool knows_revoked;                  /* or need not: peers may be let in */
+    struct material material;            /* most recently loaded */
+    bool knows_revoked;                  /* revocations are loaded or not required */
     struct revoked *revoked;             /* owned, sorted by id */
-    size_t revoked_count;                /* entries of it */
-    char store_id[TT_STORE_ID_SIZE];     /* whose revisions count now */
+    size_t revoked_count;
+    char store_id[TT_STORE_ID_SIZE];     /* ID of the current store */
 };
 
 static int revoked_cmp(const void *a, const void *b)
@@ -79,7 +78,8 @@ static int revoked_cmp(const void *a, const void *b)
     return memcmp(x->id, y->id, sizeof x->id);
 }
 
-/* False for what no certificate that passes tt_identity_from_cert can be called. */
+/* Builds a lookup key. Returns false for an ID that no certificate accepted by
+ * tt_identity_from_cert can have. */
 static bool revoked_key(struct tt_str id, struct revoked *out)
 {
     memset(out, 0, sizeof *out);
@@ -105,7 +105,8 @@ static void unlock(struct tt_tls_context *context)
     TT_ASSERT(CRYPTO_THREAD_unlock(context->lock) == 1);
 }
 
-/* Makes the pinned CA among the presented certificates the only trust anchor. */
+/* Verifies the chain with the pinned CA, found among the presented certificates, as the only trust
+ * anchor. */
 static bool pin_apply(const struct tt_tls_context *context, X509_STORE_CTX *store)
 {
     STACK_OF(X509) *presented = X509_STORE_CTX_get0_untrusted(store);
@@ -130,8 +131,9 @@ static bool pin_apply(const struct tt_tls_context *context, X509_STORE_CTX *stor
     return false;
 }
 
-/* The reason goes to the stream (its struct tt_err is the connection's app data), and to the log
- * where an authority of ours signed: strangers cannot fill it. */
+/* Rejects the peer and passes the reason to the stream, whose struct tt_err is the connection's app
+ * data. Logs the reason only if a trusted CA signed the certificate, so that unauthenticated peers
+ * cannot flood the log. */
 static int refuse(X509_STORE_CTX *store, const struct tt_err *reason, bool is_ours)
 {
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
@@ -153,7 +155,7 @@ static bool knows_revoked(struct tt_tls_context *context)
     return known;
 }
 
-/* SSL_CTX_set_cert_verify_callback: 1 accepts. */
+/* Implements the callback of SSL_CTX_set_cert_verify_callback. Returns 1 to accept the peer. */
 static int verify_peer(X509_STORE_CTX *store, void *arg)
 {
     struct tt_tls_context *context = arg;
@@ -162,8 +164,8 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
     tt_err_init(&err);
     if (context->pinned ? !pin_apply(context, store) : X509_verify_cert(store) != 1) {
         int error = X509_STORE_CTX_get_error(store);
-        TT_IGNORE(tls_verify_explain(store, context->pinned, &err)); /* err says it all */
-        return refuse(store, &err, /* OpenSSL looks at times after signatures */
+        TT_IGNORE(tls_verify_explain(store, context->pinned, &err));
+        return refuse(store, &err, /* OpenSSL checks times after signatures */
                       error == X509_V_ERR_CERT_HAS_EXPIRED ||
                           error == X509_V_ERR_CERT_NOT_YET_VALID);
     }
@@ -190,13 +192,14 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
     return 1;
 }
 
-/* The server's preference decides; no common protocol ends the handshake (RFC 7301, 3.2). */
+/* Selects the protocol by server preference. The handshake fails if there is no common protocol
+ * (RFC 7301, 3.2). */
 static int alpn_select(SSL *ssl, const unsigned char **out, unsigned char *out_size,
                        const unsigned char *in, unsigned in_size, void *arg)
 {
     const struct tt_tls_context *context = arg;
     unsigned char *chosen = NULL;
-    (void)ssl; /* the choice depends on the context alone */
+    (void)ssl;
     if (SSL_select_next_proto(&chosen, out_size, context->alpn, context->alpn_size, in, in_size) !=
         OPENSSL_NPN_NEGOTIATED) {
         return SSL_TLSEXT_ERR_ALERT_FATAL;
@@ -205,10 +208,10 @@ static int alpn_select(SSL *ssl, const unsigned char **out, unsigned char *out_s
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* A key with a passphrase must fail, not ask on the terminal. */
+/* Makes loading an encrypted key fail instead of prompting on the terminal. */
 static int passphrase_none(char *out, int size, int writing, void *arg)
 {
-    (void)out; /* the signature is OpenSSL's */
+    (void)out; /* required by OpenSSL's callback type */
     (void)size;
     (void)writing;
     (void)arg;
@@ -255,14 +258,14 @@ static int ctx_set_protocol(struct tt_tls_context *context, SSL_CTX *ctx, struct
     return 0;
 }
 
-/* Servers send the CA that issued them too: a joining machine knows only its digest. */
+/* Adds the issuing CA to a server's chain, because a joining machine knows only the CA's digest. */
 static int ctx_add_issuer(SSL_CTX *ctx, struct tt_err *err)
 {
     STACK_OF(X509) *chain = NULL;
     X509 *leaf = SSL_CTX_get0_certificate(ctx);
     SSL_CTX_get0_chain_certs(ctx, &chain);
     if (sk_X509_num(chain) > 0) {
-        return 0; /* the file brought its own chain */
+        return 0; /* the file includes its own chain */
     }
     STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
     for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
@@ -328,7 +331,8 @@ static bool stamps_equal(const struct material *a, const struct material *b)
     return true;
 }
 
-/* Whose identities count is settled by the first files; others must be of the same cluster. */
+/* Sets the trust domain from the first files loaded. Later files must belong to the same
+ * cluster. */
 static int domain_settle(struct tt_tls_context *context, SSL_CTX *ctx, struct tt_err *err)
 {
     char domain[TT_CLUSTER_NAME_SIZE];
@@ -348,7 +352,8 @@ static int domain_settle(struct tt_tls_context *context, SSL_CTX *ctx, struct tt
     return 0;
 }
 
-/* Stamps are taken before the files are read: a change in between is seen at the next reload. */
+/* Builds the SSL_CTX. Callers take the stamps first, so the next reload detects a change made in
+ * between. */
 static int material_load(struct tt_tls_context *context, struct material *material,
                          struct tt_err *err)
 {
@@ -371,7 +376,7 @@ static int material_load(struct tt_tls_context *context, struct material *materi
     return 0;
 }
 
-/* "h2,http/1.1" → length-prefixed names. */
+/* Converts a list such as "h2,http/1.1" to length-prefixed names. */
 static int alpn_encode(struct tt_tls_context *context, const char *list, struct tt_err *err)
 {
     struct tt_str rest = tt_str_c(list);
@@ -517,7 +522,7 @@ void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
         if (revoked_key(revocations[i].id, entry)) {
             entry->revision = revocations[i].revision;
             (void)snprintf(entry->store_id, sizeof entry->store_id, "%.*s",
-                           TT_STR_ARG(revocations[i].store_id)); /* a longer one is no store's */
+                           TT_STR_ARG(revocations[i].store_id)); /* a longer ID matches no store */
             kept++;
         }
     }
@@ -528,12 +533,12 @@ void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
     context->knows_revoked = true;
     context->revoked_count = kept;
     (void)snprintf(context->store_id, sizeof context->store_id, "%s",
-                   store_id); /* a longer one is not ours, and equals no certificate's */
+                   store_id); /* a longer ID is invalid and matches no certificate */
     unlock(context);
     tt_free(old);
 }
 
-/* With the lock held. */
+/* Requires the lock to be held. */
 static bool is_covered(const struct tt_tls_context *context, struct tt_str id,
                        const struct tt_peer_identity *identity)
 {
@@ -570,7 +575,8 @@ static uint64_t end_of(const X509 *cert)
     return end > 0 ? (uint64_t)end : 0;
 }
 
-/* Which of the trusted authorities made it; they may have the same name. */
+/* Returns the trusted CA that signed `cert`, or NULL. Checks signatures because CAs may share a
+ * name. */
 static const X509 *authority_of(SSL_CTX *ctx, X509 *cert)
 {
     STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
@@ -581,7 +587,7 @@ static const X509 *authority_of(SSL_CTX *ctx, X509 *cert)
             found = authority;
         }
     }
-    ERR_clear_error(); /* of those that did not */
+    ERR_clear_error(); /* errors from the CAs that did not match */
     return found;
 }
 

@@ -8,14 +8,14 @@
 #include "base/mem.h"
 #include "lib/tls/openssl_err.h"
 
-/* Happy path: a verified leaf certificate → its single URI SAN → cluster, role and name → the
- * extended key usages agree with the role → serial, expiry, when it was issued and (for users)
- * groups.
- *
- * Everything here is outside input that a CA of ours signed, so a failure means a foreign or broken
- * issuer; it is refused, never repaired. Lengths come from ASN.1, not from NUL bytes: an embedded
- * NUL is one more character outside of the canonical set. Duplicate SAN extensions, a second URI,
- * an empty part, an upper-case scheme are all refused, so one identity has exactly one spelling. */
+/* Happy path: read the single URI SAN of a verified leaf certificate, split it into cluster, role
+ * and name, check the extended key usages against the role, then read the serial, the expiry, the
+ * time of issue and (for users) the groups.
+ * All input is external but signed by a trusted CA, so a failure indicates a foreign or broken
+ * issuer. Such input is rejected, never repaired. Lengths come from ASN.1, not from NUL bytes: an
+ * embedded NUL is simply a non-canonical character. Duplicate SAN extensions, a second URI, an
+ * empty segment and an upper-case scheme are all rejected, so each identity has exactly one
+ * spelling. */
 
 static const char SCHEME[] = "spiffe://";
 
@@ -25,7 +25,8 @@ static bool char_is_canonical(char c)
            c == '_' || c == '-';
 }
 
-/* One path part: canonical characters, not empty, not "." or "..", and it fits with its NUL. */
+/* Reports whether a path segment has only canonical characters, is not empty, "." or "..", and fits
+ * in `out_size` with its NUL. */
 static bool part_is_canonical(struct tt_str part, size_t out_size)
 {
     if (part.len == 0 || part.len >= out_size || tt_str_eq_c(part, ".") ||
@@ -104,7 +105,7 @@ static int uri_parse(struct tt_str uri, struct tt_peer_identity *out, struct tt_
     return 0;
 }
 
-/* The one URI among the names; other types (DNS, IP) may stand beside it. */
+/* Parses the single URI among `names`. Other name types (DNS, IP) may also be present. */
 static int uri_of_names(const GENERAL_NAMES *names, struct tt_peer_identity *out,
                         struct tt_err *err)
 {
@@ -140,7 +141,7 @@ static int uri_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err *
     return r;
 }
 
-/* The trust domain of an authority is its URI SAN without a path (SPIFFE X.509-SVID, 3.1). */
+/* The trust domain of a CA is its URI SAN without a path (SPIFFE X.509-SVID, 3.1). */
 int tt_identity_domain_of_ca(X509 *ca, char out[TT_CLUSTER_NAME_SIZE], struct tt_err *err)
 {
     struct tt_str scheme = tt_str_c(SCHEME);
@@ -215,8 +216,8 @@ static int expiry_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_er
     return 0;
 }
 
-/* "1/<store id>/<revision>/<ms>[/<s>]", as tt_identity_issued_format writes it; anything else is
- * another issuer's and says nothing to us. */
+/* Parses "1/<store id>/<revision>/<ms>[/<s>]", as written by tt_identity_issued_format. Returns
+ * false for any other text, which comes from another issuer. */
 static bool issued_parse(struct tt_str text, struct tt_peer_identity *out)
 {
     struct tt_str version = TT_STR_NONE;
@@ -253,7 +254,7 @@ void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t
     int size =
         snprintf(out, TT_IDENTITY_ISSUED_SIZE, "1/%s/%llu/%llu%s", known ? store_id : "-",
                  (unsigned long long)(known ? revision : 0), (unsigned long long)wall_ms, meant);
-    TT_ASSERT(size > 0 && size < TT_IDENTITY_ISSUED_SIZE); /* a store's id has 37 characters */
+    TT_ASSERT(size > 0 && size < TT_IDENTITY_ISSUED_SIZE); /* a store ID has 37 characters */
 }
 
 static int issue_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err *err)

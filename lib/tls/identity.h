@@ -1,14 +1,21 @@
-/* Who a peer is: only the SPIFFE URI in the SAN of a verified certificate says so.
+/* Extracts a peer's identity. The only source is the SPIFFE URI in the SAN of a verified
+ * certificate, spiffe://<cluster>/<role>/<name>; the common name is never read. There must be
+ * exactly one URI SAN, with canonical characters only ([A-Za-z0-9._-]). A CA certificate has no
+ * identity.
  *
- * spiffe://<cluster>/<role>/<name>; exactly one URI SAN, canonical characters only
- * ([A-Za-z0-9._-]); the common name is never read. The extended key usages must be there and fit
- * the role: server = serverAuth + clientAuth, agent = clientAuth (serverAuth allowed: it serves
- * logs), user and site (another cluster that gets its work from this one) = clientAuth alone. A CA
- * certificate is nobody. When it was issued stands in the subject's dnQualifier, "1/<store
- * id>/<revision>/<ms>" (an extension of our own would need a registered number): revocation asks
- * for it. "/<s>" follows where the authority's end cut the life that was meant. Ownership: plain
- * struct, copied. Thread: any once filled. Errors: TT_EUNAUTHORIZED says what is wrong with the
- * certificate. Source: SPIFFE X.509-SVID, section 2. */
+ * Extended key usages are required and must match the role: server = serverAuth + clientAuth; agent
+ * = clientAuth (serverAuth is allowed, to serve logs); user and site (a cluster that uses this one
+ * as its hub) = clientAuth only.
+ *
+ * Revocation needs the time of issue, which is in the subject's dnQualifier (a custom extension
+ * would need a registered OID):
+ *   1/<store id>/<revision>/<ms>[/<s>]
+ * <s> is the intended lifetime, present only if the CA's expiry shortened it.
+ *
+ * Ownership: plain struct, copied.
+ * Thread: any, once filled.
+ * Errors: TT_EUNAUTHORIZED, with the reason why the certificate is invalid.
+ * Source: SPIFFE X.509-SVID, section 2. */
 #ifndef LIB_TLS_IDENTITY_H
 #define LIB_TLS_IDENTITY_H
 
@@ -28,27 +35,27 @@ enum { TT_GROUPS_MAX = 8, TT_GROUP_SIZE = 64, TT_CLUSTER_NAME_SIZE = 64, TT_STOR
 struct tt_peer_identity {
     enum tt_role role;                  /* the URI's first path segment */
     char cluster[TT_CLUSTER_NAME_SIZE]; /* the URI's trust domain */
-    char name[128];           /* the URI's last path segment: of a server, agent, site or user */
-    char uri[256];            /* the whole SAN URI: the actor of audit and RBAC */
-    char serial[64];          /* lower-case hex: what revocation names */
+    char name[128];           /* the URI's last path segment */
+    char uri[256];            /* full SAN URI; the actor in audit and RBAC */
+    char serial[64];          /* lower-case hex; used in revocations */
     uint64_t not_after_ms;    /* Unix time */
-    uint64_t issued_ms;       /* Unix time; notBefore where the certificate says nothing better */
-    uint64_t meant_s;         /* the life it was to have, where that was cut; 0: it has it */
-    uint64_t issued_revision; /* of the store, when the cluster issued it; 0: it did not */
-    char issued_store_id[TT_STORE_ID_SIZE]; /* whose revision that is; "" with revision 0 */
-    uint32_t group_count; /* users only: the subject's organizations (O), as kubectl users expect;
-                             of the canonical characters and ':' */
+    uint64_t issued_ms;       /* Unix time; notBefore if there is no dnQualifier */
+    uint64_t meant_s;         /* intended lifetime if shortened, otherwise 0 */
+    uint64_t issued_revision; /* store revision at issue; 0 if issued outside the cluster */
+    char issued_store_id[TT_STORE_ID_SIZE]; /* store of issued_revision; "" if that is 0 */
+    uint32_t group_count; /* users only: the subject's organizations (O), as in Kubernetes; canonical characters and ':' */
     char groups[TT_GROUPS_MAX][TT_GROUP_SIZE]; /* [0, group_count), NUL-terminated */
 };
 int tt_identity_from_cert(X509 *cert, struct tt_peer_identity *ret_identity,
                           struct tt_err *err) TT_MUST_USE;
-/* The trust domain an authority speaks for; out is untouched on failure. */
+/* Writes the trust domain of a CA to `out`. Leaves `out` unchanged on failure. */
 int tt_identity_domain_of_ca(X509 *ca, char out[TT_CLUSTER_NAME_SIZE],
                              struct tt_err *err) TT_MUST_USE;
 int tt_identity_format(const char *cluster, enum tt_role role, struct tt_str name, char *out,
                        size_t out_size, struct tt_err *err) TT_MUST_USE;
-const char *tt_role_name(enum tt_role role); /* "server", "agent", … */
-/* The text of the dnQualifier; store_id NULL with revision 0, meant_s 0 where nothing was cut. */
+const char *tt_role_name(enum tt_role role); /* "server", "agent", ... */
+/* tt_identity_issued_format writes the dnQualifier text. `store_id` is NULL if `revision` is 0, and
+ * `intended_s` is 0 if the lifetime was not shortened. */
 enum { TT_IDENTITY_ISSUED_SIZE = 128 };
 void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t wall_ms,
                                uint64_t meant_s, char out[TT_IDENTITY_ISSUED_SIZE]);

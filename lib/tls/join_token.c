@@ -6,14 +6,13 @@
 
 #include "base/rng.h"
 
-/* Both text forms are five or six parts between dots, in a fixed order and in one spelling:
- * lower-case hex of exact lengths, canonical decimal, known role. What does not round-trip is
- * refused.
- *
- * The stored hash covers a label and the id too, so that a hash found elsewhere is of no use. */
+/* Both text forms consist of five or six dot-separated parts in a fixed order and a canonical
+ * spelling: lower-case hex of exact length, canonical decimal and a known role. Text that does not
+ * round-trip is rejected.
+ * The stored hash also covers a label and the ID, so a hash obtained elsewhere cannot be reused. */
 
 static const char PREFIX[] = "tutti1";
-#define WITH_KEYS TT_STR("keys.") /* servers that do not know it refuse such a token */
+#define WITH_KEYS TT_STR("keys.") /* servers without support reject such a token */
 enum { ID_BYTES = 8, HASH_BYTES = 32 };
 _Static_assert(2 * ID_BYTES + 1 == TT_JOIN_ID_SIZE, "hex of the id");
 _Static_assert(2 * HASH_BYTES + 1 == TT_JOIN_HASH_SIZE, "hex of a SHA-256");
@@ -98,7 +97,7 @@ void tt_join_token_format(const struct tt_join_token *token, char out[TT_JOIN_TE
     TT_ASSERT(size > 0 && size < TT_JOIN_TEXT_SIZE);
 }
 
-/* Cuts prefix, role and id, which both forms begin with. */
+/* Parses the prefix, role and ID that begin both forms. */
 static bool head_parse(struct tt_str *text, enum tt_role *ret_role, char ret_id[TT_JOIN_ID_SIZE])
 {
     struct tt_str prefix = TT_STR_NONE;
@@ -197,7 +196,7 @@ int tt_join_token_verify(const struct tt_join_token *token,
     char hash[TT_JOIN_HASH_SIZE];
     secret_hash(token, hash);
     bool same = CRYPTO_memcmp(hash, stored->secret_hash, sizeof hash) == 0;
-    /* One message for all that an attacker could probe for. */
+    /* Use one message for every check that an attacker could probe. */
     if (!same || token->role != stored->role || strcmp(token->id, stored->id) != 0) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the join token is not valid");
     }

@@ -8,16 +8,15 @@
 #include "lib/tls/address.h"
 #include "lib/tls/stream.h"
 
-/* Happy path: bind (with SO_REUSEPORT when shared), listen, and at each readable event accept a
- * bounded number of sockets, handing each to `accepted`, which owns the descriptor from then on.
- *
- * Failure modes: out of descriptors or memory → the backlog stays with the kernel and polling stops
- * for a moment, so that a level-triggered event does not spin; a connection that went away before
- * accept is skipped. Close: both handles must be gone before the listener is freed. */
+/* Happy path: bind (with SO_REUSEPORT if shared) and listen. On each readable event, accept a
+ * bounded number of sockets and pass each to `accepted`, which takes ownership of the descriptor.
+ * Failure modes: when descriptors or memory run out, connections stay in the kernel's backlog and
+ * polling pauses, so that the level-triggered event does not spin. A connection that was closed
+ * before accept is skipped. The listener is freed only after both handles are closed. */
 
 enum {
-    BACKLOG = 1024,        /* a longer queue only makes peers wait for longer than they do */
-    BACKLOG_SHARED = 4096, /* the API's: those who left a flood all at once pass through it */
+    BACKLOG = 1024,        /* peers would time out in a longer queue */
+    BACKLOG_SHARED = 4096, /* API: must absorb the abandoned connections of a flood */
     ACCEPT_BATCH = 32,
     LOOK_BATCH = 512,
     RETRY_MS = 50,
@@ -25,18 +24,18 @@ enum {
 };
 
 struct tt_tls_listener {
-    uv_poll_t poll;        /* on fd */
-    struct tt_timer retry; /* running while polling is off because accept failed */
-    struct tt_loop *loop;  /* kept */
+    uv_poll_t poll;
+    struct tt_timer retry; /* runs while polling is paused after an accept error */
+    struct tt_loop *loop;  /* borrowed */
     int fd;                /* owned */
-    uint16_t port;         /* what it is bound to */
-    uint32_t handle_count; /* open handles: freed at 0 */
-    bool closing;          /* close was called */
-    /* gives fd away; remote as text, borrowed */
+    uint16_t port;         /* bound port */
+    uint32_t handle_count; /* open handles; the listener is freed at 0 */
+    bool closing;
+    /* takes ownership of fd; `remote` is the borrowed address text */
     void (*accepted)(void *ctx, int fd, const char *remote);
-    void *ctx;                        /* of accepted */
+    void *ctx;
     void (*closed)(void *closed_ctx); /* may be NULL */
-    void *closed_ctx;                 /* of closed */
+    void *closed_ctx;
 };
 
 static void on_readable(uv_poll_t *poll, int status, int events);
@@ -52,14 +51,16 @@ static void on_retry(struct tt_timer *timer)
     polling_start(TT_CONTAINER_OF(timer, struct tt_tls_listener, retry));
 }
 
-/* A flood that ends leaves thousands of these: they must cost next to nothing. */
+/* Reports whether the peer has already closed the connection. Must be cheap, because a flood leaves
+ * thousands of these behind. */
 static bool has_left(int fd)
 {
     char byte;
     return recv(fd, &byte, sizeof byte, MSG_PEEK | MSG_DONTWAIT) == 0;
 }
 
-/* One accept; false ends the batch. Counts those that were handed over. */
+/* Accepts one connection and increments *count if it was passed to the owner. Returns false to end
+ * the batch. */
 static bool accept_one(struct tt_tls_listener *listener, unsigned *count)
 {
     struct sockaddr_storage address = {0};
@@ -67,7 +68,7 @@ static bool accept_one(struct tt_tls_listener *listener, unsigned *count)
     int fd =
         accept4(listener->fd, (struct sockaddr *)&address, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0 && has_left(fd)) {
-        (void)close(fd); /* nobody is there to care */
+        (void)close(fd); /* the peer has disconnected */
         return true;
     }
     if (fd >= 0) {
@@ -80,7 +81,7 @@ static bool accept_one(struct tt_tls_listener *listener, unsigned *count)
     if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
         struct tt_err err;
         tt_err_init(&err);
-        (void)TT_FAIL_ERRNO(&err, errno, "accept"); /* only for the log line */
+        (void)TT_FAIL_ERRNO(&err, errno, "accept"); /* used only for the log line */
         TT_LOG(TT_LOG_WARN, "tls", "cannot accept connections", TT_F_ERR(&err));
         (void)uv_poll_stop(&listener->poll); /* cannot fail */
         tt_timer_start(&listener->retry, RETRY_MS, 0);
@@ -92,7 +93,7 @@ static bool accept_one(struct tt_tls_listener *listener, unsigned *count)
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
     struct tt_tls_listener *listener = poll->data;
-    (void)status; /* an error shows in accept */
+    (void)status; /* accept reports any error */
     (void)events;
     tt_loop_mark(listener->loop, "accept");
     unsigned count = 0;
@@ -103,15 +104,17 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     }
 }
 
-/* In TLS the client speaks first: who says nothing stays with the kernel, which holds thousands of
- * them for less than one costs us. Best effort: beyond its own limits it hands them over. */
+/* Leaves connections in the kernel until the client, which sends first in TLS, has sent data. Idle
+ * connections cost far less there. Best effort: above its own limits the kernel delivers them
+ * anyway. */
 static void defer_silent(int fd)
 {
     int seconds = SILENCE_S;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof seconds);
 }
 
-/* A listening socket; also set when it fails after the socket was made. */
+/* Opens a listening socket. Sets *ret_fd as soon as the socket exists, even if a later step
+ * fails. */
 static int open_socket(const struct tt_tls_listener_config *config, int *ret_fd, uint16_t *ret_port,
                        struct tt_err *err)
 {
@@ -146,7 +149,7 @@ int tt_tls_port_check(const char *host, uint16_t port, struct tt_err *err)
     uint16_t bound;
     int r = open_socket(&config, &fd, &bound, err);
     if (fd >= 0) {
-        (void)close(fd); /* nobody has connected */
+        (void)close(fd); /* no connection was accepted */
     }
     return r;
 }
@@ -166,7 +169,7 @@ int tt_tls_listener_new(const struct tt_tls_listener_config *config,
     }
     if (r != 0) {
         if (listener->fd >= 0) {
-            (void)close(listener->fd); /* nothing was written to it */
+            (void)close(listener->fd);
         }
         tt_free(listener);
         return r;
@@ -214,5 +217,5 @@ void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void
     listener->closed_ctx = ctx;
     uv_close((uv_handle_t *)&listener->poll, on_poll_closed);
     tt_timer_close(&listener->retry, on_retry_closed);
-    (void)close(listener->fd); /* a listening socket has nothing to lose */
+    (void)close(listener->fd);
 }

@@ -11,26 +11,27 @@ enum { PIECE_SIZE = 1024 };
 
 struct tt_tls_pipe {
     SSL *ssl;              /* owned; owns both BIOs */
-    BIO *in;               /* what came and was not read yet */
-    BIO *out;              /* what is to be sent */
-    struct tt_str request; /* borrowed; empty once it was written */
+    BIO *in;               /* received bytes not yet read */
+    BIO *out;              /* bytes to send */
+    struct tt_str request; /* borrowed; empty once written */
 };
 
-/* The authorities of the text; without one nobody is trusted. */
+/* Adds the CAs in `pem` to the trust store. If there are none, no peer is trusted. */
 static void trust(SSL_CTX *context, struct tt_str pem)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
     BIO *text = BIO_new_mem_buf(pem.ptr, (int)pem.len);
     X509 *authority;
     while (text != NULL && (authority = PEM_read_bio_X509(text, NULL, NULL, NULL)) != NULL) {
-        TT_IGNORE(X509_STORE_add_cert(store, authority)); /* what is missing vouches for nobody */
+        TT_IGNORE(X509_STORE_add_cert(store, authority)); /* a CA that fails to load is not trusted */
         X509_free(authority);
     }
     BIO_free(text);
-    ERR_clear_error(); /* the end of the text is one */
+    ERR_clear_error(); /* reaching the end of the text queues an error */
 }
 
-/* A certificate counts that was signed by one of these, or is one of them. */
+/* Enables verification. A certificate is valid if it is signed by a trusted CA or is itself
+ * trusted. */
 static bool verify(SSL_CTX *context, SSL *ssl, const struct tt_tls_pipe_config *config)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
@@ -57,7 +58,7 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
     BIO *out = BIO_new(BIO_s_mem());
     bool is_ready = ssl != NULL && in != NULL && out != NULL &&
                     (config->server_name == NULL || verify(context, ssl, config));
-    SSL_CTX_free(context); /* ssl holds it */
+    SSL_CTX_free(context); /* ssl holds a reference */
     if (!is_ready) {
         SSL_free(ssl);
         BIO_free(in);
@@ -104,10 +105,10 @@ int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt
     if (received.len > 0 && BIO_write(pipe->in, received.ptr, (int)received.len) <= 0) {
         return TT_FAIL_SSL(err, TT_ETLS, "TLS");
     }
-    int r = SSL_do_handshake(pipe->ssl); /* 1 once it is done, and ever after */
+    int r = SSL_do_handshake(pipe->ssl); /* returns 1 on every call after completion */
     if (r != 1 && SSL_get_error(pipe->ssl, r) != SSL_ERROR_WANT_READ) {
         long judged = SSL_get_verify_result(pipe->ssl);
-        drain(pipe, send); /* the other side hears why */
+        drain(pipe, send); /* send the alert to the peer */
         return judged == X509_V_OK ? TT_FAIL_SSL(err, TT_ETLS, "TLS handshake failed")
                                    : TT_FAIL(err, TT_ETLS, "failed to verify certificate: %s",
                                              X509_verify_cert_error_string(judged));

@@ -12,12 +12,12 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/pki_internal.h"
 
-/* Happy path: a CA is made once (or loaded) → it issues for a subject the caller vouches for, on a
- * fresh key or on the key of a request → PEM out. Files are written key first: a reloader that
- * looks between the two writes finds a pair that does not fit, keeps the old one and looks again.
- *
- * Failure modes: a subject that could not be read back as an identity is refused before anything is
- * written; a request with a bad self-signature proves no possession of its key and is refused. */
+/* Happy path: a CA is created once or loaded, then issues PEM certificates for subjects that the
+ * caller has authorized, on a new key or on the key of a CSR. The key file is written first: a
+ * reload between the two writes finds a mismatched pair, keeps the old pair and retries later.
+ * Failure modes: a subject that could not be parsed back into an identity is rejected before
+ * anything is written. A CSR with an invalid self-signature does not prove possession of its key
+ * and is rejected. */
 
 enum { LOOK_MS_MIN = 1000, LOOK_MS_MAX = 60000, LOOKS_PER_LIFE = 30 };
 
@@ -41,7 +41,7 @@ int tt_pki_ca_new(const char *cluster, uint64_t wall_ms, uint64_t validity_s,
     struct tt_pki_ca *ca = TT_NEW(struct tt_pki_ca);
     ca->key = TT_TAKE(key);
     ca->cert = cert;
-    (void)snprintf(ca->cluster, sizeof ca->cluster, "%s", cluster); /* checked by build_ca */
+    (void)snprintf(ca->cluster, sizeof ca->cluster, "%s", cluster); /* length checked by tt_pki_build_ca */
     *ret_ca = ca;
     return 0;
 }
@@ -256,7 +256,7 @@ static uint64_t time_ms(const ASN1_TIME *time)
     return seconds > 0 ? (uint64_t)seconds * 1000u : 0;
 }
 
-/* Appends one DNS or IP name to the comma list; other types are not hosts. */
+/* Appends a DNS or IP name to the comma-separated list. Ignores other name types. */
 static void append_host(struct tt_buf *list, const GENERAL_NAME *name)
 {
     char ip[INET6_ADDRSTRLEN];
@@ -337,7 +337,7 @@ uint64_t tt_pki_renew_at_ms(const struct tt_peer_identity *identity)
 
 uint64_t tt_pki_look_every_ms(const struct tt_peer_identity *identity)
 {
-    uint64_t life = life_ms(identity); /* 0: not known */
+    uint64_t life = life_ms(identity); /* 0: unknown */
     return life > 0 ? tt_u64_min(LOOK_MS_MAX, tt_u64_max(LOOK_MS_MIN, life / LOOKS_PER_LIFE))
                     : LOOK_MS_MAX;
 }
@@ -349,9 +349,11 @@ uint64_t pki_validity_s_max(enum tt_role role)
 
 uint64_t tt_pki_successor_s(const struct tt_peer_identity *identity)
 {
-    /* Rounded up: certificates end at whole seconds, and must not get shorter at each renewal. */
+    /* Round up: certificates expire on whole seconds, and the lifetime must not shrink with each
+     * renewal. */
     uint64_t life_s = identity->meant_s > 0 ? identity->meant_s : (life_ms(identity) + 999) / 1000;
-    /* The link of a site acts as a user: it may stand still as long as the site's own identity. */
+    /* The site agent runs as a user, so a user certificate must survive as long an outage as a
+     * site's. */
     uint64_t most_s = identity->role == TT_IDENTITY_USER ? TT_PKI_SITE_VALIDITY_S
                                                          : pki_validity_s_max(identity->role);
     return tt_u64_max(1, tt_u64_min(most_s, life_s));
@@ -370,7 +372,8 @@ static int bundle_add(struct tt_str pem, struct tt_buf *ret_pem, struct tt_err *
         TT_PKI_AUTO_CERT cert = PEM_read_bio_X509(bio, NULL, NULL, NULL);
         TT_AUTO_BUF struct tt_buf text = {0};
         if (cert == NULL) {
-            /* Anything but the end of the text is a broken certificate: never trust half a file. */
+            /* Any error other than the end of the text means a broken certificate. Never trust part
+             * of a file. */
             if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE || count == 0) {
                 r = TT_FAIL_SSL(err, TT_EINVALID, "read a trust bundle");
             }

@@ -1,13 +1,16 @@
-/* The cluster's certificate authority and the certificates it gives: EC P-256, SPIFFE URI in the
- * SAN, 128-bit random serials.
+/* The cluster's CA and the certificates that it issues: EC P-256, a SPIFFE URI in the SAN and
+ * 128-bit random serials.
  *
- * A CSR's claims count for nothing but its key: who the certificate is for comes from the caller
- * (join token, role, operator). Roles and extended key usages: server = serverAuth + clientAuth
- * with DNS and IP SANs, agent = the same (it serves logs), user = clientAuth with its groups as O.
- * Rotation: write both CAs' PEM into one trust file (tt_pki_bundle), reload, reissue, drop the old.
- * Ownership: a CA is freed by tt_pki_ca_free; output buffers are initialised here, the caller finis
- * them (tt_pki_buf_wipe for keys). Thread: pure; a CA may be used by one thread at a time. Time is
- * given, never read. Errors: TT_EINVALID for a subject that cannot be, TT_ETLS for OpenSSL. */
+ * Only the key of a CSR is used; the subject comes from the caller (join token, role, operator).
+ * Extended key usages by role: server and agent (which serves logs) = serverAuth + clientAuth, with
+ * DNS and IP SANs; user = clientAuth, with its groups as O.
+ * To rotate the CA, write both CAs into one trust file (tt_pki_bundle), reload, reissue the
+ * certificates and remove the old CA.
+ *
+ * Ownership: free a CA with tt_pki_ca_free. Output buffers are initialised here and released by the
+ * caller (with tt_pki_buf_wipe for keys).
+ * Thread: any, but only one thread may use a CA at a time. The caller supplies the time.
+ * Errors: TT_EINVALID for an invalid subject, TT_ETLS for an OpenSSL failure. */
 #ifndef LIB_TLS_PKI_H
 #define LIB_TLS_PKI_H
 
@@ -17,50 +20,50 @@
 
 enum {
     TT_PKI_FINGERPRINT_SIZE = 65,             /* SHA-256 in hex and the NUL */
-    TT_PKI_PEM_SIZE_MAX = 65536,              /* of one file or request */
+    TT_PKI_PEM_SIZE_MAX = 65536,              /* per file or request */
     TT_PKI_VALIDITY_S_DEFAULT = 86400,        /* servers and agents: 24 h */
-    TT_PKI_SITE_VALIDITY_S = 7776000,         /* sites, which may be cut off for long: 90 days */
+    TT_PKI_SITE_VALIDITY_S = 7776000,         /* 90 days: sites may be disconnected for long */
     TT_PKI_CA_VALIDITY_S_DEFAULT = 315360000, /* 10 years */
     TT_PKI_HOSTS_MAX = 32
 };
 
 struct tt_pki_ca;
-/* A new CA for the trust domain `cluster`. validity_s 0 = 10 years. */
+/* Creates a CA for the trust domain `cluster`. A `validity_s` of 0 means 10 years. */
 int tt_pki_ca_new(const char *cluster, uint64_t wall_ms, uint64_t validity_s,
                   struct tt_pki_ca **ret_ca, struct tt_err *err) TT_MUST_USE;
-/* The first certificate of cert_pem must be a CA with the key; the trust domain is read from it. */
+/* Loads a CA from PEM text. The first certificate in `cert_pem` must be a CA that matches the key;
+ * it supplies the trust domain. */
 int tt_pki_ca_from_pem(struct tt_str cert_pem, struct tt_str key_pem, struct tt_pki_ca **ret_ca,
                        struct tt_err *err) TT_MUST_USE;
 void tt_pki_ca_free(struct tt_pki_ca *ca);
 TT_DEFINE_AUTO(tt_pki_ca)
 const char *tt_pki_ca_cluster(const struct tt_pki_ca *ca);
-/* SHA-256 of the certificate's DER in lower-case hex: what join tokens pin. */
+/* Writes the SHA-256 of the CA certificate's DER in lower-case hex. Join tokens pin this value. */
 int tt_pki_ca_fingerprint(const struct tt_pki_ca *ca, char out[TT_PKI_FINGERPRINT_SIZE],
                           struct tt_err *err) TT_MUST_USE;
 int tt_pki_ca_cert_pem(const struct tt_pki_ca *ca, struct tt_buf *ret_pem,
                        struct tt_err *err) TT_MUST_USE;
 int tt_pki_ca_key_pem(const struct tt_pki_ca *ca, struct tt_buf *ret_pem,
                       struct tt_err *err) TT_MUST_USE;
-/* Files: written atomically, the key with mode 0600. */
+/* Writes the CA's certificate and key atomically, the key with mode 0600. */
 int tt_pki_ca_save(const struct tt_pki_ca *ca, const char *cert_path, const char *key_path,
                    struct tt_err *err) TT_MUST_USE;
 int tt_pki_ca_load(const char *cert_path, const char *key_path, struct tt_pki_ca **ret_ca,
                    struct tt_err *err) TT_MUST_USE;
 
-/* Who a certificate is for. All borrowed. */
+/* The subject of a certificate. All strings are borrowed. */
 struct tt_pki_subject {
-    enum tt_role role;   /* decides on key usages, hosts and groups */
+    enum tt_role role;   /* determines key usages, hosts and groups */
     const char *name;    /* [A-Za-z0-9._-], at most 127 */
-    const char *hosts;   /* comma list of DNS names and IP addresses; NULL or "" = none. Servers and
-                            agents only */
-    const char *groups;  /* comma list; NULL or "" = none. Users only */
-    uint64_t validity_s; /* 0 = that of the role; never beyond the CA's own end */
-    /* Where the cluster issues it: its store's revision then, and which store (revocation.h).
-     * NULL and 0 where the authority's key is used alone. */
+    const char *hosts;   /* comma-separated DNS names and IP addresses; NULL or "" = none; servers and agents only */
+    const char *groups;  /* comma-separated; NULL or "" = none; users only */
+    uint64_t validity_s; /* 0 = the role's default; capped at the CA's expiry */
+    /* The store's ID and revision at the time of issue (revocation.h). NULL and 0 if the CA key is
+     * used outside the cluster. */
     const char *store_id;
     uint64_t revision; /* 0: none */
 };
-/* A fresh key and its certificate. */
+/* Generates a key and issues a certificate for it. */
 int tt_pki_issue(const struct tt_pki_ca *ca, const struct tt_pki_subject *subject, uint64_t wall_ms,
                  struct tt_buf *ret_cert_pem, struct tt_buf *ret_key_pem,
                  struct tt_err *err) TT_MUST_USE;
@@ -68,45 +71,48 @@ int tt_pki_issue_files(const struct tt_pki_ca *ca, const struct tt_pki_subject *
                        uint64_t wall_ms, const char *cert_path, const char *key_path,
                        struct tt_err *err) TT_MUST_USE;
 
-/* A new certificate for the key of cert_pem: what a server renews its own with, so that only one
- * file changes. Who it is for comes from the caller. */
+/* Issues a certificate for `subject` on the key of `cert_pem`. A server renews its own certificate
+ * this way, so that only one file changes. */
 int tt_pki_reissue(const struct tt_pki_ca *ca, struct tt_str cert_pem,
                    const struct tt_pki_subject *subject, uint64_t wall_ms,
                    struct tt_buf *ret_cert_pem, struct tt_err *err) TT_MUST_USE;
 
-/* A certificate request: the key never leaves its machine. */
+/* Generates a key and a CSR, so that the key never leaves its machine. */
 int tt_pki_csr_new(struct tt_buf *ret_csr_pem, struct tt_buf *ret_key_pem,
                    struct tt_err *err) TT_MUST_USE;
-/* Checks the request's own signature and its key (EC P-256), ignores all else in it. */
+/* Issues a certificate for `subject` on the key of a CSR. Checks the CSR's signature and key type
+ * (EC P-256), and ignores its other fields. */
 int tt_pki_csr_sign(const struct tt_pki_ca *ca, struct tt_str csr_pem,
                     const struct tt_pki_subject *subject, uint64_t wall_ms,
                     struct tt_buf *ret_cert_pem, struct tt_err *err) TT_MUST_USE;
 
-/* What a certificate says (of the first one in the PEM). Not verified against any CA. */
+/* The contents of the first certificate in a PEM text. Not verified against any CA. */
 struct tt_pki_info {
-    struct tt_peer_identity identity; /* from its SPIFFE URI; a CA has none and is refused */
+    struct tt_peer_identity identity; /* from the SPIFFE URI; a CA has none and is rejected */
     uint64_t not_before_ms;           /* Unix time */
-    uint64_t not_after_ms;            /* Unix time, as identity.not_after_ms */
-    char hosts[1024]; /* comma list of its DNS and IP SANs: what a renewal asks for again */
+    uint64_t not_after_ms;            /* Unix time; equals identity.not_after_ms */
+    char hosts[1024]; /* comma-separated DNS and IP SANs, reused at renewal */
 };
 int tt_pki_cert_info(struct tt_str cert_pem, struct tt_pki_info *ret_info,
                      struct tt_err *err) TT_MUST_USE;
-/* When to renew: after two thirds of the time from its issue to its end; that of a site after one,
- * since it may be cut off when the time comes. */
+/* Returns the Unix time at which to renew: after two thirds of the lifetime, or after one third for
+ * a site, which may be disconnected when renewal is due. */
 uint64_t tt_pki_renew_at_ms(const struct tt_peer_identity *identity);
-/* How often to look whether it is time: once a minute, oftener for a short life. */
+/* Returns how often to check whether renewal is due: once a minute, or more often for a short
+ * lifetime. */
 uint64_t tt_pki_look_every_ms(const struct tt_peer_identity *identity);
-/* For how long the successor is valid: as long as this one was, or was to be before its authority's
- * end cut that; at most what is usual for its role, for users 90 days. */
+/* Returns the validity of the renewed certificate in seconds: the lifetime of the current one,
+ * before any shortening by the CA's expiry. The result is capped at the role's default (90 days for
+ * users). */
 uint64_t tt_pki_successor_s(const struct tt_peer_identity *identity);
 
-/* Trust bundle of the old and the new CA, without duplicates; each may hold several. */
+/* Merges two PEM texts, each with one or more CAs, into a trust bundle without duplicates. */
 int tt_pki_bundle(struct tt_str ca_pem_a, struct tt_str ca_pem_b, struct tt_buf *ret_pem,
                   struct tt_err *err) TT_MUST_USE;
-/* Fingerprint of the first certificate in a PEM text. */
+/* Computes the fingerprint of the first certificate in a PEM text. */
 int tt_pki_fingerprint(struct tt_str cert_pem, char out[TT_PKI_FINGERPRINT_SIZE],
                        struct tt_err *err) TT_MUST_USE;
-/* Overwrites and frees a buffer that held a key; a failed or zeroed one is fine. */
+/* Overwrites and frees a buffer that held a key. Accepts a failed or zeroed buffer. */
 void tt_pki_buf_wipe(struct tt_buf *buf);
 
 #endif

@@ -7,11 +7,10 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/pki_internal.h"
 
-/* Building one certificate: serial, times, names, extensions, signature. Every extension is built
- * from structures, never from OpenSSL's configuration strings: a host name cannot smuggle in
+/* Builds one certificate: serial, validity period, names, extensions and signature. Extensions are
+ * built from structures, never from OpenSSL's configuration strings, so a host name cannot inject
  * another SAN.
- *
- * The common name repeats the name for people and tools that show it; tutti never reads it. */
+ * The common name repeats the name for display only; tutti never reads it. */
 
 enum { BACKDATE_S = 300, HOST_SIZE_MAX = 253 };
 
@@ -26,7 +25,7 @@ static int set_serial(X509 *cert, struct tt_err *err)
     return ok ? 0 : TT_FAIL_SSL(err, TT_ETLS, "set a serial");
 }
 
-/* Backdated a little, so that a machine whose clock is late accepts it. */
+/* Sets the validity period, slightly backdated to tolerate slow clocks. */
 static int set_times(X509 *cert, uint64_t wall_ms, uint64_t validity_s, struct tt_err *err)
 {
     uint64_t now_s = wall_ms / 1000u;
@@ -54,7 +53,7 @@ static int add_constraints(X509 *cert, bool is_ca, struct tt_err *err)
     BASIC_CONSTRAINTS *constraints = BASIC_CONSTRAINTS_new();
     bool ok = constraints != NULL;
     if (ok && is_ca) {
-        constraints->ca = 0xff; /* what DER calls true; strict readers refuse a 1 */
+        constraints->ca = 0xff; /* DER's TRUE; strict parsers reject 1 */
         constraints->pathlen = ASN1_INTEGER_new();
         ok = constraints->pathlen != NULL && ASN1_INTEGER_set(constraints->pathlen, 0) == 1;
     }
@@ -64,7 +63,7 @@ static int add_constraints(X509 *cert, bool is_ca, struct tt_err *err)
     return r;
 }
 
-/* bits: KU_… of the first octet. */
+/* Adds the key usage extension. `bits` holds the KU_* flags of the first octet. */
 static int add_usage(X509 *cert, uint8_t bits, struct tt_err *err)
 {
     ASN1_BIT_STRING *usage = ASN1_BIT_STRING_new();
@@ -91,7 +90,8 @@ static int add_extended_usage(X509 *cert, enum tt_role role, struct tt_err *err)
     return r;
 }
 
-/* SHA-1 of the public key names a key (RFC 5280, 4.2.1.2); it protects nothing. */
+/* Adds the subject and authority key IDs. SHA-1 only identifies a key here (RFC 5280, 4.2.1.2) and
+ * is not used for security. */
 static int add_key_ids(X509 *cert, X509 *issuer, struct tt_err *err)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
@@ -234,7 +234,7 @@ static int add_groups(X509 *cert, const char *groups, struct tt_err *err)
     return r;
 }
 
-/* Version, serial, key: what every certificate begins with. */
+/* Sets the fields common to all certificates: version, public key and serial. */
 static int begin(X509 *cert, EVP_PKEY *key, struct tt_err *err)
 {
     if (cert == NULL || X509_set_version(cert, X509_VERSION_3) != 1 ||
@@ -250,9 +250,9 @@ static int fill_ca(X509 *cert, const char *cluster, EVP_PKEY *key, struct tt_err
     char name[128];
     uint8_t random[4];
     char suffix[2 * sizeof random + 1];
-    tt_random_bytes(random, sizeof random); /* two CAs of a rotation must not share a subject */
+    tt_random_bytes(random, sizeof random); /* CAs in a rotation need distinct subjects */
     (void)tt_hex_encode(random, sizeof random, suffix);
-    (void)snprintf(uri, sizeof uri, "spiffe://%s", cluster); /* both fit: cluster has at most 63 */
+    (void)snprintf(uri, sizeof uri, "spiffe://%s", cluster); /* both fit: cluster has at most 63 characters */
     (void)snprintf(name, sizeof name, "tutti CA %.40s %s", cluster, suffix);
     int r = add_subject_part(cert, "CN", tt_str_c(name), err);
     if (r == 0) {
@@ -322,7 +322,8 @@ static bool outlives(const X509 *cert, const struct tt_pki_ca *ca)
     return ASN1_TIME_compare(X509_get0_notAfter(cert), X509_get0_notAfter(ca->cert)) > 0;
 }
 
-/* The life that sign_leaf cuts is kept, for a successor that another authority signs. */
+/* Adds the dnQualifier. If sign_leaf will shorten the lifetime, records the intended one for a
+ * renewal under another CA. */
 static int add_issued(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki_subject *subject,
                       uint64_t wall_ms, struct tt_err *err)
 {
@@ -332,7 +333,7 @@ static int add_issued(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pk
     return add_subject_part(cert, "dnQualifier", tt_str_c(issued), err);
 }
 
-/* Names and extensions of a leaf. */
+/* Adds the names and extensions of a leaf certificate. */
 static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki_subject *subject,
                      uint64_t wall_ms, struct tt_err *err)
 {
@@ -342,7 +343,7 @@ static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki
     if (r == 0) {
         r = add_groups(cert, subject->groups, err);
     }
-    if (r == 0) { /* X.520 allows 64 characters; longer names live in the SAN alone */
+    if (r == 0) { /* X.520 allows 64 characters; only the SAN has the full name */
         r = add_subject_part(cert, "CN", tt_str_head(name, 64), err);
     }
     if (r == 0) {
@@ -371,7 +372,7 @@ static int sign_leaf(const struct tt_pki_ca *ca, X509 *cert, struct tt_err *err)
     if (X509_set_issuer_name(cert, X509_get_subject_name(ca->cert)) != 1) {
         return TT_FAIL_SSL(err, TT_ENOMEM, "name the issuer");
     }
-    /* A certificate that outlives its CA would only pretend to. */
+    /* A certificate cannot be valid for longer than its CA. */
     if (outlives(cert, ca) && X509_set1_notAfter(cert, X509_get0_notAfter(ca->cert)) != 1) {
         return TT_FAIL_SSL(err, TT_ETLS, "limit the validity");
     }
@@ -405,7 +406,7 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
     }
     struct tt_peer_identity identity;
     r = tt_identity_from_cert(cert, &identity,
-                              err); /* also refuses groups we would not read back */
+                              err); /* also rejects groups that do not parse */
     if (r != 0) {
         return TT_WRAP(err, TT_EINVALID, "certificate for %s", subject->name);
     }

@@ -1,6 +1,8 @@
-/* What the files of the certificate authority share.
+/* Private interface between the source files of the CA.
  *
- * Ownership, thread, errors: as in pki.h. */
+ * Ownership: as in pki.h.
+ * Thread: as in pki.h.
+ * Errors: as in pki.h. */
 #ifndef LIB_TLS_PKI_INTERNAL_H
 #define LIB_TLS_PKI_INTERNAL_H
 
@@ -15,7 +17,7 @@ struct tt_pki_ca {
     char cluster[64]; /* trust domain */
 };
 
-/* Fresh certificates, signed; the caller frees them. */
+/* tt_pki_build_ca and tt_pki_build_leaf create and sign a certificate, which the caller frees. */
 int tt_pki_build_ca(const char *cluster, EVP_PKEY *key, uint64_t wall_ms, uint64_t validity_s,
                     X509 **ret_cert, struct tt_err *err) TT_MUST_USE;
 int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
@@ -24,9 +26,9 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
 
 bool tt_pki_key_is_p256(EVP_PKEY *key);
 
-/* The longest life of a certificate that renews itself, in seconds. */
+/* Returns the maximum lifetime, in seconds, of an automatically renewed certificate. */
 uint64_t pki_validity_s_max(enum tt_role role);
-/* PEM text ↔ objects. Buffers are initialised here. */
+/* Convert certificates, keys and CSRs to and from PEM. Output buffers are initialised here. */
 int tt_pki_cert_to_pem(X509 *cert, struct tt_buf *ret_pem, struct tt_err *err) TT_MUST_USE;
 int tt_pki_key_to_pem(EVP_PKEY *key, struct tt_buf *ret_pem, struct tt_err *err) TT_MUST_USE;
 int tt_pki_csr_to_pem(X509_REQ *csr, struct tt_buf *ret_pem, struct tt_err *err) TT_MUST_USE;

@@ -4,20 +4,21 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/pki_internal.h"
 
-/* PEM over memory. Texts are outside input (requests, files an operator edits): bounded before
- * parsing, and a key with a passphrase fails instead of asking on the terminal. Keys pass through
- * OpenSSL's secure memory where it was set up, and their buffers are wiped by their users. */
+/* In-memory PEM conversion. The text is external input (CSRs, files that an operator edits), so its
+ * size is checked before parsing, and an encrypted key fails instead of prompting on the terminal.
+ * Keys pass through OpenSSL's secure memory if it is set up; callers wipe the key buffers. */
 
 static int passphrase_none(char *out, int size, int writing, void *arg)
 {
-    (void)out; /* the signature is OpenSSL's */
+    (void)out; /* required by OpenSSL's callback type */
     (void)size;
     (void)writing;
     (void)arg;
     return -1;
 }
 
-/* Takes bio. ok says whether writing to it worked. */
+/* Copies the contents of `bio` to `ret_pem` and frees `bio`. `ok` is false if writing to it
+ * failed. */
 static int bio_to_buf(BIO *bio, bool ok, struct tt_buf *ret_pem, struct tt_err *err)
 {
     char *text = NULL;

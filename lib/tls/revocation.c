@@ -4,15 +4,14 @@
 
 #include "base/mem.h"
 
-/* Happy path: a certificate's serial or "<role>.<name>" equals the id of a revocation; for an
- * identity the order of issuing and revoking decides, by revisions of one store. Failure: whatever
- * is unclear counts as revoked.
- *
- * What was issued under the present store is later than a revocation of a former one, and the
- * reverse. Of two former ones nobody knows the order any more.
- *
- * Who cannot say which store is the present one goes by revisions: a restored store goes on ahead
- * of all that the former one gave out (docs/adr/0085). One that was made anew begins at 1 again. */
+/* Happy path: a certificate's serial or "<role>.<name>" equals the ID of a revocation. For an
+ * identity, the order of issue and revocation decides, compared by revisions of the same store.
+ * Failure modes: a certificate whose order is unknown is treated as revoked. Anything issued or
+ * revoked under the current store is later than anything under a former store. The order of two
+ * former stores is unknown.
+ * A caller that does not know the current store compares revisions, because a restored store
+ * continues above every revision of its predecessor (docs/adr/0085). A recreated store starts at 1.
+ */
 
 void tt_revocation_id(enum tt_role role, const char *name, char out[TT_REVOCATION_ID_SIZE])
 {
@@ -66,7 +65,7 @@ int tt_revocation_id_parse(struct tt_str text, const char *cluster, char out[TT_
     return TT_OK;
 }
 
-/* Certificates of before there were ids of stores name the cluster's whole id. */
+/* Also matches certificates that predate store IDs and carry the full cluster ID. */
 static bool is_same_store(struct tt_str issued_in, struct tt_str store)
 {
     enum { CLUSTER_ID_SIZE = 36 };
@@ -75,7 +74,7 @@ static bool is_same_store(struct tt_str issued_in, struct tt_str store)
             tt_str_starts(store, tt_str_head(issued_in, TT_STORE_ID_HALF)));
 }
 
-/* Did one of them come out of the other, by recoveries and restores? */
+/* Reports whether one store descends from the other through recoveries and restores. */
 static bool are_related(struct tt_str store, struct tt_str other)
 {
     struct tt_str made = tt_str_skip(store, TT_STORE_ID_HALF + 1);

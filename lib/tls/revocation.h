@@ -1,13 +1,16 @@
-/* What is revoked: one certificate by its serial, or an identity: every certificate of it that was
- * issued before the revocation, so that a renewal shortly before does not save its holder.
+/* Certificate revocation. A revocation names either one certificate, by its serial, or an identity.
+ * Revoking an identity covers all of its certificates issued before the revocation, so its holder
+ * cannot escape by renewing shortly before.
  *
- * "Before" does not rest on clocks. A certificate that was issued with the cluster's knowledge
- * carries the store's revision of that moment (tt_peer_identity.issued_revision), and a revocation
- * is a row with its own revision. A recovery or a restore begins a new store, and so does a cluster
- * that is made anew: both sides name theirs. A certificate that carries none (the authority's key
- * alone made it) shows nothing about its order: once its identity is revoked it never counts.
- * docs/adr/0055. Ownership: plain structs; texts are borrowed. Thread: any. Errors: TT_EBADREQUEST.
- */
+ * The order does not depend on clocks. A certificate issued by the cluster carries the store's
+ * revision at that time (tt_peer_identity.issued_revision), and a revocation is a row with its own
+ * revision. A recovery, a restore or a recreated cluster starts a new store, so both also record
+ * their store ID. A certificate without a revision (issued offline with the CA key) cannot be
+ * ordered and is never valid once its identity is revoked. See docs/adr/0055.
+ *
+ * Ownership: plain structs; strings are borrowed.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST. */
 #ifndef LIB_TLS_REVOCATION_H
 #define LIB_TLS_REVOCATION_H
 
@@ -15,35 +18,36 @@
 #include "lib/tls/identity.h"
 
 enum {
-    TT_REVOCATION_ID_SIZE = 144,   /* "server." and a name, or a serial; with the NUL */
-    TT_REVOCATION_TEXT_SIZE = 360, /* of a row's value, with the NUL */
-    /* A store's id is "<half of the cluster's id>-<half of the uid of kube-system>": of each UUID
-     * 64 bits, nearly all of them random. A recovery or a restore changes the first half only. */
+    TT_REVOCATION_ID_SIZE = 144,   /* "server." and a name, or a serial; includes the NUL */
+    TT_REVOCATION_TEXT_SIZE = 360, /* row value, including the NUL */
+    /* A store ID is "<half of the cluster ID>-<half of the UID of kube-system>": 64 bits of each
+     * UUID, nearly all random. A recovery or a restore changes only the first half. */
     TT_STORE_ID_HALF = 18,
 };
 
 struct tt_revocation {
-    struct tt_str id;  /* a serial in lower-case hex, or "<role>.<name>": a serial has no '.' */
-    uint64_t revision; /* of its row; counts for identities */
-    struct tt_str store_id; /* whose revision that is; "": the present store's */
+    struct tt_str id;  /* lower-case hex serial (has no '.'), or "<role>.<name>" */
+    uint64_t revision; /* row revision; used only for identities */
+    struct tt_str store_id; /* store of that revision; "": the current store */
 };
 
-/* "<role>.<name>" of an identity. */
+/* Writes the revocation ID of an identity, "<role>.<name>". */
 void tt_revocation_id(enum tt_role role, const char *name, char out[TT_REVOCATION_ID_SIZE]);
-/* From what an operator writes: spiffe://<cluster>/<role>/<name> of this very cluster, or
- * <role>/<name>. */
+/* Converts operator input to a revocation ID. Accepts <role>/<name>, or
+ * spiffe://<cluster>/<role>/<name> if it names `cluster`. */
 int tt_revocation_id_parse(struct tt_str text, const char *cluster, char out[TT_REVOCATION_ID_SIZE],
                            struct tt_err *err) TT_MUST_USE;
 bool tt_revocation_is_identity(struct tt_str id);
-/* Does it hold for this certificate? store_id: whose revisions count now; "": the list of
- * revocations may be of a store that was restored since (agents), and they name theirs. */
+/* Reports whether the revocation covers the certificate of `identity`. `store_id` is the current
+ * store's ID. It is "" if unknown (on agents, where the store may have been restored since the list
+ * was received); the revocations then carry their own store IDs. */
 bool tt_revocation_covers(const struct tt_revocation *revocation, const char *store_id,
                           const struct tt_peer_identity *identity);
 
-/* A row's value: "<wall_ms> <actor> <store id>"; when and by whom are for people. */
+/* Formats a row's value, "<wall_ms> <actor> <store id>". The time and actor are informational. */
 void tt_revocation_format(uint64_t wall_ms, struct tt_str actor, const char *store_id,
                           char out[TT_REVOCATION_TEXT_SIZE]);
-/* The revocation that a row is. Borrows from both texts. */
+/* Returns the revocation stored in a row. The result borrows from `id` and `text`. */
 struct tt_revocation tt_revocation_read(struct tt_str id, uint64_t revision, struct tt_str text);
 
 #endif

@@ -3,8 +3,8 @@
 #include "base/intmath.h"
 #include "base/mem.h"
 
-/* An empty ring starts at index 0 again, so that a stream whose writes never block always sends one
- * contiguous run: full records, no wrap. */
+/* An empty ring restarts at index 0, so a stream whose writes never block always sends one
+ * contiguous run, in full records and without wrapping. */
 
 enum { CAP_MIN = 4096, CAP_KEPT_MAX = 65536 };
 

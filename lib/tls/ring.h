@@ -1,7 +1,9 @@
-/* The write queue of a stream: bytes in a ring that grows by doubling up to a maximum and gives its
- * memory back when it was large and ran empty.
+/* A stream's write queue: a ring buffer that doubles up to a maximum size. A large ring frees its
+ * memory when it becomes empty.
  *
- * Ownership: owns its bytes. Thread: that of the stream. Errors: put refuses what does not fit. */
+ * Ownership: owns its bytes.
+ * Thread: the stream's.
+ * Errors: tt_ring_put returns false if the bytes do not fit. */
 #ifndef LIB_TLS_RING_H
 #define LIB_TLS_RING_H
 
@@ -12,12 +14,12 @@ struct tt_ring {
     size_t cap;      /* bytes allocated: a power of two, or 0 */
     size_t head;     /* index of the oldest byte, < cap */
     size_t size;     /* bytes queued */
-    size_t size_max; /* size never exceeds it */
+    size_t size_max; /* upper bound of `size` */
 };
 void tt_ring_init(struct tt_ring *ring, size_t size_max);
 void tt_ring_fini(struct tt_ring *ring);
 bool tt_ring_put(struct tt_ring *ring, struct tt_str bytes); /* all or nothing */
 struct tt_str tt_ring_front(const struct tt_ring *ring);     /* the oldest contiguous run */
-void tt_ring_drop(struct tt_ring *ring, size_t size);        /* at most size queued */
+void tt_ring_drop(struct tt_ring *ring, size_t size);        /* `size` must not exceed the queued bytes */
 
 #endif

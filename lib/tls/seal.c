@@ -10,22 +10,19 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/secret_internal.h"
 
-/* A sealed value:
- *
- *   0  "TTS1"                        magic and version
- *   4  0000                          reserved
- *   8  root key id (u64 LE)
- *  16  nonce of the wrapping (12)
- *  28  wrapped data key (32) + tag (16)
- *  76  nonce of the value (12)
- *  88  ciphertext, tag (16)
- *
- * Associated data of the wrapping: bytes 0-15 and the name; of the value: the magic and the name.
- * The value's does not hold the root key id, so that a rewrap need not touch the value.
- *
- * Failure modes: every wrong byte, name or key ends in the same TT_ECORRUPT, so that errors tell an
- * attacker nothing; OpenSSL's own reasons are dropped. Plaintext never reaches a buffer that is not
- * cleansed, also when its tag turns out to be wrong. */
+/* Layout of a sealed value:
+ *    0  "TTS1"                        magic and version
+ *    4  0000                          reserved
+ *    8  root key ID (u64 LE)
+ *   16  nonce of the wrapped key (12)
+ *   28  wrapped data key (32) + tag (16)
+ *   76  nonce of the value (12)
+ *   88  ciphertext, tag (16)
+ * The associated data of the wrapped key is bytes 0-15 and the name. That of the value is the magic
+ * and the name; it omits the root key ID so that a rewrap leaves the value unchanged.
+ * Failure modes: a wrong byte, name or key always yields the same TT_ECORRUPT without OpenSSL's
+ * reason, so errors reveal nothing to an attacker. Plaintext is written only to buffers that are
+ * wiped, even if its tag turns out to be wrong. */
 
 enum {
     MAGIC_SIZE = 4,
@@ -55,10 +52,10 @@ struct root_key {
 };
 
 struct tt_seal_ring {
-    struct root_key keys[TT_SEAL_RING_KEYS_MAX]; /* in the order added; any of them opens */
-    size_t count;                                /* of keys */
+    struct root_key keys[TT_SEAL_RING_KEYS_MAX]; /* in the order added; all are used to decrypt */
+    size_t count;
     size_t active;                               /* index, valid when count > 0 */
-    EVP_CIPHER *cipher; /* owned: to look it up takes as long as to open a small value */
+    EVP_CIPHER *cipher; /* owned; cached because a fetch costs as much as decrypting a small value */
 };
 
 /* ---- root keys ----------------------------------------------------------------------------- */
@@ -66,7 +63,7 @@ struct tt_seal_ring {
 struct tt_seal_ring *tt_seal_ring_new(void)
 {
     struct tt_seal_ring *ring = TT_NEW(struct tt_seal_ring);
-    ring->cipher = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL); /* NULL: nothing is sealed */
+    ring->cipher = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL); /* if NULL, encryption fails */
     return ring;
 }
 
@@ -87,7 +84,7 @@ uint64_t tt_seal_ring_active_id(const struct tt_seal_ring *ring)
     return ring->count > 0 ? ring->keys[ring->active].id : 0;
 }
 
-/* A digest of the key under a label: tells keys apart, not what they are. */
+/* Returns a labelled digest of the key, which identifies the key without revealing it. */
 static uint64_t key_id_of(const uint8_t key[TT_SEAL_KEY_SIZE])
 {
     static const char label[] = "tutti root key id";
@@ -113,7 +110,7 @@ static const struct root_key *root_find(const struct tt_seal_ring *ring, uint64_
     return NULL;
 }
 
-/* Cleanses key. */
+/* Adds a root key, makes it active and wipes `key`. */
 static int root_add(struct tt_seal_ring *ring, uint8_t key[TT_SEAL_KEY_SIZE], struct tt_err *err)
 {
     uint64_t id = key_id_of(key);
@@ -140,7 +137,7 @@ static void wipe_file_buf(struct tt_buf *buf)
     tt_buf_fini(buf);
 }
 
-/* Reads exactly `size` bytes written as hex. */
+/* Reads exactly `size` hex-encoded bytes. */
 static int hex_file_read(const char *path, uint8_t *out, size_t size, struct tt_err *err)
 {
     struct tt_buf text = {0};
@@ -227,9 +224,9 @@ struct gcm {
     const EVP_CIPHER *cipher; /* AES-256-GCM */
     const uint8_t *key;       /* TT_SEAL_KEY_SIZE */
     const uint8_t *nonce;     /* NONCE_SIZE */
-    struct tt_str head;       /* associated data: this, then name */
-    struct tt_str name;       /* of what is sealed: it cannot be moved to another name */
-    struct tt_str in;         /* plaintext to seal, ciphertext to open */
+    struct tt_str head;       /* associated data, followed by `name` */
+    struct tt_str name;       /* binds the value to its name */
+    struct tt_str in;         /* plaintext or ciphertext */
     uint8_t *out;             /* in.len bytes */
 };
 
@@ -283,7 +280,7 @@ static bool name_fits(struct tt_str name)
     return name.len > 0 && name.len <= TT_SEAL_NAME_SIZE_MAX;
 }
 
-/* Writes head, nonce and wrapped key: the first DATA_NONCE_AT bytes. */
+/* Writes the header, nonce and wrapped key, which are the first DATA_NONCE_AT bytes. */
 static bool wrap(const struct tt_seal_ring *ring, struct tt_str name, const uint8_t *data_key,
                  uint8_t *out)
 {

@@ -8,14 +8,15 @@
 #include "lib/tls/seal.h"
 #include "lib/tls/secret_internal.h"
 
-/* Secrets live in OpenSSL's secure heap (locked, out of core dumps) once tt_process_harden set it
- * up; before that, and when it is full, in ordinary memory: both are cleansed when freed. */
+/* Secrets are allocated in OpenSSL's secure heap (locked and excluded from core dumps) once
+ * tt_process_harden has set it up. Before that, or when the heap is full, they use ordinary memory.
+ * Both kinds are wiped when freed. */
 
 enum { SECURE_HEAP_SIZE = 1 << 20, SECURE_BLOCK_SIZE = 32 };
 
 struct tt_secret {
-    size_t size;  /* of bytes */
-    char bytes[]; /* and a NUL */
+    size_t size;  /* excluding the NUL */
+    char bytes[]; /* NUL-terminated */
 };
 
 struct tt_secret *tt_secret_new_uninit(size_t size, uint8_t **ret_bytes)
@@ -26,7 +27,7 @@ struct tt_secret *tt_secret_new_uninit(size_t size, uint8_t **ret_bytes)
         ERR_clear_error(); /* the secure heap is full */
         secret = OPENSSL_malloc(sizeof *secret + size + 1);
     }
-    TT_ASSERT(secret != NULL); /* out of memory: like tt_xmalloc */
+    TT_ASSERT(secret != NULL); /* abort when out of memory, as tt_xmalloc does */
     secret->size = size;
     secret->bytes[size] = '\0';
     *ret_bytes = (uint8_t *)secret->bytes;
@@ -52,7 +53,7 @@ struct tt_secret *tt_secret_take(char *bytes, size_t size)
 
 void tt_secret_free(struct tt_secret *secret)
 {
-    if (secret != NULL) { /* tells by the address which heap it came from */
+    if (secret != NULL) { /* OpenSSL derives the heap from the address */
         OPENSSL_secure_clear_free(secret, sizeof *secret + secret->size + 1);
     }
 }
@@ -67,7 +68,7 @@ bool tt_secret_equal(const struct tt_secret *a, const struct tt_secret *b)
     return a->size == b->size && CRYPTO_memcmp(a->bytes, b->bytes, a->size) == 0;
 }
 
-/* OpenSSL's ordinary blocks, as its own functions would give them: NULL for no bytes. */
+/* Allocates OpenSSL's ordinary memory. Returns NULL for size 0, as OpenSSL's own allocator does. */
 static void *take(size_t size, const char *file, int line)
 {
     (void)file, (void)line;
@@ -92,14 +93,15 @@ static void *resize(void *p, size_t size, const char *file, int line)
 int tt_process_harden(struct tt_err *err)
 {
     struct rlimit none = {0, 0};
-    (void)CRYPTO_set_mem_functions(take, resize, give); /* the same ones, when told again */
+    (void)CRYPTO_set_mem_functions(take, resize, give); /* a repeated call sets the same functions */
     if (prctl(PR_SET_DUMPABLE, 0) != 0) {
         return TT_FAIL_ERRNO(err, errno, "make the process not dumpable");
     }
     if (setrlimit(RLIMIT_CORE, &none) != 0) {
         return TT_FAIL_ERRNO(err, errno, "turn off core files");
     }
-    /* 2: without the lock, where the limit of locked memory is too small for it. */
+    /* A result of 2 is accepted: the heap works but is unlocked, because the locked-memory limit is
+     * too low. */
     if (CRYPTO_secure_malloc_initialized() == 0 &&
         CRYPTO_secure_malloc_init(SECURE_HEAP_SIZE, SECURE_BLOCK_SIZE) == 0) {
         return TT_FAIL_SSL(err, TT_ENOMEM, "set up secure memory");

@@ -1,6 +1,8 @@
-/* Filling a secret in place, for unsealing only.
+/* Allocates a secret to be filled in place. Used only for decryption.
  *
- * Ownership, thread, errors: as in seal.h. */
+ * Ownership: as in seal.h.
+ * Thread: as in seal.h.
+ * Errors: as in seal.h. */
 #ifndef LIB_TLS_SECRET_INTERNAL_H
 #define LIB_TLS_SECRET_INTERNAL_H
 

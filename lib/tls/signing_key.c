@@ -1,5 +1,5 @@
-/* OpenSSL speaks of signatures in DER, JOSE of two numbers of a fixed size: they are converted
- * here. Failure: a signature that does not fit is simply not one. */
+/* Converts between OpenSSL's DER signatures and JOSE's pair of fixed-size integers. A signature
+ * that cannot be converted is invalid. */
 #include "lib/tls/signing_key.h"
 
 #include <openssl/core_names.h>
@@ -15,9 +15,9 @@ enum { DER_SIZE_MAX = 80, HALF = TT_SIGNATURE_SIZE / 2, THUMBPRINT_TEXT_SIZE = 1
 
 struct tt_signing_key {
     EVP_PKEY *key;                    /* owned; private, on P-256 */
-    uint8_t x[TT_SIGNING_POINT_SIZE]; /* of the public point */
-    uint8_t y[TT_SIGNING_POINT_SIZE]; /* likewise */
-    char id[TT_SIGNING_ID_SIZE];      /* thumbprint of the public half */
+    uint8_t x[TT_SIGNING_POINT_SIZE]; /* public key coordinate */
+    uint8_t y[TT_SIGNING_POINT_SIZE];
+    char id[TT_SIGNING_ID_SIZE];      /* thumbprint of the public key */
 };
 
 static bool read_coordinate(const EVP_PKEY *key, const char *name,
@@ -30,7 +30,7 @@ static bool read_coordinate(const EVP_PKEY *key, const char *name,
     return ok;
 }
 
-/* Over the members a JWK needs, in the order of their names and without blanks. */
+/* Computes the thumbprint over the required JWK members, sorted by name and without whitespace. */
 static void make_id(struct tt_signing_key *key)
 {
     char x[TT_SIGNING_ID_SIZE + 1];
@@ -40,7 +40,7 @@ static void make_id(struct tt_signing_key *key)
     uint8_t digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     (void)tt_base64url_encode(key->x, sizeof key->x, x); /* fixed size */
-    (void)tt_base64url_encode(key->y, sizeof key->y, y); /* likewise */
+    (void)tt_base64url_encode(key->y, sizeof key->y, y); /* fixed size */
     int length = snprintf(text, sizeof text,
                           "{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}", x, y);
     TT_ASSERT(length > 0 && (size_t)length < sizeof text);
@@ -51,7 +51,7 @@ static void make_id(struct tt_signing_key *key)
     memcpy(key->id, id, sizeof key->id);
 }
 
-/* Takes pkey. */
+/* Validates `pkey` and wraps it in a signing key. Takes ownership of `pkey`. */
 static int adopt(EVP_PKEY *pkey, struct tt_signing_key **ret_key, struct tt_err *err)
 {
     struct tt_signing_key *key = TT_NEW(struct tt_signing_key);
@@ -133,7 +133,7 @@ int tt_signing_key_sign(const struct tt_signing_key *key, struct tt_str text,
     return ok ? TT_OK : TT_FAIL_SSL(err, TT_EINTERNAL, "sign");
 }
 
-/* Returns the size of the DER form, 0 when there is none. */
+/* Converts a JOSE signature to DER. Returns the size, or 0 on failure. */
 static size_t pair_to_der(const uint8_t signature[TT_SIGNATURE_SIZE], uint8_t out[DER_SIZE_MAX])
 {
     ECDSA_SIG *pair = ECDSA_SIG_new();
@@ -162,6 +162,6 @@ bool tt_signing_key_verify(const struct tt_signing_key *key, struct tt_str text,
               EVP_DigestVerifyInit(ctx, NULL, EVP_sha256(), NULL, key->key) == 1 &&
               EVP_DigestVerify(ctx, der, size, (const unsigned char *)text.ptr, text.len) == 1;
     EVP_MD_CTX_free(ctx);
-    ERR_clear_error(); /* why it is not one helps nobody */
+    ERR_clear_error(); /* the reason is of no use to the caller */
     return ok;
 }

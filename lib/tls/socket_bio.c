@@ -5,8 +5,8 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-/* recv and send with MSG_NOSIGNAL; EAGAIN becomes BIO's "retry", everything else is left in errno
- * for SSL_ERROR_SYSCALL. The descriptor is kept in the BIO's data pointer. */
+/* Uses recv, and send with MSG_NOSIGNAL. EAGAIN sets the BIO's retry flag; other errors stay in
+ * errno for SSL_ERROR_SYSCALL. The descriptor is stored in the BIO's data pointer. */
 
 static int fd_of(BIO *bio)
 {
@@ -41,7 +41,7 @@ static int bio_read(BIO *bio, char *data, size_t size, size_t *ret_size)
 {
     ptrdiff_t got = recv(fd_of(bio), data, size, 0);
     if (got == 0) {
-        BIO_set_flags(bio, BIO_FLAGS_IN_EOF); /* lets OpenSSL tell a cut connection from a fault */
+        BIO_set_flags(bio, BIO_FLAGS_IN_EOF); /* lets OpenSSL distinguish EOF from an error */
     }
     return result_of(bio, got, ret_size, retry_read);
 }
@@ -54,7 +54,7 @@ static int bio_write(BIO *bio, const char *data, size_t size, size_t *ret_size)
 static long bio_ctrl(BIO *bio, int command, long number, void *pointer)
 {
     (void)
-        bio; /* nothing is buffered here, so flushing always succeeds; the rest is not supported */
+        bio; /* unbuffered, so a flush always succeeds; other commands are unsupported */
     (void)number;
     (void)pointer;
     return command == BIO_CTRL_FLUSH ? 1 : 0;

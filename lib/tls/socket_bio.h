@@ -1,8 +1,9 @@
-/* A BIO over a non-blocking socket that never raises SIGPIPE (OpenSSL's own uses write(2)).
+/* A BIO over a non-blocking socket that never raises SIGPIPE (OpenSSL's socket BIO uses write(2)).
  *
- * Ownership: the method belongs to whoever made it (BIO_meth_free) and outlives its BIOs; a BIO
- * borrows the descriptor. Thread: a BIO belongs to one thread; the method is immutable. Errors:
- * NULL when memory is out. */
+ * Ownership: the creator frees the method with BIO_meth_free, after all of its BIOs. A BIO borrows
+ * the descriptor.
+ * Thread: a BIO belongs to one thread; the method is immutable.
+ * Errors: NULL when out of memory. */
 #ifndef LIB_TLS_SOCKET_BIO_H
 #define LIB_TLS_SOCKET_BIO_H
 

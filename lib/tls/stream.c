@@ -8,28 +8,27 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/stream_internal.h"
 
-/* Happy path: handshake → identity → `opened` → SSL_read on readable events, SSL_write on flush →
- * close: what is queued, close_notify, half-close, wait for the peer's end → `closed`.
- *
+/* Happy path: handshake, identity check, `opened`, then SSL_read on readable events and SSL_write
+ * on flush. Closing sends the queued data and close_notify, half-closes, waits for the peer's EOF
+ * and calls `closed`.
  *   RESOLVING → CONNECTING → HANDSHAKING → OPEN → DRAINING → CLOSED
  *        └───────────┴────────────┴─────────┴───────────────────┘   (failure or abort)
- *
- * System calls are the cost of a request, so: one write per 16 KiB record and flush; the socket is
- * watched for writing only while OpenSSL could not write; an event ends when OpenSSL holds no more
- * bytes (polling is level-triggered, so no further read only to hear EAGAIN); the watched set is
- * changed only when it differs. With read-ahead OpenSSL may hold bytes the kernel no longer
- * announces: the timer takes up reading again after a pause or a spent budget.
- *
- * Failure modes: every OpenSSL failure ends in fail(): the first cause is kept and told once
- * through `closed`, from a close callback and never inside a call of the user. A peer that was
- * refused in the handshake gets its alert: we half-close and discard what it sends until its end or
- * DRAIN_MS. */
+ * System calls dominate the cost of a request, so they are minimised. There is one write per 16 KiB
+ * record and flush. The socket is polled for writing only while OpenSSL is blocked, and the poll
+ * mask is set only when it changes. An event ends when OpenSSL has no buffered bytes; polling is
+ * level-triggered, so no extra read is needed to get EAGAIN. With read-ahead OpenSSL may buffer
+ * bytes that the kernel no longer signals, so the timer resumes reading after a pause or an
+ * exhausted budget.
+ * Failure modes: every OpenSSL failure ends in fail(). The first cause is kept and reported once
+ * through `closed`, from a close callback and never inside an API call. To ensure that a peer
+ * rejected in the handshake receives its alert, the stream half-closes and discards input until EOF
+ * or DRAIN_MS. */
 
 enum {
     RECORD_SIZE = 16384,
     READ_SIZE = 8192, /* on the stack; a full record takes two reads */
-    READ_BATCH = 32,  /* reads per event: then others get their turn */
-    DRAIN_MS = 1000,  /* without progress on the last bytes, and again for the peer's end */
+    READ_BATCH = 32,  /* reads per event, for fairness */
+    DRAIN_MS = 1000,  /* timeout without write progress, and again for the peer's EOF */
     HANDSHAKE_MS = 10000,
     DISCARD_BATCH = 16
 };
@@ -73,7 +72,7 @@ static enum stream_state state_of(const struct tt_tls_stream *stream)
     return (enum stream_state)tt_sm_state(&stream->sm);
 }
 
-/* ---- life ---------------------------------------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------------------------- */
 
 static void on_timer(struct tt_timer *timer);
 
@@ -144,7 +143,7 @@ void tt_stream_finish(struct tt_tls_stream *stream)
     bool resolving = state_of(stream) == STREAM_RESOLVING;
     tt_sm_move(&stream->sm, STREAM_CLOSED);
     if (resolving && stream->pending > 1) {
-        (void)uv_cancel((uv_req_t *)&stream->resolve); /* too late is fine: its callback looks */
+        (void)uv_cancel((uv_req_t *)&stream->resolve); /* may be too late; the callback checks the state */
     }
     if (stream->poll_open) {
         stream->poll_open = false;
@@ -152,7 +151,7 @@ void tt_stream_finish(struct tt_tls_stream *stream)
     }
     if (stream->fd >= 0) {
         (void)close(
-            stream->fd); /* allowed right after uv_close; its errors come too late to matter */
+            stream->fd); /* allowed right after uv_close; errors no longer matter */
         stream->fd = -1;
     }
     tt_timer_close(&stream->timer, on_timer_closed);
@@ -175,7 +174,8 @@ int tt_stream_poll_open(struct tt_tls_stream *stream, int mask, uv_poll_cb on_ev
     return 0;
 }
 
-/* Asks for exactly what the state needs; costs nothing when that did not change. */
+/* Sets the poll mask that the current state needs. Makes no system call if the mask is
+ * unchanged. */
 static void poll_update(struct tt_tls_stream *stream)
 {
     int mask = 0;
@@ -202,7 +202,8 @@ static void poll_update(struct tt_tls_stream *stream)
 
 static void drain(struct tt_tls_stream *stream);
 
-/* Half-closes and waits for the peer's end, so that it reads what we sent last. */
+/* Starts draining: half-closes and waits for the peer's EOF, so that the peer reads the last bytes
+ * sent. */
 static void drain_begin(struct tt_tls_stream *stream)
 {
     tt_sm_move(&stream->sm, STREAM_DRAINING);
@@ -210,14 +211,14 @@ static void drain_begin(struct tt_tls_stream *stream)
     drain(stream);
 }
 
-/* stream->err says why. */
+/* Fails the stream with the cause in stream->err. */
 static void fail(struct tt_tls_stream *stream, bool tell_peer)
 {
     stream->failed = true;
     if (tell_peer && state_of(stream) == STREAM_HANDSHAKING) {
-        stream->notified_end = true; /* OpenSSL sent the alert; nothing else may follow */
+        stream->notified_end = true; /* OpenSSL sent the alert; nothing may follow it */
         stream->write_blocked = false;
-        (void)shutdown(stream->fd, SHUT_WR); /* a socket that is gone needs none */
+        (void)shutdown(stream->fd, SHUT_WR); /* fails only on a disconnected socket */
         drain_begin(stream);
         return;
     }
@@ -227,9 +228,9 @@ static void fail(struct tt_tls_stream *stream, bool tell_peer)
 static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *what)
 {
     int errno_value = errno;
-    bool is_end = ssl_error == SSL_ERROR_SYSCALL /* without an error: nothing came */
+    bool is_end = ssl_error == SSL_ERROR_SYSCALL /* EOF if errno is 0 */
                   || ERR_GET_REASON(ERR_peek_error()) == SSL_R_UNEXPECTED_EOF_WHILE_READING;
-    if (stream->err.code != TT_OK) { /* the context said why it refuses the peer */
+    if (stream->err.code != TT_OK) { /* the context set the reason for the rejection */
         ERR_clear_error();
         (void)TT_WRAP(&stream->err, TT_ETLS, "%s %s", what, stream->remote);
     } else if (ssl_error == SSL_ERROR_SYSCALL && errno_value != 0) {
@@ -244,7 +245,7 @@ static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *wh
     fail(stream, ssl_error == SSL_ERROR_SSL);
 }
 
-/* What an unsuccessful OpenSSL call wants; true when the stream goes on. */
+/* Handles an unsuccessful OpenSSL call. Returns true if the stream remains usable. */
 static bool go_on(struct tt_tls_stream *stream, int result, const char *what)
 {
     int ssl_error = SSL_get_error(stream->ssl, result);
@@ -263,7 +264,7 @@ static bool go_on(struct tt_tls_stream *stream, int result, const char *what)
     }
 }
 
-/* Reads and drops; true at the peer's end. */
+/* Reads and discards input. Returns true at EOF or on an error. */
 static bool discard(struct tt_tls_stream *stream)
 {
     for (int i = 0; i < DISCARD_BATCH; i++) {
@@ -291,7 +292,7 @@ static void write_queue(struct tt_tls_stream *stream)
         } else if (!go_on(stream, r, "write to")) {
             return;
         } else if (!stream->write_blocked) {
-            return; /* wants to read first: the next readable event brings it on */
+            return; /* must read first; the next readable event resumes */
         }
     }
 }
@@ -302,7 +303,7 @@ static void drain(struct tt_tls_stream *stream)
         size_t before = stream->ring.size;
         write_queue(stream);
         if (state_of(stream) == STREAM_DRAINING && stream->ring.size < before) {
-            tt_timer_start(&stream->timer, DRAIN_MS, 0); /* a slow reader is not a dead one */
+            tt_timer_start(&stream->timer, DRAIN_MS, 0); /* a slow reader is still alive */
             stream->is_overdue = false;
         }
         if (state_of(stream) != STREAM_DRAINING || stream->ring.size > 0) {
@@ -310,13 +311,13 @@ static void drain(struct tt_tls_stream *stream)
             return;
         }
         ERR_clear_error();
-        (void)SSL_shutdown(stream->ssl); /* best effort: the peer also sees the end of TCP */
+        (void)SSL_shutdown(stream->ssl); /* best effort: the peer also sees the TCP FIN */
         ERR_clear_error();
         stream->notified_end = true;
         stream->write_blocked = false;
         (void)shutdown(stream->fd, SHUT_WR);
         if ((SSL_get_shutdown(stream->ssl) & SSL_RECEIVED_SHUTDOWN) != 0) {
-            tt_stream_finish(stream); /* the peer had ended before */
+            tt_stream_finish(stream); /* the peer has already closed */
             return;
         }
         tt_timer_start(&stream->timer, DRAIN_MS, 0);
@@ -333,7 +334,7 @@ static int peer_check(struct tt_tls_stream *stream, struct tt_err *err)
     }
     X509 *cert = SSL_get0_peer_certificate(stream->ssl);
     if (cert == NULL) {
-        return 0; /* the context allows it, or the handshake would have failed */
+        return 0; /* allowed by the context, or the handshake would have failed */
     }
     int r = tt_identity_from_cert(cert, &stream->peer, err);
     if (r != 0) {
@@ -347,7 +348,8 @@ static int peer_check(struct tt_tls_stream *stream, struct tt_err *err)
                    : TT_FAIL(err, TT_ETLS, "%s is %s, not %s", stream->remote, stream->peer.uri,
                              expected);
     }
-    /* Whoever asks by host name means the API: an agent serves, too, but not that. */
+    /* A client that connects by host name expects the API. Agents also have serving certificates,
+     * so check the role. */
     if (!tt_tls_context_is_server(stream->tls) && stream->peer.role != TT_IDENTITY_SERVER) {
         return TT_FAIL(err, TT_ETLS, "%s is %s, no server of the cluster", stream->remote,
                        stream->peer.uri);
@@ -379,12 +381,12 @@ static void handshake(struct tt_tls_stream *stream)
         stream->events.opened(stream->ctx, stream);
     }
     tt_tls_stream_flush(stream);
-    read_some(stream); /* the last flight may have brought data */
+    read_some(stream); /* the last flight may have carried data */
 }
 
 void tt_stream_begin_handshake(struct tt_tls_stream *stream)
 {
-    tt_err_init(&stream->err); /* of addresses tried before */
+    tt_err_init(&stream->err); /* clear errors from earlier addresses */
     stream->ssl = tt_tls_context_ssl(stream->tls, &stream->err);
     if (stream->ssl == NULL ||
         tt_tls_context_attach(stream->tls, stream->ssl, stream->fd, &stream->err) != 0 ||
@@ -392,7 +394,7 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream)
         fail(stream, false);
         return;
     }
-    (void)SSL_set_app_data(stream->ssl, &stream->err); /* why a peer is refused; cannot fail */
+    (void)SSL_set_app_data(stream->ssl, &stream->err); /* receives the reason for a rejection; cannot fail */
     if (tt_tls_context_is_server(stream->tls)) {
         SSL_set_accept_state(stream->ssl);
     } else {
@@ -400,7 +402,7 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream)
     }
     tt_sm_move(&stream->sm, STREAM_HANDSHAKING);
     if (stream->poll_open) {
-        /* The connect attempt watched with its own callback: replace it whatever the mask. */
+        /* The connect attempt polled with its own callback; force poll_update to replace it. */
         stream->poll_mask = 0;
     } else if (tt_stream_poll_open(stream, UV_READABLE, tt_stream_on_event, &stream->err) != 0) {
         fail(stream, false);
@@ -413,7 +415,7 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream)
 
 /* ---- events -------------------------------------------------------------------------------- */
 
-/* One read and its delivery; true when another one is worth trying. */
+/* Reads once and delivers the data. Returns true if another read may yield more. */
 static bool read_once(struct tt_tls_stream *stream)
 {
     char bytes[READ_SIZE] __attribute__((uninitialized));
@@ -422,7 +424,7 @@ static bool read_once(struct tt_tls_stream *stream)
     errno = 0;
     int r = SSL_read_ex(stream->ssl, bytes, sizeof bytes, &size);
     if (r != 1) {
-        (void)go_on(stream, r, "read from"); /* either way this event is over */
+        (void)go_on(stream, r, "read from"); /* the event ends in either case */
         return false;
     }
     stream->events.data(stream->ctx, stream, tt_str(bytes, size));
@@ -475,10 +477,10 @@ void tt_stream_on_event(uv_poll_t *poll, int status, int events)
     struct tt_tls_stream *stream = poll->data;
     tt_loop_mark(stream->loop, "tls stream");
     if (status < 0) {
-        events = UV_READABLE | UV_WRITABLE; /* the next call on the socket says what happened */
+        events = UV_READABLE | UV_WRITABLE; /* the next socket call reports the error */
     }
     switch (state_of(stream)) {
-    case STREAM_HANDSHAKING: /* polling is level-triggered: who has to wait is called again */
+    case STREAM_HANDSHAKING: /* level-triggered: a throttled handshake is retried */
         if (!stream->stranger ||
             tt_stranger_may_step(stream->stranger, tt_loop_now_ms(stream->loop))) {
             handshake(stream);
@@ -490,15 +492,15 @@ void tt_stream_on_event(uv_poll_t *poll, int status, int events)
     case STREAM_DRAINING:
         on_drain_event(stream);
         break;
-    case STREAM_RESOLVING: /* no handle of ours exists in the first two */
+    case STREAM_RESOLVING: /* the first two states do not use this callback */
     case STREAM_CONNECTING:
     case STREAM_CLOSED:
         break;
     }
 }
 
-/* A loop that stood still runs its timers before it looks at its sockets, and the peer may have
- * stood still with it: it gets a second, shorter chance. */
+/* Handles the drain timeout. A stalled loop runs its timers before it polls its sockets, and the
+ * peer may have stalled too, so the peer gets a second, shorter timeout. */
 static void on_drain_timeout(struct tt_tls_stream *stream)
 {
     size_t before = stream->ring.size;
@@ -541,7 +543,7 @@ static void on_timer(struct tt_timer *timer)
     }
 }
 
-/* ---- the user's calls ---------------------------------------------------------------------- */
+/* ---- public API ---------------------------------------------------------------------------- */
 
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
                          struct tt_tls_stream **ret_stream, struct tt_err *err)
@@ -551,14 +553,14 @@ int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
     socklen_t size = sizeof address;
     if (getpeername(fd, (struct sockaddr *)&address, &size) != 0) {
         int r = TT_FAIL_ERRNO(err, errno, "accept a connection");
-        (void)close(fd); /* it is gone already */
+        (void)close(fd); /* the peer has already disconnected */
         return r;
     }
     struct tt_tls_stream *stream = tt_stream_new(config, STREAM_CONNECTING);
     stream->fd = fd;
     tt_address_format(&address, stream->remote);
     tt_socket_tune(fd, stream->user_timeout_ms);
-    tt_stream_begin_handshake(stream); /* a failure is told through `closed` */
+    tt_stream_begin_handshake(stream); /* failures are reported through `closed` */
     *ret_stream = stream;
     return 0;
 }
@@ -592,7 +594,7 @@ size_t tt_tls_stream_queued(const struct tt_tls_stream *stream)
 void tt_tls_stream_flush(struct tt_tls_stream *stream)
 {
     if (state_of(stream) != STREAM_OPEN) {
-        return; /* before: sent once open; after: drain() does it */
+        return; /* earlier data is sent on open, later data by drain() */
     }
     errno = 0;
     write_queue(stream);

@@ -1,12 +1,13 @@
-/* A TLS byte stream on a libuv loop: the one socket+TLS implementation under HTTP, the raft
- * transport and the clients.
+/* A TLS byte stream on a libuv loop. HTTP, the Raft transport and the clients all use it.
+ * SSL runs non-blocking on the socket (uv_poll). Reads are delivered from one shared buffer per
+ * loop. Writes are queued and sent coalesced, in full 16 KiB records, by tt_tls_stream_flush, which
+ * callers invoke once per loop iteration. The peer's identity is verified before `opened`, and is
+ * required unless the context makes it optional.
+ *   connecting → handshaking → open → closing → closed
  *
- * Non-blocking SSL on the socket (uv_poll). Reads are delivered from one shared buffer per loop;
- * writes are queued by the user and leave coalesced, in full 16 KiB records, when
- * tt_tls_stream_flush is called (users do so once per loop turn). States: connecting → handshaking
- * → open → closing → closed. Ownership: the stream is freed by itself after `closed` ran; callbacks
- * never run after it. Thread: that of the loop. Errors: delivered once through `closed`. Identity:
- * verified before `opened`; required unless the context says optional. */
+ * Ownership: the stream frees itself after `closed`, which is its last callback.
+ * Thread: the loop's.
+ * Errors: delivered once, through `closed`. */
 #ifndef LIB_TLS_STREAM_H
 #define LIB_TLS_STREAM_H
 
@@ -24,63 +25,62 @@ struct tt_tls_stream_events {
         void *ctx,
         struct tt_tls_stream *stream); /* the queue fell below half its maximum; may be NULL */
     void (*closed)(void *ctx, struct tt_tls_stream *stream,
-                   const struct tt_err *err); /* err NULL: clean close. Last call. */
+                   const struct tt_err *err); /* last callback; err is NULL for a clean close */
 };
 struct tt_tls_stream_config {
-    struct tt_loop *loop;       /* keeps */
-    struct tt_tls_context *tls; /* refs */
-    const char *server_name;    /* clients: expected SPIFFE uri or DNS/IP of the server; NULL = any
-                                   certificate of the CA; copied */
-    const char *alpn;           /* clients: the one protocol to offer; NULL: the context's; kept */
-    size_t write_queue_max;     /* bytes; tt_tls_stream_write refuses beyond it */
-    struct tt_stranger *stranger;  /* servers: sets the pace of the handshake; keeps; or NULL */
+    struct tt_loop *loop;       /* borrowed */
+    struct tt_tls_context *tls; /* the stream takes a reference */
+    const char *server_name;    /* clients: expected SPIFFE URI, DNS name or IP address of the server; NULL = any certificate of the CA; copied */
+    const char *alpn;           /* clients: the only protocol to offer; NULL: the context's list; borrowed */
+    size_t write_queue_max;     /* bytes; tt_tls_stream_write rejects more */
+    struct tt_stranger *stranger;  /* servers: rate-limits the handshake; borrowed; may be NULL */
     uint64_t handshake_timeout_ms; /* 0 = 10 s */
     uint32_t user_timeout_ms;      /* TCP_USER_TIMEOUT; 0 = kernel default */
     struct tt_tls_stream_events events; /* copied */
-    void *ctx;                          /* passed to events; keeps */
+    void *ctx;                          /* passed to the events; borrowed */
 };
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
                          struct tt_tls_stream **ret_stream,
-                         struct tt_err *err) TT_MUST_USE; /* takes fd, always */
+                         struct tt_err *err) TT_MUST_USE; /* always takes ownership of fd */
 int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char *host,
                           uint16_t port, struct tt_tls_stream **ret_stream,
                           struct tt_err *err) TT_MUST_USE; /* numeric host or name */
 void tt_tls_stream_set_ctx(struct tt_tls_stream *stream, void *ctx);
-/* Queues bytes (copied into the stream's ring). TT_EBUSY when the queue is full: nothing was taken.
- */
+/* Copies bytes into the write queue. Returns TT_EBUSY, and queues nothing, if they do not fit. */
 int tt_tls_stream_write(struct tt_tls_stream *stream, struct tt_str bytes) TT_MUST_USE;
 size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);
 void tt_tls_stream_pause(struct tt_tls_stream *stream,
-                         bool paused); /* stop reading: back-pressure */
+                         bool paused); /* stops reading, for back-pressure */
 void tt_tls_stream_close(
-    struct tt_tls_stream *stream); /* idempotent; flushes what fits, close_notify, then closed */
-void tt_tls_stream_abort(struct tt_tls_stream *stream); /* RST now */
+    struct tt_tls_stream *stream); /* idempotent; flushes what it can, sends close_notify, then calls `closed` */
+void tt_tls_stream_abort(struct tt_tls_stream *stream); /* sends RST immediately */
 const struct tt_peer_identity *
 tt_tls_stream_peer(const struct tt_tls_stream *stream); /* NULL without a certificate */
 struct tt_str tt_tls_stream_alpn(const struct tt_tls_stream *stream);
-/* In `closed` of a client's stream: every address refused the connection, so nobody listens there.
- * (Unreachable hosts and timeouts do not say so.) */
+/* Reports whether every address refused the connection, which means that no process listens there.
+ * Unreachable hosts and timeouts yield false. Call it in the `closed` callback of a client
+ * stream. */
 bool tt_tls_stream_refused(const struct tt_tls_stream *stream);
 const char *tt_tls_stream_remote(const struct tt_tls_stream *stream); /* "127.0.0.1:4711" */
 
-/* A listener that hands accepted sockets over. */
+/* A listener that passes accepted sockets to a callback. */
 struct tt_tls_listener;
 struct tt_tls_listener_config {
-    struct tt_loop *loop; /* keeps */
+    struct tt_loop *loop; /* borrowed */
     const char *host;     /* numeric address */
-    uint16_t port;        /* 0 = any free one */
-    bool shared; /* SO_REUSEPORT: several loops share the port (ask tt_tls_port_check first) */
-    void (*accepted)(void *ctx, int fd, const char *remote); /* takes fd; remote is borrowed */
-    void *ctx;                                               /* keeps */
+    uint16_t port;        /* 0 = any free port */
+    bool shared; /* SO_REUSEPORT: several loops share the port; call tt_tls_port_check first */
+    void (*accepted)(void *ctx, int fd, const char *remote); /* takes ownership of fd; remote is borrowed */
+    void *ctx;                                               /* borrowed */
 };
 int tt_tls_listener_new(const struct tt_tls_listener_config *config,
                         struct tt_tls_listener **ret_listener, struct tt_err *err) TT_MUST_USE;
-/* Does nobody listen there yet? SO_REUSEPORT would let a second process in, which then gets a part
- * of the connections of the first. */
+/* Fails if the port is already in use. Needed because SO_REUSEPORT would let a second process bind
+ * the port and receive some of the first one's connections. */
 int tt_tls_port_check(const char *host, uint16_t port, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_tls_listener_port(const struct tt_tls_listener *listener);
 void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void *ctx),
-                           void *ctx); /* frees itself after closed */
+                           void *ctx); /* the listener frees itself after `closed` */
 
 #endif

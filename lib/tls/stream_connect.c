@@ -6,14 +6,12 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/stream_internal.h"
 
-/* Happy path: numeric host → connect at once; a name → look-up on libuv's pool → each address in
- * turn until one answers → handshake.
- *
+/* Happy path: a numeric host is connected immediately. A name is resolved on libuv's thread pool,
+ * and its addresses are tried in order until one connects. The handshake follows.
  *   RESOLVING → CONNECTING ⇄ (next address) → HANDSHAKING
- *
- * A refused address closes its poll handle first: only that handle's close callback may start the
- * next attempt, because the handle's memory is used again. The deadline of the handshake covers all
- * of it. */
+ * A failed attempt first closes its poll handle. Only the handle's close callback may start the
+ * next attempt, because the handle's memory is reused. The handshake timeout covers all of these
+ * steps. */
 
 static void connect_next(struct tt_tls_stream *stream);
 
@@ -24,7 +22,7 @@ static void fail_connect(struct tt_tls_stream *stream, int errno_value)
     if (!stream->failed) {
         tt_err_init(&stream->err);
         (void)TT_FAIL_ERRNO(&stream->err, errno_value, "connect to %s", stream->remote);
-        stream->failed = true; /* the first address's answer is told if no other one works */
+        stream->failed = true; /* report the first error if all addresses fail */
     }
 }
 
@@ -51,7 +49,7 @@ static void on_connect_event(uv_poll_t *poll, int status, int events)
     struct tt_tls_stream *stream = poll->data;
     int cause = 0;
     socklen_t size = sizeof cause;
-    (void)status; /* SO_ERROR tells more */
+    (void)status; /* SO_ERROR is more specific */
     (void)events;
     if (tt_sm_state(&stream->sm) != STREAM_CONNECTING) {
         return;
@@ -69,7 +67,7 @@ static void on_connect_event(uv_poll_t *poll, int status, int events)
     tt_stream_begin_handshake(stream);
 }
 
-/* True when the attempt is under way. */
+/* Starts connecting to `address`. Returns true if the attempt is in progress. */
 static bool attempt(struct tt_tls_stream *stream, const struct sockaddr_storage *address)
 {
     tt_address_format(address, stream->remote);
@@ -130,8 +128,8 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     tt_stream_release(stream);
 }
 
-/* What the server's certificate must say, checked by OpenSSL within the handshake; a SPIFFE id is
- * compared afterwards. The common name never counts. */
+/* Sets the host name or IP address that OpenSSL verifies during the handshake. A SPIFFE ID is
+ * compared after the handshake instead. The common name is never used. */
 static int expect_host(struct tt_tls_stream *stream, const char *name, struct tt_err *err)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(stream->ssl);
@@ -179,7 +177,7 @@ int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char 
     if (tt_address_parse(host, port, &address)) {
         tt_sm_move(&stream->sm, STREAM_CONNECTING);
         if (!attempt(stream, &address)) {
-            tt_stream_finish(stream); /* told through `closed`, like any refusal */
+            tt_stream_finish(stream); /* reported through `closed`, like any connect error */
         }
         *ret_stream = stream;
         return 0;
@@ -189,7 +187,7 @@ int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char 
     int r =
         uv_getaddrinfo(tt_loop_uv(stream->loop), &stream->resolve, on_resolved, host, NULL, &hints);
     if (r != 0) {
-        stream->events.closed = NULL; /* the caller hears it from us */
+        stream->events.closed = NULL; /* the error is returned directly */
         tt_stream_finish(stream);
         return TT_FAIL_UV(err, r, "look up a name");
     }

@@ -1,7 +1,9 @@
-/* The stream's struct, shared by stream.c (bytes) and stream_connect.c (finding and reaching an
- * address).
+/* The stream's internal state, shared by stream.c (I/O) and stream_connect.c (resolving and
+ * connecting).
  *
- * Ownership, thread, errors: as in stream.h. */
+ * Ownership: as in stream.h.
+ * Thread: as in stream.h.
+ * Errors: as in stream.h. */
 #ifndef LIB_TLS_STREAM_INTERNAL_H
 #define LIB_TLS_STREAM_INTERNAL_H
 
@@ -13,64 +15,64 @@
 #include "lib/tls/stream.h"
 
 enum stream_state {
-    STREAM_RESOLVING,   /* name look-up; clients only */
+    STREAM_RESOLVING,   /* DNS lookup; clients only */
     STREAM_CONNECTING,  /* TCP; clients only */
     STREAM_HANDSHAKING, /* TLS */
     STREAM_OPEN,
-    STREAM_DRAINING, /* last bytes out, close_notify, then waiting for the peer's end */
-    STREAM_CLOSED    /* handles are closing; then `closed` and free */
+    STREAM_DRAINING, /* flush, close_notify, wait for the peer's EOF */
+    STREAM_CLOSED    /* handles are closing; `closed` and free follow */
 };
 
 struct tt_tls_stream {
     struct tt_sm sm;                    /* enum stream_state */
-    struct tt_loop *loop;               /* kept */
-    struct tt_tls_context *tls;         /* referenced */
+    struct tt_loop *loop;               /* borrowed */
+    struct tt_tls_context *tls;         /* holds a reference */
     struct tt_tls_stream_events events; /* copied */
-    void *ctx;                          /* of events */
+    void *ctx;                          /* passed to the events */
     SSL *ssl;                           /* owned; NULL before a socket is connected */
     int fd;                             /* owned; -1: none */
     uv_poll_t poll;                     /* on fd, while poll_open */
-    int poll_mask;                      /* events asked for now */
-    struct tt_timer timer; /* handshake deadline; when open: "go on reading"; drain deadline */
-    uint32_t pending;      /* open handles and requests: freed at 0 in STREAM_CLOSED */
+    int poll_mask;                      /* currently polled events */
+    struct tt_timer timer; /* handshake timeout, read resumption or drain timeout */
+    uint32_t pending;      /* open handles and requests; freed at 0 once closed */
     bool poll_open;        /* poll is initialised and not closing */
-    bool paused;           /* the user wants no data */
-    bool write_blocked;    /* OpenSSL waits for the socket to take bytes */
-    bool was_high;         /* the queue passed half of its maximum: `writable` is due later */
-    bool notified_end;     /* our close_notify is out */
-    bool is_overdue;       /* a drain deadline passed without progress: the last chance */
-    bool failed;           /* err is set: what `closed` will say */
-    bool refused;          /* connecting: nobody listens at any of the addresses tried */
-    bool has_peer;         /* peer is set */
+    bool paused;           /* the owner has paused reading */
+    bool write_blocked;    /* OpenSSL waits for a writable socket */
+    bool was_high;         /* the queue exceeded half its maximum; `writable` is due */
+    bool notified_end;     /* close_notify was sent */
+    bool is_overdue;       /* one drain timeout passed without progress */
+    bool failed;           /* err is set and is passed to `closed` */
+    bool refused;          /* every address tried refused the connection */
+    bool has_peer;
     struct tt_ring ring;   /* bytes not yet given to OpenSSL */
     char *server_name;     /* owned; NULL: any server of the CA */
-    const char *alpn;      /* kept; NULL: what the context offers */
-    struct tt_stranger *stranger;  /* kept; NULL: its handshake never waits */
-    uint64_t handshake_timeout_ms; /* never 0 here: the default is filled in */
-    uint32_t user_timeout_ms;      /* 0: kernel's default */
+    const char *alpn;      /* borrowed; NULL: the context's list */
+    struct tt_stranger *stranger;  /* borrowed; NULL: no handshake rate limit */
+    uint64_t handshake_timeout_ms; /* never 0: the default is applied */
+    uint32_t user_timeout_ms;      /* 0: kernel default */
     struct tt_peer_identity peer;  /* valid when has_peer */
     char remote[TT_REMOTE_SIZE];   /* "" before an address is known */
     uv_getaddrinfo_t resolve;      /* running in STREAM_RESOLVING */
-    struct addrinfo *addresses;    /* owned by libuv's allocator; NULL for numeric hosts */
-    struct addrinfo *address_next; /* borrowed from addresses: to try next */
-    uint16_t port;                 /* clients: where to */
+    struct addrinfo *addresses;    /* owned, allocated by libuv; NULL for numeric hosts */
+    struct addrinfo *address_next; /* next address to try; points into `addresses` */
+    uint16_t port;                 /* clients: destination port */
     struct tt_err err;             /* valid when failed */
 };
 
 struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
                                     enum stream_state state);
-/* A connected socket: creates the TLS side and begins the handshake. */
+/* Creates the TLS state for a connected socket and starts the handshake. */
 void tt_stream_begin_handshake(struct tt_tls_stream *stream);
-/* Initialises poll on stream->fd and asks for events. */
+/* Initialises the poll handle on stream->fd and starts polling for `mask`. */
 int tt_stream_poll_open(struct tt_tls_stream *stream, int mask, uv_poll_cb on_event,
                         struct tt_err *err) TT_MUST_USE;
-/* Goes to STREAM_CLOSED; stream->err, when failed, is what the user hears. */
+/* Moves the stream to STREAM_CLOSED. If it has failed, `closed` receives stream->err. */
 void tt_stream_finish(struct tt_tls_stream *stream);
-/* One of the pending handles or requests is gone. */
+/* Releases one pending handle or request. The last release calls `closed` and frees the stream. */
 void tt_stream_release(struct tt_tls_stream *stream);
-/* Clients: tells OpenSSL which name the certificate must carry, and which protocol is wanted. */
+/* Configures a client's expected server name and ALPN protocol in OpenSSL. */
 int tt_stream_expect(struct tt_tls_stream *stream, struct tt_err *err) TT_MUST_USE;
-/* The poll callback from the handshake on. */
+/* Handles poll events from the handshake onwards. */
 void tt_stream_on_event(uv_poll_t *poll, int status, int events);
 
 #endif

@@ -1,25 +1,25 @@
-/* One list in the order of progress, and a count for each network. Looking for who goes walks the
- * list: it is short, and a walk costs less than the handshake it makes room for. */
+/* Keeps one list ordered by last progress, and a count per network. Eviction scans the list, which
+ * is short and cheaper to scan than the handshake that it admits. */
 #include "lib/tls/unauthenticated.h"
 
 #include "base/map.h"
 #include "base/mem.h"
 #include "lib/tls/address.h"
 
-/* Three take about a millisecond of a core. */
+/* Three steps take about one millisecond of CPU time. */
 enum { STEPS_PER_MS = 4 };
 
 struct crowd {
-    uint64_t network; /* tt_remote_network; key in crowds */
-    uint32_t count;   /* strangers from there; freed at 0 */
+    uint64_t network; /* tt_remote_network; key in `buckets` */
+    uint32_t count;   /* connections from this network; freed at 0 */
 };
 struct tt_strangers {
-    struct tt_list list;   /* by link; the front made no progress for longest */
-    struct tt_map *crowds; /* network → struct crowd, owned */
-    uint32_t count;        /* in list */
-    uint32_t count_max;    /* beyond it one goes for each newcomer */
-    uint64_t step_ms;      /* the millisecond that step_count is of */
-    uint32_t step_count;   /* steps done in it */
+    struct tt_list list;   /* least recent progress first */
+    struct tt_map *crowds; /* network → struct bucket; owned */
+    uint32_t count;
+    uint32_t count_max;    /* at this limit, each addition evicts a connection */
+    uint64_t step_ms;      /* the millisecond that step_count refers to */
+    uint32_t step_count;   /* steps requested in step_ms */
 };
 
 static struct tt_str key_of(const struct crowd *crowd)
@@ -55,7 +55,7 @@ static struct crowd *crowd_join(struct tt_strangers *strangers, const char *remo
         crowd = TT_NEW(struct crowd);
         crowd->network = wanted.network;
         int r = tt_map_set(strangers->crowds, key_of(crowd), crowd, NULL);
-        TT_ASSERT(r == 0); /* no more crowds than strangers */
+        TT_ASSERT(r == 0); /* there are no more buckets than connections */
     }
     crowd->count++;
     return crowd;
@@ -67,7 +67,8 @@ static bool goes_before(const struct tt_stranger *one, const struct tt_stranger 
                                                 : one->crowd->count > other->crowd->count;
 }
 
-/* Of the half that got on least recently: the others may just be on their way. */
+/* Selects the connection to evict from the half that made progress least recently. The other half
+ * may be in mid-handshake. */
 static struct tt_stranger *find_leaver(const struct tt_strangers *strangers)
 {
     struct tt_stranger *found = NULL;
@@ -119,7 +120,7 @@ void tt_stranger_remove(struct tt_stranger *stranger)
     stranger->all = NULL;
     strangers->count--;
     if (--crowd->count == 0) {
-        (void)tt_map_remove(strangers->crowds, key_of(crowd)); /* it is there */
+        (void)tt_map_remove(strangers->crowds, key_of(crowd)); /* the entry exists */
         tt_free(crowd);
     }
 }

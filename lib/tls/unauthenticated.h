@@ -1,14 +1,17 @@
-/* The connections of a listener that have not shown yet who they are, bounded for all together.
+/* Limits the total number of unauthenticated connections of a listener.
  *
- * A newcomer is always let in. When there are too many, one goes for it, of the half that got on
- * least recently: one that never said a word, else one of the network that has most of them, and
- * among these the oldest. So idle ones cost nobody a place but each other, a flood from one network
- * hardly touches those from elsewhere, and who begins at once has the time that a handshake takes.
- * Networks are counted, not addresses: who has an IPv6 address has the 2^64 of its /64. Handshakes
- * are spread, too: only some steps are done per millisecond, the others wait in their sockets, so
- * that open connections get their turn.
- * Ownership: each connection embeds its struct tt_stranger and removes it before it is freed.
- * Thread: that of the loop. Errors: none. */
+ * A new connection is always admitted. At the limit, another one is evicted from the half that made
+ * progress least recently. Eviction prefers a connection that has sent nothing, then one from the
+ * network with the most connections, then the oldest. As a result, idle connections displace only
+ * each other, a flood from one network barely affects other networks, and a client that starts
+ * immediately has time to finish its handshake. Networks are counted instead of addresses because
+ * an IPv6 client controls a whole /64.
+ * Handshakes are also rate-limited to a few steps per millisecond. The rest wait in their sockets,
+ * so that established connections are still served.
+ *
+ * Ownership: each connection embeds a struct tt_unauth_conn and removes it before being freed.
+ * Thread: the loop's.
+ * Errors: none. */
 #ifndef LIB_TLS_UNAUTHENTICATED_H
 #define LIB_TLS_UNAUTHENTICATED_H
 
@@ -16,23 +19,26 @@
 
 struct tt_strangers;
 struct tt_stranger {
-    struct tt_list link;      /* in the strangers' list */
-    struct tt_strangers *all; /* kept; NULL: it is none (any more) */
-    struct crowd *crowd;      /* of its network; valid with all */
-    bool has_spoken;          /* a byte of its handshake has come */
+    struct tt_list link;      /* in the set's list */
+    struct tt_strangers *all; /* borrowed; NULL: not in a set */
+    struct crowd *crowd;      /* its network's counter; valid while `set` is not NULL */
+    bool has_spoken;          /* handshake data has arrived */
 };
 
 struct tt_strangers *tt_strangers_new(uint32_t count_max);
-void tt_strangers_free(struct tt_strangers *strangers); /* after the last one was removed */
+void tt_strangers_free(struct tt_strangers *strangers); /* the set must be empty */
 uint32_t tt_strangers_count(const struct tt_strangers *strangers);
-/* remote: as text, with its port. Returns who has to go for it and was removed, or NULL. */
+/* Adds a connection; `remote` is its address and port as text. Returns the connection that was
+ * evicted from the set, which the caller must close, or NULL. */
 struct tt_stranger *tt_strangers_add(struct tt_strangers *strangers, struct tt_stranger *stranger,
                                      const char *remote);
-/* The next three do nothing for one that is none. It got on: opened, or was answered. */
+/* Records that the connection made progress (it opened or received a response). Does nothing if the
+ * connection is not in a set. */
 void tt_stranger_progress(struct tt_stranger *stranger);
-/* It is known now, or gone. */
+/* Removes an authenticated or closed connection from its set, if it is in one. */
 void tt_stranger_remove(struct tt_stranger *stranger);
-/* A byte of its handshake is there: may it be looked at in this millisecond? */
+/* Records that handshake data has arrived, and reports whether a handshake step may run in this
+ * millisecond. Always returns true for a connection that is not in a set. */
 bool tt_stranger_may_step(struct tt_stranger *stranger, uint64_t now_ms);
 
 #endif

@@ -1,6 +1,6 @@
-/* Happy path: leaf → identity; the chain's last certificate → the domain its authority speaks for;
- * both are the context's. Failure: one sentence for whoever reads the log at night: whose
- * certificate, what about it, the next step. */
+/* Happy path: the leaf yields the identity and the last certificate of the chain yields the CA's
+ * trust domain; both must match the context's domain. Each error is one sentence that names the
+ * certificate, the problem and the next step. */
 #include "lib/tls/verify.h"
 
 #include <openssl/err.h>
@@ -46,7 +46,7 @@ int tls_verify_identity(X509_STORE_CTX *store, const char *domain,
     return TT_OK;
 }
 
-/* "2026-01-02T03:04:05Z", "?" for what is no time. */
+/* Formats a time as "2026-01-02T03:04:05Z", or as "?" if it is invalid. */
 static void time_text(const ASN1_TIME *time, char out[TT_TIME_TEXT_SIZE])
 {
     struct tm tm = {0};
@@ -67,7 +67,7 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
     const char *who = tt_identity_from_cert(leaf, &identity, NULL) == TT_OK ? identity.uri : "it";
     const char *of = at == NULL || at == leaf ? "" : "the authority of ";
     at = at != NULL ? at : leaf;
-    ERR_clear_error(); /* of the attempt to read it */
+    ERR_clear_error(); /* errors from parsing the identity */
     if (error == X509_V_ERR_CERT_HAS_EXPIRED) {
         time_text(X509_get0_notAfter(at), when);
         return TT_FAIL(
@@ -101,7 +101,7 @@ int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_S
         memcpy(out, identity.cluster, TT_CLUSTER_NAME_SIZE);
         return TT_OK;
     }
-    ERR_clear_error(); /* an unusable certificate of our own is what the peer will refuse */
+    ERR_clear_error(); /* the peer will reject an unusable certificate */
     BIO *bio = BIO_new_file(ca_path, "r");
     X509 *ca = bio != NULL ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
     int r = ca != NULL ? tt_identity_domain_of_ca(ca, out, err)

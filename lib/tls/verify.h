@@ -1,25 +1,28 @@
-/* Does a peer's certificate count? The one rule for every connection, of servers, agents and
- * clients, in both directions.
+/* Verifies a peer's certificate. Servers, agents and clients apply this rule to every connection,
+ * in both directions.
+ * Both the certificate and its CA must belong to the local trust domain. ca.crt may hold several
+ * CAs; nothing signed by a CA of another domain (such as another site's) is valid here. Two CAs of
+ * the same domain are both valid, which allows rotation. The context checks revocation.
  *
- * Of this trust domain, by an authority of this trust domain: ca.crt may hold several authorities,
- * and one that names another domain (another site's) makes nobody here, whatever it signs. Two of
- * the same domain both count, so that one can replace the other. Revocation is asked for by the
- * context, which knows it. Ownership: everything is borrowed. Thread: any. Errors: TT_ETLS with
- * what is wrong and what to do; the store's verification error, from which the peer gets its alert.
- */
+ * Ownership: everything is borrowed.
+ * Thread: any.
+ * Errors: TT_ETLS with the cause and the remedy. The store's verification error is also set, and
+ * determines the alert sent to the peer. */
 #ifndef LIB_TLS_VERIFY_H
 #define LIB_TLS_VERIFY_H
 
 #include "lib/tls/identity.h"
 
-/* After OpenSSL found the chain good. domain "": that of the authority, which is pinned. */
+/* Extracts the peer's identity and checks its trust domain, after OpenSSL has verified the chain.
+ * If `domain` is "", the domain of the pinned CA applies. */
 int tls_verify_identity(X509_STORE_CTX *store, const char *domain,
                         struct tt_peer_identity *ret_identity, struct tt_err *err) TT_MUST_USE;
-/* After it did not: says why. Returns TT_ETLS. is_pinned: a join token named the authority. */
+/* Explains in `err` why OpenSSL rejected the chain, and returns TT_ETLS. `is_pinned` is true if a
+ * join token pinned the CA. */
 int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err);
 
-/* The domain a context belongs to: that of its own certificate, else (it has none) that of the
- * first authority in the file. own may be NULL. */
+/* Determines a context's trust domain from its own certificate or, if `own` is NULL or has no
+ * identity, from the first CA in `ca_path`. */
 int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_SIZE],
                       struct tt_err *err) TT_MUST_USE;
 

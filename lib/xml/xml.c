@@ -3,20 +3,20 @@
 #include <expat.h>
 
 struct reading {
-    struct tt_arena *arena;               /* of the tree */
-    XML_Parser parser;                    /* libexpat's */
+    struct tt_arena *arena;               /* holds the tree */
+    XML_Parser parser;
     struct xml_node *root;                /* NULL before the first tag */
-    struct xml_node *open[XML_DEPTH_MAX]; /* elements that have not ended, the root first */
-    struct xml_node *last[XML_DEPTH_MAX]; /* the newest element in each of them */
-    size_t depth;                         /* of open */
+    struct xml_node *open[XML_DEPTH_MAX]; /* open elements, root first */
+    struct xml_node *last[XML_DEPTH_MAX]; /* last child of each open element */
+    size_t depth;                         /* number of open elements */
     struct tt_buf text;                   /* since the last tag */
-    const char *refusal;                  /* NULL: none; static */
+    const char *refusal;                  /* why parsing was aborted; static; NULL: no error */
 };
 
 static void refuse(struct reading *in, const char *why)
 {
     in->refusal = why;
-    (void)XML_StopParser(in->parser, XML_FALSE); /* it fails only when it has stopped */
+    (void)XML_StopParser(in->parser, XML_FALSE); /* fails only if already stopped */
 }
 
 static struct tt_str copy(struct reading *in, struct tt_str text)
@@ -120,7 +120,7 @@ const struct xml_node *xml_get(const struct xml_node *node, const char *dotted)
 {
     struct tt_str rest = tt_str_c(dotted), name;
     while (node != NULL && rest.len > 0) {
-        (void)tt_str_cut(&rest, '.', &name); /* the last part has no dot behind it */
+        (void)tt_str_cut(&rest, '.', &name); /* the last segment has no trailing dot */
         node = child(node, name);
     }
     return node;

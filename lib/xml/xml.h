@@ -1,9 +1,10 @@
-/* Reading XML answers into a tree (libexpat finds the tags).
+/* Parses XML responses into a tree, using libexpat. Keeps only elements and their text; attributes
+ * and comments are dropped. A DOCTYPE is rejected because it could define entities.
  *
- * Only elements and their text: attributes and comments are left out, and a document type, which
- * could define entities, is refused.
- * Ownership: the tree lies in the arena. Thread: any. Errors: TT_EPROTO for what is no XML,
- * TT_ETOOLARGE when the arena is full or elements lie too deep. */
+ * Ownership: the tree is allocated in the arena.
+ * Thread: any.
+ * Errors: TT_EPROTO for malformed XML; TT_ETOOLARGE if the arena is full or the nesting is too
+ * deep. */
 #ifndef LIB_XML_XML_H
 #define LIB_XML_XML_H
 
@@ -13,21 +14,23 @@
 enum { XML_DEPTH_MAX = 32 };
 
 struct xml_node {
-    struct tt_str name;     /* of the element */
-    struct tt_str text;     /* in it, without white space at its ends; empty beside elements */
-    struct xml_node *first; /* the first element in it; NULL: none */
-    struct xml_node *next;  /* the next one beside it; NULL: it is the last */
+    struct tt_str name;
+    struct tt_str text;     /* trimmed; empty if the element has children */
+    struct xml_node *first; /* first child; NULL: none */
+    struct xml_node *next;  /* next sibling; NULL: none */
 };
 int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node **ret_root,
              struct tt_err *err) TT_MUST_USE;
 
-/* The first element at "a.b" below node, NULL when there is none. NULL in, NULL out. */
+/* Returns the first element at the path `dotted` ("a.b") below `node`, or NULL if there is none or
+ * `node` is NULL. */
 const struct xml_node *xml_get(const struct xml_node *node, const char *dotted);
-struct tt_str xml_text(const struct xml_node *node, const char *dotted); /* "" when there is none */
-/* The first element in the one at "a.b": what a list begins with. */
+struct tt_str xml_text(const struct xml_node *node, const char *dotted); /* "" if the element is missing */
+/* Returns the first child of the element at the path `dotted`, or NULL. Use it to iterate a
+ * list. */
 const struct xml_node *xml_first(const struct xml_node *node, const char *dotted);
 
-/* Appends text as the text of an element. */
+/* Appends `text`, escaped for use as element content. */
 void xml_escape(struct tt_buf *buf, struct tt_str text);
 
 #endif

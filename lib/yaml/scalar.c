@@ -1,7 +1,7 @@
-/* kubectl reads YAML 1.1 with Go's numbers: underscores between digits, 0b1, 0o17, 017 and signs
- * before them (tried with kubectl 1.32). YAML 1.2 has neither underscores nor 0b, and 017 is 17
- * there; file modes are written that way everywhere, so 0644 without a sign stays octal as
- * Kubernetes has it. */
+/* kubectl reads YAML 1.1 with Go's number syntax: underscores between digits, 0b1, 0o17, 017, and
+ * signs before these (tested with kubectl 1.32). YAML 1.2 has neither underscores nor 0b, and reads
+ * 017 as 17. File modes are commonly written with a leading zero, so an unsigned 0644 stays octal,
+ * as in Kubernetes. */
 #include "lib/yaml/scalar.h"
 
 #include <math.h>
@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <yyjson.h>
 
-enum { NUMBER_SIZE_MAX = 400, KEY_DIGITS_MAX = 6 /* what a reader of single precision keeps */ };
+enum { NUMBER_SIZE_MAX = 400, KEY_DIGITS_MAX = 6 /* digits that single precision preserves */ };
 
 static bool is_one_of(struct tt_str s, const char *lower, const char *capital, const char *upper)
 {
@@ -38,8 +38,8 @@ static struct tt_str without_sign(struct tt_str s)
     return s.len > 0 && (s.ptr[0] == '-' || s.ptr[0] == '+') ? tt_str_skip(s, 1) : s;
 }
 
-/* Digits of another base, or with underscores: numbers to some readers, text or others to the rest.
- */
+/* Reports whether `s` uses a base prefix or underscores in a way that parsers interpret
+ * differently. */
 static bool is_disputed_number(struct tt_str s)
 {
     struct tt_str digits = without_sign(s);
@@ -59,7 +59,7 @@ static bool is_disputed_number(struct tt_str s)
            (is_signed && is_based && all_in(digits, "01234567"));
 }
 
-/* A number as JSON writes it. */
+/* Reports whether `s` is a valid JSON number. */
 static bool is_json_number(struct tt_str s)
 {
     yyjson_doc *doc = yyjson_read(s.ptr, s.len, YYJSON_READ_NUMBER_AS_RAW);
@@ -68,7 +68,8 @@ static bool is_json_number(struct tt_str s)
     return is_number;
 }
 
-/* 0644, 0o644, 0x1a4: whole numbers in another base; false when s is none of them. */
+/* Converts an octal or hex integer (0644, 0o644, 0x1a4) to decimal. Returns false for other
+ * text. */
 static bool based_number(struct tt_str s, char out[YAML_SCALAR_NUMBER_SIZE])
 {
     char text[32];
@@ -86,7 +87,8 @@ static bool based_number(struct tt_str s, char out[YAML_SCALAR_NUMBER_SIZE])
     return size > 0;
 }
 
-/* As text: whether it is finite; *ret_end is where the number ends. */
+/* Parses `s` with strtod and returns whether the result is finite. *ret_is_whole_text is true if
+ * all of `s` was consumed. */
 static bool to_double(struct tt_str s, double *ret, bool *ret_is_whole_text)
 {
     char text[NUMBER_SIZE_MAX + 1];
@@ -101,7 +103,7 @@ static bool to_double(struct tt_str s, double *ret, bool *ret_is_whole_text)
     return isfinite(*ret);
 }
 
-/* +1, .5, 1., 08: numbers to YAML that JSON writes differently. */
+/* Converts YAML numbers that are invalid in JSON (+1, .5, 1., 08). Returns false for other text. */
 static bool odd_number(struct tt_str s, char out[YAML_SCALAR_NUMBER_SIZE])
 {
     double number = 0;
@@ -134,14 +136,15 @@ enum yaml_scalar yaml_scalar_read(struct tt_str s, char ret_number[YAML_SCALAR_N
     if (strchr("0123456789+-.", s.ptr[0]) == NULL) {
         return YAML_SCALAR_TEXT;
     }
-    if (is_json_number(s)) { /* 1e400 is a number to JSON and text to whoever computes with it */
+    if (is_json_number(s)) { /* 1e400 is valid JSON, but parsers that overflow read it as text */
         return to_double(s, &number, &is_whole) ? YAML_SCALAR_JSON_NUMBER : YAML_SCALAR_DISPUTED;
     }
     return based_number(s, ret_number) || odd_number(s, ret_number) ? YAML_SCALAR_NUMBER
                                                                     : YAML_SCALAR_TEXT;
 }
 
-/* 8, -8, 0.25: the one way to write it, short enough for every reader. */
+/* Reports whether `s` is a number in canonical form (8, -8, 0.25) and short enough for every parser
+ * to preserve. */
 static bool is_canonical(struct tt_str s)
 {
     struct tt_str digits = s.len > 0 && s.ptr[0] == '-' ? tt_str_skip(s, 1) : s;

@@ -1,9 +1,9 @@
-/* What a plain YAML scalar means: only where the readers of YAML 1.1 and 1.2 agree, kubectl's among
- * them, is it taken. One manifest must not make two objects.
+/* Resolves the type of a plain YAML scalar. A scalar is accepted only if YAML 1.1 and 1.2 parsers,
+ * including kubectl's, agree on it, so that a manifest means the same object to all of them.
  *
- * Ownership: borrows. Thread: any. Errors: none; what readers disagree about has a value of its
- * own.
- */
+ * Ownership: borrows its input.
+ * Thread: any.
+ * Errors: none; ambiguous scalars yield YAML_SCALAR_AMBIGUOUS. */
 #ifndef LIB_YAML_SCALAR_H
 #define LIB_YAML_SCALAR_H
 
@@ -12,20 +12,21 @@
 enum yaml_scalar {
     YAML_SCALAR_TEXT,
     YAML_SCALAR_NULL,
-    YAML_SCALAR_BOOL,        /* true or false, by its first letter */
-    YAML_SCALAR_JSON_NUMBER, /* a number as it is written */
-    YAML_SCALAR_NUMBER,      /* one that JSON writes differently: 0644, .5, +1 */
-    YAML_SCALAR_DISPUTED,    /* yes, y, 1_000, 0b1, -017: readers disagree */
+    YAML_SCALAR_BOOL,        /* true or false; the first letter decides */
+    YAML_SCALAR_JSON_NUMBER, /* already a valid JSON number */
+    YAML_SCALAR_NUMBER,      /* needs conversion for JSON: 0644, .5, +1 */
+    YAML_SCALAR_DISPUTED,    /* yes, y, 1_000, 0b1, -017: parsers disagree */
     YAML_SCALAR_ENDLESS,     /* .inf, .nan */
 };
 enum { YAML_SCALAR_NUMBER_SIZE = 64 };
 
-/* ret_number is written for YAML_SCALAR_NUMBER only, NUL-terminated. */
+/* Classifies a plain scalar. For YAML_SCALAR_NUMBER, also writes its NUL-terminated JSON form to
+ * `ret_number`. */
 enum yaml_scalar yaml_scalar_read(struct tt_str text, char ret_number[YAML_SCALAR_NUMBER_SIZE]);
-/* Whether it is one of the words (yes, off …) that are booleans to some. */
+/* Reports whether `text` is a word (yes, off, ...) that only some parsers read as a boolean. */
 bool yaml_scalar_is_word(struct tt_str text);
-/* Whether all readers make the same key of it: readers turn a key into a value and that into text,
- * which makes "true" of yes and "8" of 010. */
+/* Reports whether all parsers read `text` as the same mapping key. Parsers resolve a key to a value
+ * and convert that back to a string, which turns yes into "true" and 010 into "8". */
 bool yaml_scalar_is_key(struct tt_str text);
 
 #endif

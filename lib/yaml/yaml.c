@@ -1,7 +1,7 @@
-/* libfyaml builds one document after the other, aliases unresolved; the tree is copied into a JSON
- * document. The copy is bounded by depth and by a budget of values, so an alias bomb or a cycle
- * ends as an error after the budget, whatever it would grow to. Plain scalars become numbers,
- * booleans or null by their looks (scalar.h); everything quoted is text. */
+/* libfyaml builds one document at a time, with aliases unresolved, and the tree is copied into a
+ * JSON document. The copy is limited in depth and in the number of values, so an alias bomb or a
+ * cycle fails as soon as it reaches a limit. Plain scalars become numbers, booleans or null
+ * according to scalar.h; quoted scalars are strings. */
 #include "lib/yaml/yaml.h"
 
 #include <libfyaml.h>
@@ -12,16 +12,16 @@
 enum { MARKS_FIRST = 64, KEY_SIZE_MAX = 4096 };
 
 struct tt_yaml {
-    struct tt_arena *arena;     /* kept; holds the documents and their marks */
-    struct fy_diag *diag;       /* owned; collects the errors of syntax */
-    struct fy_parser *parser;   /* owned; reads the caller's text, which stays */
-    yyjson_mut_doc *doc;        /* the one under construction */
+    struct tt_arena *arena;     /* borrowed; holds the documents and their marks */
+    struct fy_diag *diag;       /* owned; collects syntax errors */
+    struct fy_parser *parser;   /* owned; borrows the caller's text */
+    yyjson_mut_doc *doc;        /* document under construction */
     struct tt_yaml_mark *marks; /* grows in the arena */
-    size_t mark_count;          /* of marks in use, of this document */
-    size_t mark_capacity;       /* marks there is room for */
-    size_t value_count;         /* of this document */
-    size_t anchor_count;        /* likewise */
-    unsigned line;              /* of what is being copied */
+    size_t mark_count;          /* in the current document */
+    size_t mark_capacity;
+    size_t value_count;         /* in the current document */
+    size_t anchor_count;        /* in the current document */
+    unsigned line;              /* line of the node being copied */
 };
 
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
@@ -35,7 +35,7 @@ struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
     TT_ASSERT(yaml->diag != NULL);
     fy_diag_set_collect_errors(yaml->diag, true);
     const struct fy_parse_cfg config = {.flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG |
-                                                 FYPCF_ALLOW_DUPLICATE_KEYS, /* we say it */
+                                                 FYPCF_ALLOW_DUPLICATE_KEYS, /* copy_member reports duplicates */
                                         .diag = yaml->diag};
     yaml->parser = fy_parser_create(&config);
     TT_ASSERT(yaml->parser != NULL);
@@ -136,7 +136,7 @@ static struct tt_str scalar_text(struct fy_node *node)
     return tt_str(text != NULL ? text : "", text != NULL ? size : 0);
 }
 
-/* Only !!str is known: what else a tag would say, JSON cannot. */
+/* Rejects all tags except !!str, !!map and !!seq, because JSON cannot represent them. */
 static int check_tag(const struct tt_yaml *yaml, struct fy_node *node, bool *ret_is_text,
                      struct tt_err *err)
 {
@@ -202,11 +202,11 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
     return *ret != NULL ? TT_OK : arena_full(yaml, err);
 }
 
-/* The keys of one mapping: a map of them when there are many, for whoever wrote it may have made it
- * large on purpose. */
+/* The keys of one mapping. Large mappings use a hash map, so that hostile input cannot make
+ * duplicate detection quadratic. */
 struct keys {
-    yyjson_mut_val *obj; /* what they are members of */
-    struct tt_map *seen; /* owned; NULL: few */
+    yyjson_mut_val *obj; /* the mapping's JSON object */
+    struct tt_map *seen; /* owned; NULL while there are few keys */
 };
 
 static bool is_double(struct keys *keys, struct tt_str key)
@@ -222,7 +222,7 @@ static bool is_double(struct keys *keys, struct tt_str key)
         yyjson_mut_obj_foreach(keys->obj, i, n, name, val)
         {
             int r = tt_map_set(keys->seen, tt_json_mut_str_of(name), keys->obj, NULL);
-            TT_ASSERT(r == TT_OK); /* fewer than values */
+            TT_ASSERT(r == TT_OK); /* there are fewer keys than values */
         }
     }
     bool is_seen = tt_map_get(keys->seen, key) != NULL;
@@ -275,7 +275,7 @@ static int copy_sequence(struct tt_yaml *yaml, struct fy_node *node, unsigned de
         yyjson_mut_val *val = NULL;
         size_t first = yaml->mark_count;
         r = copy_node(yaml, item, depth + 1, &val, err);
-        /* An item begins where its first member does. */
+        /* An item starts on the line of its first member. */
         unsigned line = yaml->mark_count > first ? yaml->marks[first].line : yaml->line;
         if (r == TT_OK && !yyjson_mut_arr_append(arr, val)) {
             r = arena_full(yaml, err);
@@ -299,7 +299,7 @@ static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
     }
     if (node != NULL && fy_node_is_alias(node)) {
         note_line(yaml, fy_node_get_scalar_token(node));
-        yaml->value_count += yaml->anchor_count / 8; /* where names repeat each is looked at */
+        yaml->value_count += yaml->anchor_count / 8; /* resolving may scan all anchors */
         struct fy_node *target = fy_node_resolve_alias(node);
         return target != NULL ? copy_node(yaml, target, depth + 1, ret, err)
                               : refuse(yaml, err, "an alias of nothing");

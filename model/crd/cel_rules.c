@@ -1,7 +1,6 @@
-/* Judging is one walk over schema and value, beside the old value as far as it is known which part
- * belongs to which. Recursion is bounded by the depth of the schema, which is a parsed document.
- * Failure: a rule that cannot be worked out refuses the object, and so does one for which no steps
- * are left. */
+/* Evaluation is one walk over the schema and the value, together with the old value wherever the
+ * two can be correlated. Recursion is bounded by the depth of the schema, which is a parsed
+ * document. A rule that fails to evaluate or exceeds the cost budget rejects the object. */
 #include "model/crd/cel_rules.h"
 
 #include <stdlib.h>
@@ -41,7 +40,8 @@ static bool uses_old(const struct tt_cel *cel)
 
 /* ---- paths ---- */
 
-/* Has a value of this schema what the names lead to? */
+/* Returns the schema of the nested field with the given names, or NULL if there is no such
+ * field. */
 static yyjson_mut_val *find_schema(yyjson_mut_val *schema, const struct tt_str *names, size_t count)
 {
     for (size_t i = 0; schema != NULL && i < count; i++) {
@@ -51,14 +51,15 @@ static yyjson_mut_val *find_schema(yyjson_mut_val *schema, const struct tt_str *
                        yyjson_mut_get_bool(word(schema, "x-kubernetes-embedded-resource")) ||
                        yyjson_mut_get_bool(others);
         if (own == NULL && is_open) {
-            return schema; /* whatever it is */
+            return schema; /* any field is allowed here */
         }
         schema = own != NULL ? own : yyjson_mut_is_obj(others) ? others : NULL;
     }
     return schema;
 }
 
-/* Takes the first step from .a.b['c.d']; false: there is none. A quote in a name is not read. */
+/* Removes the first step from a path such as .a.b['c.d']. Returns false if there is no valid step.
+ * Quotes inside a name are not supported. */
 static bool cut_step(struct tt_str *path, struct tt_str *ret_name)
 {
     bool is_quoted = tt_str_starts(*path, TT_STR("['"));
@@ -76,9 +77,9 @@ static bool cut_step(struct tt_str *path, struct tt_str *ret_name)
     return is_quoted ? tt_str_starts(rest, TT_STR("']")) : size > 0;
 }
 
-/* ---- reading ---- */
+/* ---- compilation ---- */
 
-/* The schema of what lies below, with rules of its own or not: properties first. */
+/* Calls visit for each direct child schema, properties first. */
 static void each_part(yyjson_mut_val *schema, void (*see)(void *ctx, yyjson_mut_val *part),
                       void *ctx)
 {
@@ -106,11 +107,12 @@ static void count_ruled(void *ctx, yyjson_mut_val *schema)
 
 struct reading {
     struct tt_arena *arena;     /* borrowed */
-    struct schema_rules *rules; /* being filled */
-    bool is_full;               /* the arena is */
+    struct schema_rules *rules; /* output */
+    bool is_full;               /* the arena is full */
 };
 
-/* One that does not compile was stored before rules were checked, or needs what is not there. */
+/* Compiles one rule. A rule that does not compile is left unenforced: it was stored before rules
+ * were validated, or it uses an unsupported function. */
 static void read_rule(struct tt_arena *arena, yyjson_mut_val *says, struct schema_rule *ret_rule)
 {
     struct tt_str message = tt_json_mut_get_text(says, "messageExpression");
@@ -171,13 +173,13 @@ bool schema_rules_read(struct tt_arena *arena, yyjson_mut_val *schema,
     return !reading.is_full;
 }
 
-/* ---- judging ---- */
+/* ---- evaluation ---- */
 
 struct judging {
-    struct tt_issues *causes;         /* borrowed; what is worked out lives in their arena */
+    struct tt_issues *causes;         /* borrowed; its arena holds the results */
     const struct schema_rules *rules; /* borrowed */
-    uint64_t *work;                   /* steps that are left */
-    bool is_over;                     /* none are: the rest is not looked at */
+    uint64_t *work;                   /* remaining cost budget, in steps */
+    bool is_over;                     /* budget exhausted; skip remaining rules */
 };
 
 static void judge(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
@@ -193,7 +195,7 @@ static int evaluate(const struct judging *ctx, const struct tt_cel *cel,
     return tt_cel_eval(cel, &run, ret_value, err);
 }
 
-/* messageExpression, else message, else the rule itself. */
+/* Returns the failure message: messageExpression, else message, else the text of the rule. */
 static struct tt_str message_of(const struct judging *ctx, const struct schema_rule *rule,
                                 const struct tt_cel_value *values)
 {
@@ -213,7 +215,7 @@ static struct tt_str message_of(const struct judging *ctx, const struct schema_r
     return tt_str_c(text != NULL ? text : "failed rule");
 }
 
-/* Where it is, as the rule says it: below the value at path, or that itself. */
+/* Returns the field to report: path, extended by the rule's fieldPath if it has one. */
 static struct tt_str field_of(const struct judging *ctx, const struct schema_rule *rule,
                               yyjson_mut_val *schema, const struct tt_field_path *path)
 {
@@ -235,10 +237,10 @@ static void refuse(const struct judging *ctx, const struct schema_rule *rule,
                    yyjson_mut_val *schema, const struct tt_field_path *path, struct tt_str why)
 {
     static const struct {
-        const char *reason;      /* of a rule */
-        enum tt_issue_kind kind; /* of the cause */
-        const char *text;        /* before the message; … */
-        bool shows_type;         /* … and before the value's type */
+        const char *reason;      /* the rule's `reason` */
+        enum tt_issue_kind kind;
+        const char *text;        /* message prefix */
+        bool shows_type;         /* the value's type follows the prefix */
     } reasons[] = {{"FieldValueInvalid", TT_ISSUE_INVALID, "Invalid value: ", true},
                    {"FieldValueForbidden", TT_ISSUE_FORBIDDEN, "Forbidden: ", false},
                    {"FieldValueRequired", TT_ISSUE_REQUIRED, "Required value: ", false},
@@ -304,7 +306,8 @@ static void spend(struct judging *ctx, uint64_t steps)
     *ctx->work -= *ctx->work > steps ? steps : *ctx->work;
 }
 
-/* Most often the next one: the old object has its fields in the same order. */
+/* Finds a field of the old object. Tries the next field first, because the order is usually the
+ * same. */
 static yyjson_mut_val *find_old_field(struct judging *ctx, yyjson_mut_obj_iter *at,
                                       struct tt_str name)
 {
@@ -323,14 +326,14 @@ static void judge_fields(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut
     yyjson_mut_val *others = word(schema, "additionalProperties"), *key, *item;
     yyjson_mut_obj_iter at = {.max = 0};
     size_t i, n;
-    (void)yyjson_mut_obj_iter_init(old, &at); /* of NULL nothing is found */
+    (void)yyjson_mut_obj_iter_init(old, &at); /* a NULL object has no fields */
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
         struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(key)};
         yyjson_mut_val *own = tt_json_member(word(schema, "properties"), here.name);
         if (own == NULL && yyjson_mut_is_obj(others)) {
             own = others;
-            here.is_key = path != NULL; /* as the path of a map's entry is written */
+            here.is_key = path != NULL; /* format the path as a map key */
         }
         if (own != NULL) {
             judge(ctx, own, item, old != NULL ? find_old_field(ctx, &at, here.name) : NULL, &here);
@@ -352,13 +355,14 @@ static bool has_keys_of(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *ke
     return true;
 }
 
-/* The old item with the same keys, most often at the same place or behind the one before. */
+/* Finds the old list item with the same keys. The search starts after the previous match, where the
+ * item usually is. */
 static yyjson_mut_val *find_old(struct judging *ctx, yyjson_mut_arr_iter *at, yyjson_mut_val *old,
                                 yyjson_mut_val *item, yyjson_mut_val *keys)
 {
     for (size_t left = yyjson_mut_arr_size(old); left > 0 && *ctx->work > 0; left--) {
         yyjson_mut_val *next = yyjson_mut_arr_iter_next(at);
-        if (next == NULL) { /* once around */
+        if (next == NULL) { /* wrap around */
             (void)yyjson_mut_arr_iter_init(old, at);
             next = yyjson_mut_arr_iter_next(at);
         }
@@ -379,7 +383,7 @@ static void judge_items(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_
     struct tt_field_path here = {.parent = path};
     yyjson_mut_arr_iter at = {.idx = 0};
     size_t n;
-    (void)yyjson_mut_arr_iter_init(old, &at); /* of NULL nothing is asked */
+    (void)yyjson_mut_arr_iter_init(old, &at); /* a NULL list is never iterated */
     yyjson_mut_arr_foreach(val, here.index, n, item)
     {
         judge(ctx, items, item, is_map ? find_old(ctx, &at, old, item, keys) : NULL, &here);
@@ -417,18 +421,18 @@ void schema_rules_judge(struct tt_issues *causes, const struct schema_rules *rul
         return;
     }
     judge(&ctx, schema, val, old, NULL);
-    if (*work == 0 && !ctx.is_over) { /* what was not found may be there */
+    if (*work == 0 && !ctx.is_over) { /* the search for an old value may have been cut short */
         tt_issues_add(causes, TT_ISSUE_TOO_MANY, TT_STR("<nil>"),
                       "Too many: its rules take more steps than those of one object may");
     }
 }
 
-/* ---- definitions ---- */
+/* ---- CRD validation ---- */
 
 struct looking {
-    yyjson_mut_val *schema; /* of self */
-    bool is_root;           /* of a whole object, which always has three fields */
-    struct tt_str missing;  /* the first field that is none; "": there was none such */
+    yyjson_mut_val *schema; /* schema of `self` */
+    bool is_root;           /* apiVersion, kind and metadata are implicit */
+    struct tt_str missing;  /* first undefined field; "" if none */
 };
 
 static bool look_at_path(void *ctx, const struct tt_str *names, size_t count)
@@ -449,8 +453,8 @@ static bool look_at_path(void *ctx, const struct tt_str *names, size_t count)
     return true;
 }
 
-/* What is wrong with an expression, in the arena; "": nothing. A function that is not there is for
- * schema_rules_unchecked. */
+/* Compiles and type-checks an expression. Returns an error message in the arena, or "" if it is
+ * valid. An unsupported function is not an error; schema_rules_unenforced reports it. */
 static const char *find_fault(struct tt_arena *arena, struct looking *looking, struct tt_str text,
                               enum tt_cel_type wanted, struct tt_cel **ret_cel)
 {
@@ -473,7 +477,7 @@ static const char *find_fault(struct tt_arena *arena, struct looking *looking, s
     return fault != NULL ? fault : "it is too large";
 }
 
-/* From the value that the rule is about. */
+/* Reports whether path names a field, relative to the value that the rule validates. */
 static bool is_field_path(yyjson_mut_val *schema, struct tt_str path)
 {
     struct tt_str name;
@@ -508,7 +512,7 @@ static void check_rule(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mu
                        bool is_matched, const struct tt_field_path *path)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
-    const struct tt_field_path *at = path->parent->parent; /* of the schema */
+    const struct tt_field_path *at = path->parent->parent; /* path of the schema node */
     struct looking looking = {.schema = schema,
                               .is_root = at != NULL && tt_str_eq_c(at->name, "openAPIV3Schema")};
     struct tt_str message = tt_json_mut_get_text(says, "messageExpression");

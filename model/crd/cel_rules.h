@@ -1,12 +1,12 @@
-/* Rules in CEL that the schemas of users' kinds hold (x-kubernetes-validations): what has to be
- * true of a value, or of the change to it.
+/* CEL validation rules in CRD schemas (x-kubernetes-validations), including transition rules.
+ *   CustomResourceDefinition written -> schema_rules_check
+ *   CRD loaded -> schema_rules_compile (once); object written -> schema_rules_evaluate
+ * All rules for one object share one cost budget. If an update leaves a value unchanged, only its
+ * transition rules (those that use oldSelf) are evaluated again.
  *
- *   CustomResourceDefinition written → schema_rules_check
- *   definition loaded → schema_rules_read, once → object written → schema_rules_judge
- * All rules about one object share one budget of steps. A value that an update leaves as it is was
- * judged before: only rules that look at the old value, too, are asked again.
- * Ownership: what is read borrows from the schema and lives in the arena. Thread: any, read-only.
- * Errors: causes, in Kubernetes' words. */
+ * Ownership: compiled rules live in the arena and borrow from the schema.
+ * Thread: any; compiled rules are read-only.
+ * Errors: reported as causes, in Kubernetes' wording. */
 #ifndef MODEL_CRD_CEL_RULES_H
 #define MODEL_CRD_CEL_RULES_H
 
@@ -14,24 +14,25 @@
 #include "model/schema/validation.h"
 
 struct schema_rule {
-    yyjson_mut_val *says;   /* as it is written */
-    struct tt_cel *rule;    /* NULL: it needs a function that is not there, and is not checked */
-    struct tt_cel *message; /* NULL: as `says` has it */
-    bool is_transition;     /* it looks at the old value */
+    yyjson_mut_val *says;   /* the rule as written in the schema */
+    struct tt_cel *rule;    /* NULL: uses an unsupported function; not enforced */
+    struct tt_cel *message; /* messageExpression; NULL: use `source` */
+    bool is_transition;     /* uses oldSelf */
 };
 struct schema_ruled {
-    yyjson_mut_val *schema;    /* whose values the rules are about */
-    struct schema_rule *items; /* in the order they are written */
-    size_t count;              /* of items */
+    yyjson_mut_val *schema;    /* the schema node that has the rules */
+    struct schema_rule *items; /* in source order */
+    size_t count;
 };
 struct schema_rules {
-    struct schema_ruled *items; /* by the address of their schema */
-    size_t count;               /* of items; 0: there are no rules */
+    struct schema_ruled *items; /* sorted by schema address */
+    size_t count;               /* 0: the kind has no rules */
 };
-/* What definition.c makes: every kind with a schema lies in one. */
+/* A custom resource kind and its compiled rules. crd.c embeds every kind that has a schema in this
+ * struct. */
 struct schema_kind {
-    struct tt_kind kind;       /* what everybody sees */
-    struct schema_rules rules; /* of its schema */
+    struct tt_kind kind;
+    struct schema_rules rules;
 };
 static inline const struct schema_rules *schema_rules_of(const struct tt_kind *kind)
 {
@@ -39,19 +40,21 @@ static inline const struct schema_rules *schema_rules_of(const struct tt_kind *k
     return &TT_CONTAINER_OF(kind, struct schema_kind, kind)->rules;
 }
 
-/* False: the arena is full. */
+/* Compiles all rules in a schema. Returns false if the arena is full. */
 bool schema_rules_read(struct tt_arena *arena, yyjson_mut_val *schema,
                        struct schema_rules *ret_rules);
-/* val: fits the schema. old: what it replaces; NULL: nothing. work: steps that are left. */
+/* Evaluates the rules against val, which must already match the schema, and adds a cause for each
+ * failure. old is the previous value, or NULL on create. Deducts the steps used from *work. */
 void schema_rules_judge(struct tt_issues *causes, const struct schema_rules *rules,
                         yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
                         uint64_t *work);
 
-/* The rules of one schema, without those of its parts. is_matched: which old value an item belongs
- * to can be told. */
+/* Validates the rules of one schema node, not those of its children. is_correlatable is whether a
+ * value at this node can be matched with its old value, which oldSelf requires. */
 void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_matched,
                         const struct tt_field_path *path);
-/* The first rule anywhere in a definition that is kept and not checked; "": there is none. */
+/* Returns the first rule in a CRD's versions that is stored but not enforced, or "" if there is
+ * none. */
 struct tt_str schema_rules_unchecked(yyjson_mut_val *versions);
 
 #endif

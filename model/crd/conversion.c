@@ -1,6 +1,6 @@
 #include "model/crd/conversion.h"
 
-static const char *const of_clients[] = {"labels", "annotations"}; /* in metadata */
+static const char *const of_clients[] = {"labels", "annotations"}; /* metadata that a conversion may change */
 
 static bool is_head(yyjson_mut_val *key)
 {
@@ -27,7 +27,8 @@ yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
                : NULL;
 }
 
-/* What differs between versions leaves the object. NULL: the arena is full. */
+/* Removes the version-specific content from an object and returns it. Returns NULL if the arena is
+ * full. */
 static yyjson_mut_val *take_content(yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
     yyjson_mut_val *content = yyjson_mut_obj(doc), *metadata = yyjson_mut_obj(doc), *key;
@@ -48,7 +49,7 @@ static yyjson_mut_val *take_content(yyjson_mut_doc *doc, yyjson_mut_val *root)
     return ok ? content : NULL;
 }
 
-/* content moves. */
+/* Moves content into the object at root. */
 static bool put_content(yyjson_mut_doc *doc, yyjson_mut_val *root, yyjson_mut_val *content)
 {
     yyjson_mut_val *own = yyjson_mut_obj_get(root, "metadata"), *key;

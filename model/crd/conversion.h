@@ -1,12 +1,13 @@
-/* Objects of users' kinds whose versions a webhook makes of each other (spec.conversion of their
- * definition). It is asked when an object is written: what it makes for the other versions is
- * stored beside the object, so that reading, listing and watching need nobody.
+/* Storage of custom resources whose versions are converted by a webhook (spec.conversion of the
+ * CRD). The webhook is called when an object is written, and its results for the other versions are
+ * stored with the object, so that get, list and watch never call it.
+ *   stored: {"kind", "apiVersion": V, "metadata", ...,
+ *            "tutti.dev/versions": {W: {"metadata", ...}}}
+ * An object without this member differs between versions only in apiVersion.
  *
- *   stored: {"kind", "apiVersion": V, "metadata", …, "tutti.dev/versions": {W: {"metadata", …}}}
- *
- * An object that has no such member differs between versions in apiVersion only.
- * Ownership: values move within the object's document. Thread: the document's. Errors: false: the
- * arena is full. */
+ * Ownership: values are moved within the object's document.
+ * Thread: the document's.
+ * Errors: false if the arena is full. */
 #ifndef MODEL_CRD_CONVERSION_H
 #define MODEL_CRD_CONVERSION_H
 
@@ -14,18 +15,20 @@
 
 #define TT_VERSIONS_MEMBER "tutti.dev/versions"
 
-/* May stored text have the member? */
+/* Reports whether stored JSON may contain TT_VERSIONS_MEMBER. False positives are possible. */
 bool tt_versions_in(struct tt_str stored);
-/* The root of stored text as selectors see it, in the version of the kind; in the arena. NULL: it
- * cannot be read. */
+/* Parses stored JSON into the arena, converted to the version of kind, for use by selectors.
+ * Returns the root, or NULL if the JSON cannot be parsed. */
 yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored);
-/* Of a stored object, just parsed: takes the member into object->versions, and the object becomes
- * what it is in the version of object->kind. */
+/* Moves TT_VERSIONS_MEMBER of a freshly parsed stored object into object->versions, and converts
+ * the object to the version of object->kind. */
 bool tt_versions_take(struct tt_object *object) TT_MUST_USE;
-/* other: the same object as a webhook made it for another version; its content moves. */
+/* Adds other, the webhook's conversion of object to another version, to object->versions. Moves the
+ * content out of other. */
 bool tt_versions_put(struct tt_object *object, const struct tt_object *other) TT_MUST_USE;
-/* They say the same, but for what the system keeps in metadata. */
+/* Reports whether two objects are equal, ignoring kind, apiVersion and all metadata except labels
+ * and annotations. */
 bool tt_versions_same(const struct tt_object *a, const struct tt_object *b);
 
 #endif

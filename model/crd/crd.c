@@ -1,7 +1,7 @@
-/* Happy path: the definition is parsed and its spec kept in the unit; for each served version its
- * schema becomes a tree of types, its names and columns a kind. What is optional is filled in as
- * Kubernetes does: the singular is the kind in lower case, a table without columns shows name and
- * age. Recursion is bounded by the depth of parsed documents. */
+/* Parses the CRD and keeps its spec in the unit. For each served version, the schema becomes a tree
+ * of types, and the names and columns become a kind. Defaults follow Kubernetes: the singular is
+ * the lower-case kind, and a table without columns shows name and age. Recursion is bounded by the
+ * depth limit of parsed documents. */
 #include "model/crd/crd.h"
 
 #include "lib/json/json.h"
@@ -16,18 +16,18 @@ enum {
 };
 
 struct definer {
-    struct kinds_unit *unit;        /* being built */
+    struct kinds_unit *unit;        /* under construction */
     const struct tt_type *metadata; /* borrowed */
-    yyjson_mut_val *spec;           /* of the definition; in the unit */
-    uint64_t fingerprint;           /* of the definition */
-    uint64_t revision;              /* of its row; 0: it is being deleted */
-    bool is_full;                   /* a text found no room in the unit: it must not be used */
+    yyjson_mut_val *spec;           /* the CRD's spec; in the unit */
+    uint64_t fingerprint;           /* hash of the CRD */
+    uint64_t revision;              /* of the CRD's row; 0 while it is deleting */
+    bool is_full;                   /* a string did not fit; the unit is unusable */
     struct tt_err *err;             /* borrowed */
 };
 
 static const struct {
-    const char *name;    /* in schemas */
-    struct tt_type type; /* shared by all fields of it */
+    const char *name;    /* schema type name */
+    struct tt_type type; /* shared by all fields of this type */
 } scalars[] = {
     {"string", {.kind = TT_TYPE_STRING, .by_schema = true}},
     {"integer", {.kind = TT_TYPE_INT64, .by_schema = true}},
@@ -54,7 +54,7 @@ static bool is_on(yyjson_mut_val *schema, const char *name)
     return yyjson_mut_get_bool(word(schema, name));
 }
 
-/* An array of strings; they stay in the parsed definition. */
+/* Converts a JSON array of strings to a list. The strings are borrowed from the parsed CRD. */
 static int list_of(struct definer *d, yyjson_mut_val *list, const struct tt_str **ret_list,
                    uint16_t *ret_count)
 {
@@ -100,7 +100,7 @@ static int define_field(struct definer *d, struct tt_str name, yyjson_mut_val *s
     struct tt_str list = tt_json_mut_get_text(schema, "x-kubernetes-list-type");
     *field = (struct tt_field){
         .name = name,
-        .pointer = true, /* a zero is a value like any other */
+        .pointer = true, /* zero values are preserved */
         .nullable = is_on(schema, "nullable"),
         .atomic_map = tt_str_eq_c(tt_json_mut_get_text(schema, "x-kubernetes-map-type"), "atomic"),
         .list_type = tt_str_eq_c(list, "map")   ? TT_LIST_MAP
@@ -118,7 +118,8 @@ static const struct tt_type *string_type(void)
     return &scalars[0].type;
 }
 
-/* What whole objects have whatever their schema says; returns how many. */
+/* Fills in apiVersion, kind and metadata, which every resource has regardless of its schema.
+ * Returns their count. */
 static uint32_t own_fields(const struct definer *d, struct tt_field fields[OWN_FIELDS])
 {
     fields[0] = (struct tt_field){.name = TT_STR("apiVersion"),
@@ -143,7 +144,7 @@ static bool is_own_field(struct tt_str name)
            tt_str_eq_c(name, "metadata");
 }
 
-/* is_whole: an object with a kind and a name. */
+/* Defines an object type. is_resource adds apiVersion, kind and metadata. */
 static int define_object(struct definer *d, yyjson_mut_val *schema, bool is_whole,
                          struct tt_type *type)
 {
@@ -221,14 +222,16 @@ static int define_type(struct definer *d, yyjson_mut_val *schema, const struct t
 
 /* ---- kinds ---- */
 
-/* Empty when the unit is full, which is told at the end. */
+/* Wraps a string allocated in the unit. For NULL, returns "" and marks the unit as full, which is
+ * reported at the end. */
 static struct tt_str keep(struct definer *d, const char *text)
 {
     d->is_full |= text == NULL;
     return text != NULL ? tt_str_c(text) : TT_STR("");
 }
 
-/* "stable.example.com", "v1", "CronTab" → "com.example.stable.v1.CronTab" */
+/* Returns the OpenAPI type name: "stable.example.com", "v1", "CronTab" ->
+ * "com.example.stable.v1.CronTab". */
 static struct tt_str type_name(struct definer *d, const struct tt_kind *kind)
 {
     TT_AUTO_BUF struct tt_buf name;
@@ -433,7 +436,8 @@ static int define_versions(struct definer *d)
     for (size_t k = 0; k < d->unit->kind_count; k++) {
         settle_conversion(d, d->unit->kinds[k]);
     }
-    /* Whoever walks over all objects needs one version of each kind, served or not. */
+    /* Code that iterates over all objects needs one primary version of each kind, even if the
+     * storage version is not served. */
     bool has_first = false;
     for (size_t k = 0; k < d->unit->kind_count; k++) {
         has_first |= !d->unit->kinds[k]->is_other_version;

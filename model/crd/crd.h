@@ -1,10 +1,10 @@
-/* From a CustomResourceDefinition to kinds: one for each version that is served.
+/* Builds kinds from a CustomResourceDefinition, one for each served version.
+ * Types are derived from the structural schema, so that defaulting, pruning, patches and discovery
+ * work as they do for built-in kinds. The schema itself is kept for value validation and OpenAPI.
  *
- * Types are built from its structural schema, so that defaults, unknown fields, patches and
- * discovery treat it as they treat our own; the schema itself stays, for checks of values and for
- * OpenAPI. Ownership: a unit of its own (load.h) with the parsed definition in it. Thread: one
- * while loading, then read-only. Errors: TT_EINVALID for what admission would refuse, TT_ETOOLARGE.
- */
+ * Ownership: the result is a separate unit (load.h) that contains the parsed CRD.
+ * Thread: one while loading, then read-only.
+ * Errors: TT_EINVALID for a CRD that admission would reject; TT_ETOOLARGE. */
 #ifndef MODEL_CRD_CRD_H
 #define MODEL_CRD_CRD_H
 
@@ -15,12 +15,12 @@
 #define TT_DEFINITION_RESOURCE "customresourcedefinitions"
 #define TT_DEFINITIONS_PREFIX                                                                      \
     "o/" TT_DEFINITION_GROUP "/" TT_DEFINITION_RESOURCE                                            \
-    "/" /* of keys                             \
-                                                             */
-/* Keeps one until its objects are gone. */
+    "/"
+/* Keeps a deleted CRD until all of its objects are deleted. */
 #define TT_DEFINITION_FINALIZER "customresourcecleanup.apiextensions.k8s.io"
 
-/* metadata: the type of every object's, which outlives the unit. */
+/* Builds a unit with the kinds of a CRD. metadata is the ObjectMeta type and must outlive the
+ * unit. */
 int kinds_unit_define(const struct tt_definition *definition, const struct tt_type *metadata,
                       struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
 

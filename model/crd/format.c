@@ -1,5 +1,5 @@
-/* One small check for each format; numbers' formats (int32, double) say how wide they are meant to
- * be and are checked with the type. */
+/* One check per format. Numeric formats (int32, double) only specify a width and are checked with
+ * the type. */
 #include "model/crd/format.h"
 
 #include <arpa/inet.h>
@@ -48,7 +48,7 @@ static bool is_time(struct tt_str text)
     return tt_time_read(text, &ignored);
 }
 
-/* "2026-12-18" */
+/* Reports whether text is a date such as "2026-12-18". */
 static bool is_date(struct tt_str text)
 {
     char whole[] = "0000-00-00T00:00:00Z";
@@ -70,7 +70,8 @@ static bool is_hex(char c)
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
 }
 
-/* Hexadecimal digits where the mask has x; what else it has must be there. */
+/* Reports whether text matches mask, in which x is any hex digit and other characters are
+ * literal. */
 static bool fits(struct tt_str text, const char *mask)
 {
     bool ok = text.len == strlen(mask);
@@ -120,7 +121,7 @@ static bool is_email(struct tt_str text)
     return at > 0 && tt_str_find(text, ' ') < 0 && is_hostname(tt_str_skip(text, (size_t)at + 1));
 }
 
-/* A scheme and something behind it, or a path. */
+/* Reports whether text is an absolute path, or a scheme followed by at least one character. */
 static bool is_uri(struct tt_str text)
 {
     ptrdiff_t colon = tt_str_find(text, ':');
@@ -154,8 +155,8 @@ static bool is_base64(struct tt_str text)
 }
 
 static const struct {
-    const char *name;                  /* in schemas */
-    bool (*check)(struct tt_str text); /* NULL: nothing to check in a text */
+    const char *name;
+    bool (*check)(struct tt_str text); /* NULL: accepts every string */
 } formats[] = {
     {"date-time", is_time},    {"datetime", is_time},     {"date", is_date},
     {"duration", is_duration}, {"ipv4", is_ipv4},         {"ipv6", is_ipv6},

@@ -1,14 +1,16 @@
-/* The formats of texts that schemas of users may name: date-time, ipv4, uuid …
+/* Validates the string formats that CRD schemas can specify, such as date-time, ipv4 and uuid.
  *
- * Ownership: none. Thread: any. Errors: none; an unknown format passes everything, as in OpenAPI.
- */
+ * Ownership: none.
+ * Thread: any.
+ * Errors: none; as in OpenAPI, an unknown format accepts every string. */
 #ifndef MODEL_CRD_FORMAT_H
 #define MODEL_CRD_FORMAT_H
 
 #include "base/str.h"
 
 bool schema_format_check(struct tt_str format, struct tt_str text);
-/* False: schema_format_check passes everything for this one. */
+/* Reports whether the format is known. schema_format_check accepts every string for an unknown
+ * format. */
 bool schema_format_is_checked(struct tt_str format);
 
 #endif

@@ -1,6 +1,6 @@
-/* One walk over the schema; each node is checked by itself, then its parts. Recursion is bounded by
- * the depth of parsed documents. Work (patterns, defaults against their schema) is counted for the
- * whole schema. */
+/* One walk over the schema validates each node and then its children. Recursion is bounded by the
+ * depth limit of parsed documents. One cost budget covers the whole schema (patterns, and defaults
+ * validated against their schema). */
 #include "model/crd/structural.h"
 
 #include "lib/regex/regex.h"
@@ -9,9 +9,9 @@
 
 struct checking {
     struct rule_check rule; /* causes and arena */
-    uint64_t work;          /* that is left for defaults */
-    bool is_junctor;        /* inside of allOf, anyOf, oneOf or not */
-    bool is_unmatched;      /* inside of lists whose items have no keys to know them again by */
+    uint64_t work;          /* remaining budget for validating defaults */
+    bool is_junctor;        /* inside allOf, anyOf, oneOf or not */
+    bool is_unmatched;      /* inside a list that has no map keys */
 };
 
 static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path);
@@ -34,7 +34,8 @@ static void forbid(struct checking *ctx, yyjson_mut_val *schema, const struct tt
     }
 }
 
-/* What structural schemas cannot have, and what has no meaning in a junctor. */
+/* Rejects keywords that a structural schema cannot have, or that are not allowed inside a
+ * junctor. */
 static void check_words(struct checking *ctx, yyjson_mut_val *schema,
                         const struct tt_field_path *path)
 {
@@ -140,7 +141,8 @@ static void check_list(struct checking *ctx, yyjson_mut_val *schema,
     }
 }
 
-/* A default that its own schema refuses would make every object invalid. */
+/* Validates a default against its own schema, because an invalid default would make every object
+ * invalid. */
 static void check_default(struct checking *ctx, yyjson_mut_val *schema,
                           const struct tt_field_path *path)
 {
@@ -208,7 +210,7 @@ static void check_junctors(struct checking *ctx, yyjson_mut_val *schema,
 static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path)
 {
     if (tt_issues_total(ctx->rule.causes) >= TT_ISSUES_MAX) {
-        return; /* nobody reads more */
+        return; /* further causes would be dropped */
     }
     check_words(ctx, schema, path);
     check_type(ctx, schema, path);
@@ -220,7 +222,7 @@ static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_
     check_part(ctx, schema, "additionalProperties", path);
     check_junctors(ctx, schema, path);
     if (tt_issues_total(ctx->rule.causes) == 0) {
-        check_default(ctx, schema, path); /* only what is sound can judge it */
+        check_default(ctx, schema, path); /* requires a valid schema */
     }
 }
 

@@ -1,14 +1,16 @@
-/* May this schema be used? Schemas of users must be structural: each value has one type, said where
- * it stands, so that unknown fields can be dropped and defaults filled in without trying. Source:
- * Kubernetes' documentation of CustomResourceDefinitions, "Specifying a structural schema".
+/* Validates CRD schemas. A schema must be structural: every value has one type, declared at its own
+ * node, so that pruning and defaulting are unambiguous. Source: "Specifying a structural schema" in
+ * the Kubernetes documentation.
  *
- * Ownership: borrows everything. Thread: that of the causes' arena. Errors: causes. */
+ * Ownership: borrows everything.
+ * Thread: that of the causes' arena.
+ * Errors: reported as causes. */
 #ifndef MODEL_CRD_STRUCTURAL_H
 #define MODEL_CRD_STRUCTURAL_H
 
 #include "lib/json/json.h"
 
-/* path: of the schema, for messages. */
+/* Validates a root schema and adds a cause for each error. path locates the schema in messages. */
 void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
                   const struct tt_field_path *path);
 

@@ -1,6 +1,6 @@
-/* One walk over schema and value. Each check returns whether the value passes and, unless it is
- * made for a junctor (allOf, anyOf, oneOf, not), adds a cause. Recursion is bounded by the depth of
- * the schema, which is a parsed document. */
+/* One walk over the schema and the value. Each check returns whether the value passes and adds a
+ * cause on failure, except inside a junctor (allOf, anyOf, oneOf, not). Recursion is bounded by the
+ * depth of the schema, which is a parsed document. */
 #include "model/crd/validate.h"
 
 #include <math.h>
@@ -12,14 +12,14 @@
 #include "model/schema/validation.h"
 
 enum {
-    TEXT_WORK_SIZE = 64, /* bytes of text that are compared in one step */
+    TEXT_WORK_SIZE = 64, /* bytes of text compared per step */
     SHOWN_SIZE_MAX = 256,
 };
 
 struct checking {
-    struct rule_check rule; /* causes and arena; root: the value at the top */
-    bool is_quiet;          /* inside of a junctor: only the verdict counts */
-    uint64_t work;          /* steps that are left; 0: refused */
+    struct rule_check rule; /* causes and arena; root is the top value */
+    bool is_quiet;          /* inside a junctor: add no causes */
+    uint64_t work;          /* remaining steps; 0 rejects the value */
 };
 
 static bool check(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
@@ -31,7 +31,7 @@ static bool spend(struct checking *ctx, uint64_t steps)
     return ctx->work > 0;
 }
 
-/* `Invalid value: SHOWN: PATH in body <what>`; returns false. */
+/* Adds the cause `Invalid value: VALUE: PATH in body <what>` and returns false. */
 static bool invalid(struct checking *ctx, yyjson_mut_val *val, const struct tt_field_path *path,
                     const char *what)
 {
@@ -43,7 +43,7 @@ static bool invalid(struct checking *ctx, yyjson_mut_val *val, const struct tt_f
     return false;
 }
 
-/* A message with a word of the schema in it: texts bare, as Kubernetes shows them. */
+/* Formats a message around a value from the schema. Strings are unquoted, as in Kubernetes. */
 static const char *say(struct checking *ctx, const char *before, yyjson_mut_val *limit,
                        const char *behind)
 {
@@ -82,8 +82,8 @@ static bool is_whole(yyjson_mut_val *val)
 static bool has_type(yyjson_mut_val *val, struct tt_str type)
 {
     static const struct {
-        const char *name;                /* in schemas */
-        bool (*is)(yyjson_mut_val *val); /* the test */
+        const char *name;
+        bool (*is)(yyjson_mut_val *val);
     } types[] = {{"object", yyjson_mut_is_obj}, {"array", yyjson_mut_is_arr},
                  {"string", yyjson_mut_is_str}, {"boolean", yyjson_mut_is_bool},
                  {"number", tt_json_is_number}, {"integer", is_whole}};
@@ -92,7 +92,7 @@ static bool has_type(yyjson_mut_val *val, struct tt_str type)
             return types[i].is(val);
         }
     }
-    return true; /* none is demanded */
+    return true; /* no type specified */
 }
 
 static const char *found_type(yyjson_mut_val *val)
@@ -168,7 +168,7 @@ static bool check_enum(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_
     return false;
 }
 
-/* ---- numbers and texts ---- */
+/* ---- numbers and strings ---- */
 
 static bool check_number(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                          const struct tt_field_path *path)
@@ -212,11 +212,11 @@ static size_t count_characters(struct tt_str text)
     return count;
 }
 
-/* A count against minX and maxX. */
+/* A pair of minX and maxX keywords, and their messages. */
 struct extent {
-    const char *min, *max;  /* the schema's words */
-    const char *few, *many; /* messages before the limit */
-    const char *unit;       /* and behind it */
+    const char *min, *max;  /* schema keywords */
+    const char *few, *many; /* message text before the limit */
+    const char *unit;       /* message text after the limit */
 };
 
 static bool check_extent(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
@@ -272,7 +272,7 @@ static bool check_text(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_
 struct fingerprint {
     uint64_t hash;        /* equal for equal keys */
     yyjson_mut_val *item; /* borrowed */
-    size_t index;         /* in the list */
+    size_t index;
 };
 
 static uint64_t hash_value(yyjson_mut_val *val)
@@ -289,7 +289,7 @@ static int by_hash(const void *left, const void *right)
     return a->index < b->index ? -1 : 1;
 }
 
-/* keys NULL: the whole items. */
+/* Reports whether two list items have the same keys. If keys is NULL, compares the whole items. */
 static bool is_same_entry(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *keys)
 {
     size_t i, n;
@@ -319,7 +319,7 @@ static uint64_t hash_entry(yyjson_mut_val *item, yyjson_mut_val *keys)
     return hash;
 }
 
-/* Sets and maps hold nothing twice. */
+/* Rejects duplicate items in a list of type set or map. */
 static bool check_unique(struct checking *ctx, yyjson_mut_val *list, yyjson_mut_val *keys,
                          const struct tt_field_path *path)
 {
@@ -371,8 +371,8 @@ static bool check_list(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_
 
 /* ---- objects ---- */
 
-/* What is missing and has a default was given it before: only while a default itself is checked is
- * it not there yet. */
+/* Checks required fields. A missing field that has a default is accepted: defaulting runs first, so
+ * this happens only while a default itself is validated. */
 static bool check_required(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
@@ -409,7 +409,7 @@ static bool check_object(struct checking *ctx, yyjson_mut_val *schema, yyjson_mu
         yyjson_mut_val *own = tt_json_member(properties, here.name);
         if (own == NULL && yyjson_mut_is_obj(others)) {
             own = others;
-            here.is_key = path != NULL; /* as the path of a map's entry is written */
+            here.is_key = path != NULL; /* format the path as a map key */
         }
         ok = (own == NULL || check(ctx, own, item, &here)) && ok;
     }
@@ -471,7 +471,7 @@ static bool check(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *
         return true;
     }
     if (!check_type(ctx, schema, val, path) || !check_enum(ctx, schema, val, path)) {
-        return false; /* what else is wrong would only confuse */
+        return false; /* further errors would only confuse */
     }
     bool ok = true;
     if (yyjson_mut_is_obj(val)) {

@@ -1,5 +1,5 @@
-/* Events in the words of Step Functions: what went in and out is text there, and each of these says
- * whether it is whole. */
+/* Converts history events to the Step Functions format, in which inputs and outputs are JSON
+ * strings with a `truncated` flag each. */
 #include "lib/json/build.h"
 #include "model/execution/journal.h"
 #include "model/object/object.h"
@@ -20,7 +20,7 @@ static yyjson_mut_val *text_of(yyjson_mut_doc *doc, yyjson_val *value)
     return tt_buf_ok(&text) ? yyjson_mut_strncpy(doc, text.ptr, text.len) : NULL;
 }
 
-/* "inputDetails": {"truncated": false} */
+/* Adds a member such as "inputDetails": {"truncated": false}. */
 static bool add_wholeness(yyjson_mut_doc *doc, yyjson_mut_val *details, const char *name,
                           bool is_cut)
 {
@@ -28,7 +28,7 @@ static bool add_wholeness(yyjson_mut_doc *doc, yyjson_mut_val *details, const ch
                        TT_JSON_BUILD(doc, "{truncated: %}", TT_IN(is_cut)));
 }
 
-/* Each variable is a text of its own. */
+/* Adds assignedVariables, with each variable encoded as its own JSON string. */
 static bool add_variables(yyjson_mut_doc *doc, yyjson_mut_val *details, yyjson_val *variables)
 {
     yyjson_mut_val *texts = yyjson_mut_obj(doc);

@@ -1,13 +1,9 @@
-/* The row of the history: t/histories/<uid>.<first event>, one for each time that steps were
- * committed. A payload that does not fit is told as truncated; what an execution does never depends
- * on it.
- *
- *   {"timeMs": …, "events": [{"id", "previous", "type", "details", "truncated"}, …]}
- *
- * There are many rows, so that they leave out what can be told without them: `previous` when it is
- * 0, the `key` of the details, which follows from the type, and what the execution started with,
- * which its object has. tt_journal_tell adds all that; rows from before ADR 0135 say it
- * themselves. */
+/* History rows: t/histories/<uid>.<first event>, one per commit of steps. A payload that does not
+ * fit is recorded as truncated; an execution never depends on its history.
+ *   {"timeMs": ..., "events": [{"id", "previous", "type", "details", "truncated"}, ...]}
+ * Rows are numerous, so they omit derivable data: `previous` when it is 0, the `key` of the
+ * details, which follows from the type, and the execution's input, which the Execution holds.
+ * tt_journal_expand restores these. Rows written before ADR 0135 contain them. */
 #include "model/execution/history.h"
 #include "base/json.h"
 #include "model/kinds/workflow/workflow.h"
@@ -15,13 +11,14 @@
 #include <ctype.h>
 
 enum {
-    PAYLOADS_SIZE_MAX = 192 << 10, /* bytes of a row; events beyond are told without payloads */
-    ROW_SIZE_MAX = 256 << 10,      /* beyond, events are left out */
+    PAYLOADS_SIZE_MAX = 192 << 10, /* row bytes after which payloads are omitted */
+    ROW_SIZE_MAX = 256 << 10,      /* row bytes after which events are omitted */
     NAME_SIZE_MAX = 256,
     KEY_SIZE_MAX = 64,
 };
 
-/* The input of the execution itself: the first event has it, and the state that it starts at. */
+/* Reports whether an event's input is the execution's input. This holds for the first event and for
+ * entering the start state. */
 static bool has_first_input(uint64_t id, struct tt_str type)
 {
     return id == 1 || (id == 2 && tt_str_ends(type, TT_STR("StateEntered")));
@@ -75,7 +72,8 @@ static void write_event(struct tt_buf *buf, const struct tt_asl_event *event, bo
     tt_json_object_end(&w);
 }
 
-/* False: it did not fit, and the row is as it was. */
+/* Appends an event to the row. Returns false and leaves the row unchanged if the event does not
+ * fit. */
 static bool add_event(struct tt_journal *journal, const struct tt_asl_event *event, bool is_cut)
 {
     struct tt_buf *all = &journal->history;
@@ -102,7 +100,7 @@ void journal_add_events(struct tt_journal *journal, const struct tt_asl_outcome 
             journal->first_event = event->id;
         }
         if (!add_event(journal, event, false) && !add_event(journal, event, true)) {
-            return; /* ids tell that some are missing */
+            return; /* the gap in ids shows the omission */
         }
     }
 }
@@ -132,9 +130,11 @@ struct tt_str tt_journal_row_id(const struct tt_journal *journal)
     return tt_str_c(id != NULL ? id : "");
 }
 
-/* ---- telling ---- */
+/* ---- reading ---- */
 
-/* PassStateEntered → stateEnteredEventDetails; all others → their own name and EventDetails. */
+/* Returns the details key of an event type: stateEnteredEventDetails for PassStateEntered, and so
+ * on. Types that do not end in StateEntered or StateExited use their own name followed by
+ * EventDetails. */
 static struct tt_str key_of(struct tt_str type, char out[KEY_SIZE_MAX])
 {
     static const char *const shared[] = {"StateEntered", "StateExited"};
@@ -191,7 +191,7 @@ static void tell_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms, y
     tt_json_object_end(&w);
 }
 
-/* Whether an event is on the page. */
+/* Reports whether an event belongs on the page, and updates page->count or page->next. */
 static bool takes(struct tt_journal_page *page, const struct tt_buf *out, uint64_t id)
 {
     if (page == NULL) {

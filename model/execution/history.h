@@ -1,6 +1,8 @@
-/* Between the files of this folder.
+/* Internal interface between the files of this folder.
  *
- * Ownership: borrows. Thread: the journal's. Errors: what does not fit is left out. */
+ * Ownership: borrows.
+ * Thread: the journal's.
+ * Errors: none; events that exceed the row size limit are omitted. */
 #ifndef MODEL_EXECUTION_HISTORY_H
 #define MODEL_EXECUTION_HISTORY_H
 

@@ -1,9 +1,10 @@
-/* What an execution leaves behind for people: the status of its Execution, and the history, rows
- * that are only added. Whoever takes a step writes it down here: the server that stores a new
- * Execution (api/admission/plugins/execution.c), and the reconciler that takes it on.
+/* Records the user-visible progress of an execution: the status of its Execution and the
+ * append-only history. Both components that run steps use it: the API server when it stores a new
+ * Execution (api/admission/plugins/execution.c), and the controller that continues it.
  *
- * Ownership: borrows the object and the outcomes; owns the text of a row. Thread: the object's.
- * Errors: false when the object's arena is full. */
+ * Ownership: borrows the object and the outcomes; owns the text of the history row.
+ * Thread: the object's.
+ * Errors: false if the object's arena is full. */
 #ifndef MODEL_EXECUTION_JOURNAL_H
 #define MODEL_EXECUTION_JOURNAL_H
 
@@ -11,99 +12,101 @@
 #include "model/object/keys.h"
 #include "model/object/object.h"
 
-/* Bytes of spec.definition and spec.variables of an Execution that is its own StateMachine. */
+/* Maximum bytes of spec.definition and spec.variables in an Execution with an inline definition. */
 enum { TT_JOURNAL_OWN_SIZE_MAX = 128 << 10 };
 
-/* What executions of a StateMachine may take, wherever they run: all that one step writes fits into
- * a transaction. */
+/* Returns the limits for executions of a StateMachine, wherever they run. They ensure that
+ * everything one step writes fits in a transaction. */
 struct tt_asl_limits tt_journal_limits(yyjson_val *machine);
 
 struct tt_journal {
-    struct tt_object *object; /* borrowed: an Execution; its status is written */
-    uint64_t now_ms;          /* Unix time, of all that is written */
-    struct tt_buf history;    /* the row of these steps, but for its end; "": no event yet */
-    uint64_t first_event;     /* in it */
+    struct tt_object *object; /* borrowed; the Execution to update */
+    uint64_t now_ms;          /* Unix time of everything recorded */
+    struct tt_buf history;    /* unterminated history row; empty: no events */
+    uint64_t first_event;     /* id of the first event in `history` */
 };
 void tt_journal_open(struct tt_journal *journal, struct tt_object *object, uint64_t now_ms);
 void tt_journal_close(struct tt_journal *journal);
 
-/* A time of its status, to the millisecond, as clients of Step Functions are told it; those that
- * older servers wrote have seconds only. */
+/* Sets a status timestamp with millisecond precision, as Step Functions clients expect. Timestamps
+ * written by older servers have whole seconds. */
 bool tt_journal_time(const struct tt_object *execution, const char *field,
                      uint64_t wall_ms) TT_MUST_USE;
-/* status.startTime, unless whoever made it was told one already, and the revision of the
- * StateMachine (0: there is none), before the first step. */
+/* Sets status.startTime, unless the creator was already given one, and status.machineRevision,
+ * unless machine_revision is 0. Call before the first step. */
 bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revision) TT_MUST_USE;
-/* The events of a step: the newest into the status, all of them into the history. */
+/* Appends the events of a step to the history, and updates status.state and status.eventCount. */
 bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *now) TT_MUST_USE;
-/* Its phase; of one that has ended, how. Once: an end stays as it was told. */
+/* Sets status.phase and, if the execution has finished, its result. A recorded result is never
+ * changed. */
 bool tt_journal_phase(const struct tt_journal *journal,
                       const struct tt_asl_outcome *now) TT_MUST_USE;
-/* The history's row, complete: no step follows; and its id in the table (TT_HISTORY_TABLE), in the
- * object's arena: "" when that is full. */
+/* tt_journal_row terminates and returns the history row; no step may follow. tt_journal_row_id
+ * returns the row's id in TT_HISTORY_TABLE, in the object's arena, or "" if the arena is full. */
 const struct tt_buf *tt_journal_row(struct tt_journal *journal);
 struct tt_str tt_journal_row_id(const struct tt_journal *journal);
-/* What is wanted of a history, and how far that is; of all rows in their order, or the last one
- * first. */
+/* A request for one page of a history, and its progress. Pass it to tt_journal_expand for each row
+ * in order, or in reverse order if is_reverse is set. */
 struct tt_journal_page {
-    uint64_t from;    /* the first event, by id; 0: whichever comes first */
-    bool is_reverse;  /* the newest one first */
-    size_t count_max; /* events */
-    size_t size_max;  /* bytes of `out`: beyond, no further event is told; one always is */
+    uint64_t from;    /* id of the first event; 0: the start */
+    bool is_reverse;  /* newest event first */
+    size_t count_max; /* maximum number of events */
+    size_t size_max;  /* soft limit on `out`; one event always fits */
     size_t count;     /* events so far */
-    uint64_t next;    /* of the next page; 0: none was left out */
+    uint64_t next;    /* first id of the next page; 0: none */
 };
-/* Appends the events of such a row, with all that was left out of it, and a comma between them.
- * execution: its object; page: NULL: all of them; scratch: emptied by whoever calls. TT_ECORRUPT:
- * it is none. */
+/* Appends the events of a history row to out, comma-separated, and restores the data that the row
+ * omits. execution is the row's Execution. If page is NULL, appends all events. The caller resets
+ * scratch. Returns TT_ECORRUPT for a malformed row. */
 int tt_journal_tell(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
                     struct tt_journal_page *page, struct tt_arena *scratch,
                     struct tt_err *err) TT_MUST_USE;
 
-/* The details of an event, as tt_journal_tell writes it, in the words of Step Functions; without
- * data: nothing of what went in and out. NULL: no memory. */
+/* Converts the details of an event from tt_journal_expand to the Step Functions format. Omits
+ * inputs, outputs and variables unless has_data is set. Returns NULL if out of memory. */
 yyjson_mut_val *tt_journal_words(yyjson_mut_doc *doc, yyjson_val *event, bool has_data);
 
-/* Whether hardly anybody will read this row of the store again: an Execution that has ended, or a
- * part of a history. By a glance, for each write: an input that looks like an end only makes a
- * running execution slower to read. */
+/* Reports whether a store row is unlikely to be read again: a finished Execution or a history row.
+ * This runs on every write, so it is only a substring test. A false positive merely makes a running
+ * execution slower to read. */
 bool tt_journal_is_cold(struct tt_str key, struct tt_str json);
 
-/* What its next step needs, by status.machineRevision:
- *
- *   t/machines/<namespace>.<name>.<revision>   the StateMachine as it was then, or the version of
- *                                              one: one row for all executions that began with it
- *   t/executions/<revision>.<uid>.state        the language's own text
- *   t/executions/<revision>.<uid>.tasks        the reconciler's, while there are some
- *
- * An Execution that says itself what it does (spec.definition) is its own StateMachine: it has no
- * row in the first table, and its own revision. What it does is in each write of the object, so it
- * has a limit (TT_JOURNAL_OWN_SIZE_MAX).
- *
- * So a range says whether anybody still needs a StateMachine as it was. Executions that began
- * before ADR 0135 have no revision; their rows are t/executions/<uid>.<part>, and "machine"
- * is one of the parts. Ids lie in the object's arena: "" when that is full. */
+/* The rows that the next step needs, keyed by status.machineRevision:
+ *   t/machines/<namespace>.<name>.<revision>   snapshot of the StateMachine or its version,
+ *                                              shared by all executions started with it
+ *   t/executions/<revision>.<uid>.state        the interpreter's state
+ *   t/executions/<revision>.<uid>.tasks        the controller's tasks, if there are any
+ * A range read therefore shows whether a snapshot is still in use.
+ * An Execution with an inline definition (spec.definition) acts as its own StateMachine: it has no
+ * snapshot row and uses its own revision. The definition is part of every write of the object, so
+ * it is limited to TT_JOURNAL_INLINE_SIZE_MAX.
+ * Executions started before ADR 0135 have no revision. Their rows are t/executions/<uid>.<part>,
+ * and "machine" is one of the parts. Ids are allocated in the object's arena, and are "" if it is
+ * full. */
 #define TT_EXECUTION_TABLE "executions"
 #define TT_MACHINE_TABLE   "machines"
 uint64_t tt_journal_revision(const struct tt_object *execution); /* 0: none */
-/* The StateMachine that it runs, or the version of one; texts lie in the object's arena. */
+/* Returns a reference to the StateMachine or version that the execution runs. Strings are allocated
+ * in the object's arena. */
 struct tt_object_ref tt_journal_machine(const struct tt_object *execution);
 struct tt_str tt_journal_part_id(const struct tt_object *execution, const char *part);
 struct tt_str tt_journal_machine_id(const struct tt_object *execution);
-/* The same for a StateMachine. */
+/* Returns the id of the snapshot row of a StateMachine at a revision. */
 struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_object_ref *machine,
                                      uint64_t revision);
-/* Whether only the time, or a change of its spec, makes it go on: then status.observedGeneration
- * says so and status.wakeTime when, and nobody looks at it before. */
+/* Records whether the execution is idle, meaning that only a timer or a spec change can advance it.
+ * If so, sets status.observedGeneration and status.wakeTime, and the controller skips it until
+ * then. Otherwise removes both. */
 bool tt_journal_rest(const struct tt_object *object, const struct tt_asl_outcome *now,
                      bool rests) TT_MUST_USE;
-/* The finalizer by which no row outlives its object; whether it is wanted. */
+/* Adds or removes the finalizer that prevents the execution's rows from outliving it. */
 bool tt_journal_hold(const struct tt_object *object, bool holds) TT_MUST_USE;
 
-/* What names of its Tasks begin with, before "-" and their number: of its own for each execution,
- * so that a successor of the same name makes others. */
+/* Returns the name prefix of the execution's Tasks, which is followed by "-" and a number. It
+ * includes part of the UID, so a recreated execution with the same name creates different Tasks. */
 struct tt_str tt_journal_task_prefix(const struct tt_object *execution);
-/* What its context object tells of the execution; texts lie in the object's arena. */
+/* Returns the execution's data for the context object. Strings are allocated in the object's
+ * arena. */
 struct tt_asl_begin tt_journal_context(const struct tt_object *execution, yyjson_val *machine);
 
 #endif

@@ -1,5 +1,5 @@
-/* The status of an Execution, for people and for clients that watch; the execution itself goes on
- * from rows of its own. */
+/* Writes the status of an Execution, for users and watch clients. The execution itself resumes from
+ * separate rows. */
 #include "base/clock.h"
 #include "base/json.h"
 #include "lib/json/build.h"
@@ -11,14 +11,13 @@
 
 enum {
     CAUSE_SIZE_MAX = 4096,
-    PAYLOAD_SIZE_MAX = 256 << 10, /* as Step Functions has it */
-    /* Bytes of a step: its state, and beside it the input and output in the object and the input of
-     * the last task that is made. With the other tasks, and what stands around all this, it fits
-     * into a transaction. */
+    PAYLOAD_SIZE_MAX = 256 << 10, /* same limit as Step Functions */
+    /* Bytes per step: the state, the input and output in the object, and the input of the last task
+     * created. Together with the other tasks and the framing, this fits in one transaction. */
     STEP_SIZE_MAX = 1152 << 10,
     STATE_SIZE_MAX = 1 << 20,
-    /* Bytes of events in a step: with two payloads of some size behind them, they still fit into a
-     * row of the history as they are (history.c). */
+    /* Bytes of events per step. With two more large payloads, the events still fit in a history row
+     * without truncation (history.c). */
     TOLD_SIZE_MAX = 96 << 10,
 };
 #define FINALIZER "workflow.tutti.dev/state"
@@ -111,7 +110,7 @@ static bool is_asked_for_more(const struct tt_object *execution, bool has_ended)
                      : yyjson_mut_is_true(tt_json_mut_get(execution->root, "spec.stop"));
 }
 
-/* Of one that has ended: when its object goes; 0: never. */
+/* Returns the time at which a finished Execution is deleted, or 0 for never. */
 static uint64_t expiry_of(const struct tt_object *execution)
 {
     int64_t ttl_s = tt_json_mut_get_i64(execution->root, "spec.ttlSecondsAfterFinished", -1);
@@ -124,8 +123,8 @@ bool tt_journal_rest(const struct tt_object *object, const struct tt_asl_outcome
 {
     bool has_ended = now->status != TT_ASL_RUNNING;
     uint64_t wake_ms = has_ended ? expiry_of(object) : now->wake_ms;
-    (void)tt_json_remove_path(object->root, "status.observedGeneration"); /* fine when absent */
-    (void)tt_json_remove_path(object->root, "status.wakeTime");           /* likewise */
+    (void)tt_json_remove_path(object->root, "status.observedGeneration"); /* may be absent */
+    (void)tt_json_remove_path(object->root, "status.wakeTime");           /* may be absent */
     if (!rests || (!has_ended && wake_ms == 0) || is_asked_for_more(object, has_ended)) {
         return true;
     }
@@ -142,7 +141,7 @@ bool tt_journal_is_cold(struct tt_str key, struct tt_str json)
             tt_str_find_str(json, TT_STR("\"completionTime\":\"")) >= 0);
 }
 
-/* ---- where its rows lie ---- */
+/* ---- row ids ---- */
 
 static struct tt_str id_of(const char *text)
 {
@@ -185,7 +184,7 @@ struct tt_str tt_journal_machine_id(const struct tt_object *execution)
     return tt_journal_machine_row(execution->arena, &machine, tt_journal_revision(execution));
 }
 
-/* ---- the rest ---- */
+/* ---- finalizer and context ---- */
 
 bool tt_journal_hold(const struct tt_object *object, bool holds)
 {
@@ -210,7 +209,7 @@ bool tt_journal_hold(const struct tt_object *object, bool holds)
     return yyjson_mut_arr_add_str(doc, list, FINALIZER);
 }
 
-/* spec.input as text; {} unless given. */
+/* Returns spec.input as JSON text, or {} if it is unset. */
 static struct tt_str input_of(const struct tt_object *execution)
 {
     yyjson_mut_val *input = tt_json_mut_get(execution->root, "spec.input");

@@ -1,4 +1,5 @@
-/* Validating whole objects: names, the schema, what may not change; and the wording of a 422. */
+/* Validates whole objects (names, schema and immutable fields) and formats the message of a 422
+ * response. */
 #include "model/crd/cel_rules.h"
 #include "model/crd/crd.h"
 #include "model/crd/validate.h"
@@ -24,7 +25,8 @@ static const char *name_problem(const struct tt_kind *kind, struct tt_str name)
     return format_dns1123_subdomain(name);
 }
 
-/* old_name: a rule that came later does not lock what was named before it. */
+/* Validates name and namespace. A name equal to old_name is not checked, so that stricter
+ * validation does not lock existing objects. */
 static void check_names(const struct tt_object *object, struct tt_str old_name,
                         struct tt_issues *causes)
 {
@@ -61,8 +63,8 @@ static bool is_in(yyjson_mut_val *list, yyjson_mut_val *item)
     return false;
 }
 
-/* Whoever holds an object back must be known by a domain, or nobody knows whom to ask; `was`: those
- * it had before, which stay until they are taken out. */
+/* Requires finalizer names to be standard or domain-qualified, so that their owner can be
+ * identified. Finalizers in `was`, the old list, are exempt. */
 static void check_finalizer_names(const struct tt_object *object, yyjson_mut_val *was,
                                   struct tt_issues *causes)
 {
@@ -114,7 +116,8 @@ static int verdict(const struct tt_object *object, struct tt_issues *causes, str
     return TT_FAIL(err, TT_EINVALID, "%.*s", TT_STR_ARG(causes->refusal));
 }
 
-/* What every write must fit; old: what is stored, NULL: nothing; is_status: of its status alone. */
+/* Runs the schema validation that applies to every write. old is the stored object or NULL;
+ * is_status is set for a status-only write. */
 static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bool is_status,
                          struct tt_issues *causes)
 {
@@ -145,7 +148,7 @@ static void check_immutable_paths(const struct tt_object *object, const struct t
         char *path = tt_arena_strndup(object->arena, kind->immutable_paths[i].ptr,
                                       kind->immutable_paths[i].len);
         if (path == NULL) {
-            causes->dropped++; /* refused rather than let through */
+            causes->dropped++; /* fail closed */
             return;
         }
         yyjson_mut_val *is = tt_json_mut_get(object->root, path);
@@ -157,7 +160,7 @@ static void check_immutable_paths(const struct tt_object *object, const struct t
     }
 }
 
-/* An object that is going away only loses finalizers. */
+/* Rejects new finalizers on an object that is being deleted. */
 static void check_finalizers(const struct tt_object *object, const struct tt_object *old,
                              struct tt_issues *causes)
 {

@@ -1,5 +1,5 @@
-/* A condition is found by its type, or appended; its times move as Kubernetes has them: the time of
- * the last transition with its status, that of the last update with anything it says. */
+/* Conditions are matched by type. As in Kubernetes, lastTransitionTime changes with the status, and
+ * lastUpdateTime with the status, reason or message. */
 #include "model/object/condition.h"
 
 #include "base/clock.h"
@@ -44,7 +44,8 @@ yyjson_mut_val *tt_object_condition(const struct tt_object *object, const char *
     return NULL;
 }
 
-/* The entry of this type in status.conditions, made when absent; NULL: the arena is full. */
+/* Returns the condition of this type, creating it if it is missing. Returns NULL if the arena is
+ * full. */
 static yyjson_mut_val *condition_entry(struct tt_object *object, const char *type)
 {
     yyjson_mut_doc *doc = object->doc;

@@ -1,7 +1,8 @@
-/* Conditions in the status of an object that is being written.
+/* Reads and sets the status conditions of an object that is being written.
  *
- * Ownership: borrows; what is written is copied into the object's document. Thread: the document's.
- * Errors: false when the arena is full. */
+ * Ownership: borrows; values are copied into the object's document.
+ * Thread: the document's.
+ * Errors: false if the arena is full. */
 #ifndef MODEL_OBJECT_CONDITION_H
 #define MODEL_OBJECT_CONDITION_H
 
@@ -14,16 +15,16 @@ yyjson_val *tt_condition_with_status(yyjson_val *root, const char *type, const c
 /* Reports whether a parsed object has a condition of this type with the status "True". */
 bool tt_condition_is_true(yyjson_val *root, const char *type);
 
-/* The entry of status.conditions with this type, NULL when there is none. */
+/* Returns the entry of status.conditions with this type, or NULL. */
 yyjson_mut_val *tt_object_condition(const struct tt_object *object, const char *type);
-/* A condition to write into status.conditions. */
+/* A condition to write into status.conditions. All strings are borrowed. */
 struct tt_condition {
-    const char *type;      /* CamelCase; identifies it; borrowed, as the others */
+    const char *type;      /* CamelCase; identifies the condition */
     const char *status;    /* "True", "False", "Unknown" */
-    const char *reason;    /* CamelCase, why it has this status */
-    struct tt_str message; /* for people; may be empty */
+    const char *reason;    /* CamelCase */
+    struct tt_str message; /* human-readable; may be empty */
 };
-/* Replaces or appends it; lastTransitionTime moves only when the status changes. */
+/* Replaces or appends a condition. lastTransitionTime changes only when the status changes. */
 bool tt_object_set_condition(struct tt_object *object, const struct tt_condition *condition,
                              uint64_t now_ms, bool with_update_time) TT_MUST_USE;
 

@@ -1,9 +1,7 @@
-/* Types and normal forms.
- *
- * One walk over tree and schema. Happy path: each member is looked up by hash, each scalar compared
- * with its type. Members that are null count as absent, as they do for Kubernetes' decoder.
- * Failure modes: a wrong type ends the walk with the field's path; unknown fields are listed and
- * removed. Recursion is bounded by the tree's depth. */
+/* Type checking and normalization, in one walk over the tree and the schema.
+ * Each member is looked up by hash and each scalar is checked against its type. Null members count
+ * as absent, as in Kubernetes' decoder. A wrong type stops the walk with the field's path; unknown
+ * fields are reported and removed. Recursion is bounded by the depth of the tree. */
 #include "model/object/decode.h"
 
 #include "base/clock.h"
@@ -154,7 +152,7 @@ static int decode_list(struct decode *ctx, const struct tt_type *type, yyjson_mu
     return TT_OK;
 }
 
-/* Replaces a scalar's text by a copy in the arena. */
+/* Replaces a scalar with a string that is copied into the arena. */
 static int set_text(struct decode *ctx, yyjson_mut_val *val, const char *text, size_t len)
 {
     const char *copy = tt_arena_strndup(ctx->arena, text, len);
@@ -228,7 +226,7 @@ static int decode_bytes(struct decode *ctx, const struct tt_type *type, yyjson_m
 {
     struct tt_str text = tt_json_mut_str_of(val);
     if (text.ptr != NULL && memchr(text.ptr, '\n', text.len) != NULL) {
-        /* Folded base64 from a manifest: line breaks do not count. */
+        /* Ignore line breaks in wrapped base64 from a manifest. */
         char *flat = tt_arena_alloc(ctx->arena, text.len + 1);
         size_t len = 0;
         for (size_t i = 0; flat != NULL && i < text.len; i++) {

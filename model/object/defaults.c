@@ -1,17 +1,18 @@
-/* Defaulting: at each object first the fields' defaults, then the type's rules, then its members.
- * Types without defaults anywhere below are not entered, so that most objects cost nothing here. */
+/* Defaulting. Each object gets its field defaults, then its type's defaulting functions, and then
+ * its members are visited. Types with no defaults at any depth are skipped, so most objects cost
+ * nothing here. */
 #include "model/object/decode.h"
 #include "model/schema/validation.h"
 
 static bool fill_value(struct rule_default *ctx, const struct tt_type *type, yyjson_mut_val *val);
 
-/* A default's small document → a value of the object. */
+/* Copies a default value into the object's document. */
 static yyjson_mut_val *default_copy(yyjson_mut_doc *doc, yyjson_val *val)
 {
     return yyjson_val_mut_copy(doc, val);
 }
 
-/* Absent, or the zero of a field whose zero means unset. */
+/* Reports whether a field is absent, or is zero and not a pointer field. */
 static bool is_unset(const struct tt_field *field, yyjson_mut_val *val)
 {
     int64_t number;

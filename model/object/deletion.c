@@ -1,9 +1,7 @@
-/* Deletion as a pure decision on one object; see the header for the rules.
- *
- *   present ──delete──▶ marked (deletionTimestamp) ──last finalizer gone / grace 0──▶ removed
- *      └──────────────── nothing to wait for ───────────────────────────────────────────▲
- *
- * A second delete of a marked pod may only shorten its grace period, never lengthen it. */
+/* Deletion is a pure decision about one object; deletion.h lists the cases.
+ *   present ──delete──▶ marked (deletionTimestamp) ──no finalizers, grace 0──▶ removed
+ *      └──────────────── nothing to wait for ─────────────────────────────────────▲
+ * A second delete of a marked pod can shorten its grace period but never extend it. */
 #include "model/object/deletion.h"
 
 #include "base/clock.h"
@@ -72,7 +70,8 @@ static bool set_deletion_time(struct tt_object *object, uint64_t now_ms, int64_t
                            grace_seconds);
 }
 
-/* The first mark: a change of intent, so the generation moves. */
+/* Marks the object as deleting. This changes its desired state, so the generation is
+ * incremented. */
 static bool mark(struct tt_object *object, uint64_t now_ms, int64_t grace_seconds)
 {
     if (!set_deletion_time(object, now_ms, grace_seconds)) {
@@ -141,7 +140,7 @@ bool tt_object_is_deleting(const struct tt_object *object)
     return tt_json_mut_get_str(object->root, "metadata.deletionTimestamp").len > 0;
 }
 
-/* Index of the finalizer in the list, or the list's size. */
+/* Returns the index of the finalizer, or the size of the list if it is absent. */
 static size_t finalizer_index(yyjson_mut_val *list, struct tt_str finalizer)
 {
     size_t index;

@@ -1,15 +1,15 @@
-/* What a delete does to an object: remove it now, or mark it and let its finalizers and its node
- * finish first. The one rule for the API's delete, the reconcilers and namespace deletion.
- *
- *   - an object with finalizers (or a Namespace with spec.finalizers) is marked: deletionTimestamp
- *   - a Pod that is bound to a node and has not finished is marked with its grace period; its agent
- *     stops it and deletes it with grace 0
- *   - what is still needed (a Terraform state that manages something) stays: TT_ECONFLICT
- *   - everything else is removed
+/* Decides whether a delete removes an object immediately or marks it so that its finalizers and its
+ * node can finish first. The API, the controllers and namespace deletion all use this.
+ * - An object with finalizers (or a Namespace with spec.finalizers) gets a deletionTimestamp.
+ * - A Pod that is bound to a node and has not finished is marked with its grace period. Its agent
+ *   stops it and then deletes it with a grace period of 0.
+ * - An object that is still needed (a Terraform state with resources) is kept: TT_ECONFLICT.
+ * - Any other object is removed.
  * Source: Kubernetes API conventions, "Finalizers" and "Graceful deletion".
  *
- * Ownership: changes the object in its arena. Thread: the arena's. Errors: TT_ECONFLICT as above,
- * TT_ETOOLARGE when the arena is full. */
+ * Ownership: modifies the object in its arena.
+ * Thread: the arena's.
+ * Errors: TT_ECONFLICT as above; TT_ETOOLARGE if the arena is full. */
 #ifndef MODEL_OBJECT_DELETION_H
 #define MODEL_OBJECT_DELETION_H
 
@@ -19,31 +19,32 @@
 #define TT_FINALIZER_ORPHAN     "orphan"
 
 enum tt_propagation {
-    TT_PROPAGATE_BACKGROUND, /* the default of every kind: dependents go after the owner */
+    TT_PROPAGATE_BACKGROUND, /* default; dependents are deleted after the owner */
     TT_PROPAGATE_FOREGROUND, /* the owner waits for its blocking dependents */
-    TT_PROPAGATE_ORPHAN,     /* dependents lose their owner reference and stay */
+    TT_PROPAGATE_ORPHAN,     /* dependents lose their owner reference */
 };
 struct tt_deletion_options {
     uint64_t now_ms;       /* wall clock */
-    int64_t grace_seconds; /* < 0: the object's default (a Pod's terminationGracePeriodSeconds) */
-    enum tt_propagation propagation; /* which of the finalizers above is set */
+    int64_t grace_seconds; /* < 0: the object's default */
+    enum tt_propagation propagation; /* selects one of the finalizers above */
 };
 enum tt_deletion {
-    TT_DELETION_REMOVE,    /* take the key out of the store */
-    TT_DELETION_MARK,      /* object was changed: write it back */
-    TT_DELETION_UNCHANGED, /* marked earlier, nothing new: somebody else finishes it */
+    TT_DELETION_REMOVE,    /* remove the key from the store */
+    TT_DELETION_MARK,      /* the object was modified; write it back */
+    TT_DELETION_UNCHANGED, /* already marked; nothing to write */
 };
-/* Decides and, for MARK, changes `object` (a copy of the stored one) in place. */
+/* Decides how to delete object, a copy of the stored one. For TT_DELETION_MARK, modifies it in
+ * place. */
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
                              enum tt_deletion *ret_deletion, struct tt_err *err) TT_MUST_USE;
-/* True when an object that carries a deletionTimestamp has nothing left to wait for: after an
- * update took the last finalizer away, the write becomes a removal. */
+/* Reports whether an object has a deletionTimestamp and nothing left to wait for. An update that
+ * removes the last finalizer then becomes a removal. */
 bool tt_object_deletion_complete(const struct tt_object *object);
 bool tt_object_is_deleting(const struct tt_object *object); /* has a deletionTimestamp */
 bool tt_object_has_finalizer(const struct tt_object *object, struct tt_str finalizer);
-/* Fine when it is there already; false: the arena is full. */
+/* Adds a finalizer unless it is already present. Returns false if the arena is full. */
 bool tt_object_add_finalizer(struct tt_object *object, struct tt_str finalizer) TT_MUST_USE;
-/* Removes it when there; *ret_removed tells. */
+/* Removes a finalizer if it is present, and sets *ret_removed accordingly. */
 void tt_object_remove_finalizer(struct tt_object *object, struct tt_str finalizer,
                                 bool *ret_removed);
 

@@ -1,5 +1,5 @@
-/* The stored form: one pass over the members, metadata first, without resourceVersion; and putting
- * resourceVersion back in on the way out. */
+/* Writes the stored form of an object (metadata first, without resourceVersion) and splices
+ * resourceVersion back in for responses. */
 #include "model/object/object.h"
 
 #include "model/crd/conversion.h"
@@ -74,7 +74,8 @@ static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint
     return TT_OK;
 }
 
-/* A dialect has words for what its own checks do not look at: they are made again. */
+/* Converts an object from a storage alias to its stored kind and validates it again, because an
+ * alias can carry fields that its own validation does not cover. */
 static int enter_home(const struct tt_object *object, struct tt_object *ret_stored,
                       struct tt_err *err)
 {
@@ -138,7 +139,7 @@ size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE])
     static const char head[] = "\"resourceVersion\":\"";
     enum { HEAD_SIZE = sizeof head - 1 };
     _Static_assert(HEAD_SIZE + TT_U64_DIGITS_MAX + 2 <= TT_SPLICE_SIZE, "room for any revision");
-    memcpy(out, head, HEAD_SIZE); /* each answer has one: snprintf would be dear */
+    memcpy(out, head, HEAD_SIZE); /* runs for every response; snprintf is too slow */
     size_t len = HEAD_SIZE + tt_u64_digits(revision, out + HEAD_SIZE);
     out[len++] = '"';
     out[len++] = ',';
@@ -156,8 +157,9 @@ void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t 
     tt_buf_str(buf, tt_str_skip(stored, splice));
 }
 
-/* Stored text in the words of a dialect, or as another version; is_late: with defaults that the
- * definition got since. "": no room, and *splice is what it was. */
+/* Converts stored JSON to a storage alias or another version. With needs_defaults, also applies
+ * defaults that were added to the CRD since the write. Returns "" and leaves *splice unchanged if
+ * the arena is full. */
 static struct tt_str translate(const struct tt_kind *kind, struct tt_arena *arena,
                                struct tt_str stored, bool is_late, uint32_t *splice)
 {
@@ -169,7 +171,7 @@ static struct tt_str translate(const struct tt_kind *kind, struct tt_arena *aren
         (is_late && !kinds_fill_defaults(object.doc, kind->type, object.root, false))) {
         return TT_STR("");
     }
-    object.versions = NULL; /* not for clients */
+    object.versions = NULL; /* not sent to clients */
     if (encode_as_is(&object, &text, &own, NULL) != TT_OK) {
         return TT_STR("");
     }
@@ -184,8 +186,8 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
     struct tt_str head = kind->head;
     bool is_late = revision < kind->defined_at && kind->type->has_defaults;
     struct tt_str filled =
-        is_late ? translate(kind, arena, stored, true, splice) : TT_STR(""); /* of a dialect none */
-    if (filled.len > 0) { /* else the object as it is has to do */
+        is_late ? translate(kind, arena, stored, true, splice) : TT_STR(""); /* never for a storage alias */
+    if (filled.len > 0) { /* otherwise serve it without the new defaults */
         return filled;
     }
     if (kind->home != NULL || (kind->schema != NULL && tt_versions_in(stored))) {

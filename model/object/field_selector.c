@@ -1,23 +1,23 @@
-/* Field selectors: path=value terms over the fields a kind lists. Values may escape ',', '=' and
- * '\' with a backslash. Missing fields count as empty. Parsing needs no kind, so that a request can
- * be judged by its selector before it is told which kinds there are. */
+/* Field selectors: path=value terms over the fields that a kind lists. Values may escape ',', '='
+ * and '\' with a backslash. A missing field is treated as empty. Parsing needs no kind, so a
+ * request can be authorized by its selector before the response reveals which kinds exist. */
 #include "model/object/selector.h"
 
 #include "model/object/storage_alias.h"
 
 struct field_term {
-    struct tt_str path, value; /* in the arena; value: without its escapes */
+    struct tt_str path, value; /* in the arena; value is unescaped */
     const char *dotted;        /* path, NUL-terminated */
     bool equal;                /* = or ==; false: != */
 };
 struct tt_field_selector {
-    struct field_term *items; /* in the arena; all must hold */
-    size_t count;             /* of items; 0: matches everything */
+    struct field_term *items; /* in the arena; all must match */
+    size_t count;             /* 0: matches everything */
 };
 
 static const struct tt_field_selector everything = {0};
 
-/* The end of the term: the first comma that is not escaped. */
+/* Returns the length of the first term, up to the first unescaped comma. */
 static size_t term_length(struct tt_str text)
 {
     size_t i = 0;
@@ -78,7 +78,7 @@ static int parse_term(struct tt_arena *arena, struct tt_str text, struct field_t
     return unescape(arena, rest, &term->value, err);
 }
 
-/* How many terms the text can have at most. */
+/* Returns an upper bound on the number of terms in text. */
 static size_t term_count_max(struct tt_str text)
 {
     size_t count = 1;
@@ -181,7 +181,7 @@ bool tt_field_selector_empty(const struct tt_field_selector *selector)
     return selector->count == 0;
 }
 
-/* A scalar as selectors compare it. */
+/* Returns a scalar as the string that selectors compare. */
 static struct tt_str scalar_text(yyjson_val *val)
 {
     if (yyjson_is_bool(val)) {
@@ -195,7 +195,7 @@ static struct tt_str scalar_text(yyjson_val *val)
 
 static bool text_matches(const struct field_term *term, bool absent, struct tt_str text)
 {
-    /* An absent flag is a false one. */
+    /* An absent boolean matches "false". */
     bool unset = absent && tt_str_eq(term->value, TT_STR("false"));
     return (unset || tt_str_eq(text, term->value)) == term->equal;
 }
@@ -205,10 +205,10 @@ bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_va
     for (size_t i = 0; i < selector->count; i++) {
         const struct field_term *term = &selector->items[i];
         yyjson_val *val = tt_json_get(root, term->dotted);
-        if (yyjson_is_obj(val)) { /* events: "source" means source.component */
+        if (yyjson_is_obj(val)) { /* for Events, "source" means source.component */
             val = yyjson_obj_get(val, "component");
         }
-        if (val == NULL && strcmp(term->dotted, "source") == 0) { /* as newer reporters say it */
+        if (val == NULL && strcmp(term->dotted, "source") == 0) { /* set by newer event reporters */
             val = yyjson_obj_get(root, "reportingComponent");
         }
         if (!text_matches(term, val == NULL, scalar_text(val))) {

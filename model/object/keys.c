@@ -1,5 +1,5 @@
-/* Composing and parsing keys: pure text, checked part by part because a '/' inside a name would
- * turn one object into another. */
+/* Builds and parses keys. Each part is checked, because a '/' in a name would address a different
+ * object. */
 #include "model/object/keys.h"
 
 static bool part_ok(struct tt_str part)
@@ -49,7 +49,7 @@ int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref, struct tt
 int tt_key_list_prefix(struct tt_buf *buf, const struct tt_object_ref *ref, struct tt_err *err)
 {
     TT_ASSERT(ref->resource.len > 0);
-    /* A trailing empty part ends the prefix with '/', so that "pod" never covers "pods". */
+    /* A trailing empty part ends the prefix with '/', so that "pod" never matches "pods". */
     const struct tt_str parts[] = {TT_STR("o"), stored_group(ref->group), ref->resource,
                                    ref->ns.len > 0 ? ref->ns : TT_STR(""), TT_STR("")};
     return append(buf, parts, ref->ns.len > 0 ? 5 : 4, err);

@@ -1,12 +1,13 @@
-/* Where objects lie in the store: the one key layout that routes, reconcilers and watches share.
+/* The key layout of the store, shared by routes, controllers and watches.
+ *   o/<group>/<resource>/<namespace>/<name>   objects; the core group is "core", and the
+ *                                             namespace may be empty: o/core/nodes//n1
+ *   t/<table>/<id>                            internal rows (join tokens, revocations, ...)
+ * Listing one namespace, all namespaces or all resources is a single range scan. Parts never
+ * contain '/' (names are validated earlier), so prefixes are unambiguous.
  *
- *   o/<group>/<resource>/<namespace>/<name>     the core group is written "core"; cluster-scoped
- *                                               objects have an empty namespace: o/core/nodes//n1
- *   t/<table>/<id>                              rows of tutti itself (join tokens, revocations, …)
- * A list over one namespace, all namespaces or all resources is one range scan. Parts never contain
- * '/' (names are validated before they come here), so prefixes cannot be confused.
- * Ownership: writes into the caller's buffer; parsed parts borrow from the key. Thread: any.
- * Errors: TT_EBADREQUEST for a part with '/' or NUL or a key over TT_OBJECT_KEY_SIZE_MAX. */
+ * Ownership: writes to the caller's buffer; parsed parts borrow from the key.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST for a part with '/' or NUL, or a key over TT_OBJECT_KEY_SIZE_MAX. */
 #ifndef MODEL_OBJECT_KEYS_H
 #define MODEL_OBJECT_KEYS_H
 
@@ -26,14 +27,14 @@ struct tt_object_ref {
 /* Appends the key of one object; name must not be empty. */
 int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref,
                   struct tt_err *err) TT_MUST_USE;
-/* Appends the prefix of a list: of ref->ns when that is not empty, else of the whole resource. The
- * end of the range is tt_key_prefix_end (store/version.h). */
+/* Appends the key prefix of a list: of the namespace ref->ns, or of the whole resource if that is
+ * empty. tt_key_prefix_end (store/version.h) gives the end of the range. */
 int tt_key_list_prefix(struct tt_buf *buf, const struct tt_object_ref *ref,
                        struct tt_err *err) TT_MUST_USE;
 /* Appends t/<table>/<id>; an empty id gives the table's prefix. */
 int tt_key_row(struct tt_buf *buf, struct tt_str table, struct tt_str id,
                struct tt_err *err) TT_MUST_USE;
-/* False when the key is not an object's key. */
+/* Splits an object key into its parts. Returns false for any other key. */
 bool tt_key_parse(struct tt_str key, struct tt_object_ref *ret_ref);
 
 #endif

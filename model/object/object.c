@@ -1,9 +1,8 @@
-/* Objects between request and store: decoding and preparing. encode.c writes them, check.c
- * validates them, apply_patch.c patches them.
- *
- * What a client sends decides spec and most of metadata; what the server owns (uid, times,
- * generation, status of kinds with a status subresource) is set here, from the request's
- * circumstances or from the stored object. */
+/* Decodes and prepares objects. encode.c encodes them, check.c validates them, and
+ * model/patch/patch.c patches them.
+ * The client controls spec and most of metadata. Server-owned fields (uid, timestamps, generation,
+ * and status if it is a subresource) are set here, from the request's context or from the stored
+ * object. */
 #include "model/object/object.h"
 
 #include "model/object/strategy.h"
@@ -24,8 +23,8 @@ static const char *const server_fields[] = {"uid", "creationTimestamp", "deletio
 bool tt_field_validation_parse(struct tt_str text, enum tt_field_validation *ret)
 {
     static const struct {
-        const char *name;               /* of ?fieldValidation=; "" is the default */
-        enum tt_field_validation value; /* what it asks for */
+        const char *name;               /* value of ?fieldValidation= */
+        enum tt_field_validation value;
     } names[] = {{"", TT_FIELDS_WARN},
                  {"Warn", TT_FIELDS_WARN},
                  {"Strict", TT_FIELDS_STRICT},
@@ -50,7 +49,7 @@ struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt
     tt_buf_init(&buf, 64 << 10);
     tt_buf_c(&buf, "strict decoding error: ");
     const size_t start = buf.len;
-    for (int doubled = 0; doubled < 2; doubled++) { /* clients look for them in this order */
+    for (int doubled = 0; doubled < 2; doubled++) { /* clients expect unknown fields before duplicates */
         for (size_t i = 0; i < issues->count; i++) {
             if ((issues->items[i].kind == TT_ISSUE_DUPLICATE_FIELD) == (doubled == 1)) {
                 tt_buf_printf(&buf, "%s%.*s", buf.len > start ? ", " : "",
@@ -65,7 +64,7 @@ struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt
     return copy != NULL ? tt_str(copy, buf.len) : TT_STR("strict decoding error");
 }
 
-/* The tree against its type; unknown and duplicate fields as `validation` says. */
+/* Type-checks the tree, and handles unknown and duplicate fields according to validation. */
 static int decode_tree(struct decode *ctx, const struct tt_type *type, yyjson_mut_val *root,
                        enum tt_field_validation validation, struct tt_issues *issues)
 {
@@ -120,7 +119,7 @@ static int adopt(struct tt_object *object, enum tt_field_validation validation,
     const struct tt_kind *kind = object->kind;
     struct decode ctx = {.doc = object->doc, .arena = object->arena, .err = err};
     if (kind->schema != NULL) {
-        (void)yyjson_mut_obj_remove_key(object->root, TT_VERSIONS_MEMBER); /* nobody's to say */
+        (void)yyjson_mut_obj_remove_key(object->root, TT_VERSIONS_MEMBER); /* clients may not set it */
     }
     tt_renames_convert_as(kind, object->root);
     int r = decode_tree(&ctx, kind->type, object->root, validation, issues);
@@ -196,7 +195,7 @@ int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_
     if (kind->home != NULL && !tt_home_leave(kind->home, object.doc, object.root)) {
         return no_memory(err);
     }
-    if (is_other && /* it may be stored as another version: of users' kinds only this differs */
+    if (is_other && /* may be stored as another version; for custom resources, only apiVersion differs */
         !tt_json_put_str(object.doc, object.root, TT_STR("apiVersion"), kind->api_version)) {
         return no_memory(err);
     }
@@ -258,7 +257,7 @@ static bool add_generated_name(struct tt_object *object, const char *suffix)
     struct tt_str base = tt_json_mut_str_of(yyjson_mut_obj_get(metadata, "generateName"));
     char name[NAME_MAX_SIZE];
     if (tt_object_name(object).len > 0 || base.len == 0) {
-        return true; /* a missing name is found by validation */
+        return true; /* validation reports a missing name */
     }
     base = tt_str_head(base, GENERATE_NAME_MAX);
     TT_ASSERT(suffix != NULL && strlen(suffix) == SUFFIX_SIZE);
@@ -289,7 +288,7 @@ static int settle_namespace(struct tt_object *object, struct tt_str ns, struct t
 static void drop_server_fields(yyjson_mut_val *metadata)
 {
     for (size_t i = 0; i < sizeof server_fields / sizeof server_fields[0]; i++) {
-        (void)tt_json_remove(metadata, tt_str_c(server_fields[i])); /* absent is fine */
+        (void)tt_json_remove(metadata, tt_str_c(server_fields[i])); /* may be absent */
     }
     (void)tt_json_remove(metadata, TT_STR("selfLink"));
     (void)tt_json_remove(metadata, TT_STR("managedFields"));
@@ -321,7 +320,7 @@ int tt_object_prepare_create(struct tt_object *object, const struct tt_object_cr
     }
     drop_server_fields(metadata);
     if (object->kind->has_status) {
-        (void)tt_json_remove(object->root, TT_STR("status")); /* absent is fine */
+        (void)tt_json_remove(object->root, TT_STR("status")); /* may be absent */
     }
     char now[TT_TIME_TEXT_SIZE];
     size_t len = tt_time_format(params->now_ms, now);
@@ -334,7 +333,7 @@ int tt_object_prepare_create(struct tt_object *object, const struct tt_object_cr
     return ok ? tt_object_default(object, err) : no_memory(err);
 }
 
-/* Server fields as the stored object has them. */
+/* Copies the server-owned fields from the stored object. */
 static bool take_server_fields(struct tt_object *object, const struct tt_object *old)
 {
     yyjson_mut_val *metadata = metadata_of(object), *was = metadata_of(old);
@@ -346,7 +345,7 @@ static bool take_server_fields(struct tt_object *object, const struct tt_object 
             return false;
         }
     }
-    yyjson_mut_val *managed = yyjson_mut_obj_get(was, "managedFields"); /* managed.h changes them */
+    yyjson_mut_val *managed = yyjson_mut_obj_get(was, "managedFields"); /* updated by server-side apply */
     return managed == NULL || tt_json_put(object->doc, metadata, TT_STR("managedFields"),
                                           tt_json_copy(object->doc, managed));
 }
@@ -375,7 +374,7 @@ static bool is_no_tag(struct tt_str name)
     return !tt_str_eq(name, TT_STR("tags"));
 }
 
-/* Do they differ in members that count? */
+/* Reports whether a and b differ in any member for which `counts` is true. */
 static bool differ(yyjson_mut_val *a, yyjson_mut_val *b, bool (*counts)(struct tt_str name))
 {
     size_t i, n, count[2] = {0, 0};
@@ -418,7 +417,7 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
         tt_json_put_str(object->doc, metadata_of(object), TT_STR("name"), tt_object_name(old));
     if (ok && object->kind->has_status) {
         yyjson_mut_val *status = yyjson_mut_obj_get(old->root, "status");
-        (void)tt_json_remove(object->root, TT_STR("status")); /* absent is fine */
+        (void)tt_json_remove(object->root, TT_STR("status")); /* may be absent */
         ok = status == NULL || tt_json_put(object->doc, object->root, TT_STR("status"),
                                            tt_json_copy(object->doc, status));
     }
@@ -435,9 +434,9 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
     return TT_OK;
 }
 
-/* Whoever writes the status of these kinds may note something beside it, as in Kubernetes; an agent
- * may not, and what annotations of our own kinds mean is not for those who only report. Those of a
- * dialect hold parts of the spec. */
+/* Reports whether a status write may also set annotations, as in Kubernetes. This excludes kinds
+ * whose status agents write, tutti's own kinds, whose annotations affect behaviour, custom
+ * resources, and storage aliases, whose annotations hold parts of the spec. */
 static bool takes_notes(const struct tt_kind *kind)
 {
     enum tt_agent_right agents = tt_kind_behaviour(kind)->agents;
@@ -446,7 +445,7 @@ static bool takes_notes(const struct tt_kind *kind)
            !tt_str_ends(kind->group, TT_STR(".tutti.dev"));
 }
 
-/* Everything but status, and annotations where they are taken, is as stored. */
+/* Resets everything to the stored values except status and, where allowed, annotations. */
 static int update_status(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
     yyjson_mut_val *status = yyjson_mut_obj_get(object->root, "status");
@@ -457,12 +456,12 @@ static int update_status(struct tt_object *object, const struct tt_object *old, 
                                       TT_STR("annotations"), notes))) {
         return no_memory(err);
     }
-    (void)tt_json_remove_path(root, "metadata.resourceVersion"); /* absent is fine */
+    (void)tt_json_remove_path(root, "metadata.resourceVersion"); /* may be absent */
     if (status != NULL && !tt_json_put(object->doc, root, TT_STR("status"), status)) {
         return no_memory(err);
     }
     object->root = root;
-    /* A definition may have got defaults since, which rules about all of the object count on. */
+    /* The CRD may have gained defaults that its whole-object validation rules rely on. */
     bool keeps_spec = object->kind->schema == NULL;
     return kinds_fill_defaults(object->doc, object->kind->type, root, keeps_spec) ? TT_OK
                                                                                   : no_memory(err);
@@ -489,7 +488,7 @@ int tt_object_without_spec(const struct tt_object *stored, uint64_t revision,
     return put_revision(ret_object, revision, err);
 }
 
-/* Everything but spec.ephemeralContainers is as stored. */
+/* Resets everything to the stored values except spec.ephemeralContainers. */
 static int update_ephemeral(struct tt_object *object, const struct tt_object *old,
                             struct tt_err *err)
 {
@@ -500,7 +499,7 @@ static int update_ephemeral(struct tt_object *object, const struct tt_object *ol
         return no_memory(err);
     }
     if (list == NULL) {
-        (void)tt_json_remove_path(root, "spec.ephemeralContainers"); /* absent is fine */
+        (void)tt_json_remove_path(root, "spec.ephemeralContainers"); /* may be absent */
     }
     object->root = root;
     return update_main(object, old, err);

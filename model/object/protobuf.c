@@ -1,10 +1,8 @@
-/* Protobuf → JSON by the schemas' field numbers.
- *
- * The message is walked once; each known field becomes a member of a document in a private arena,
- * lists and maps grow as their entries come, then the document is written. Zero values of fields
- * that are not pointers are left out, because encoders write them for unset fields. Unknown numbers
- * are skipped. Failure modes: truncated or overlong varints, wrong wire types, bad UTF-8, nesting
- * beyond TT_JSON_DEPTH_MAX, a result beyond the buffer's maximum. */
+/* Converts protobuf to JSON using the field numbers in the schemas.
+ * One pass over the message builds a document in a private arena, which is then written. Zero
+ * values of non-pointer fields are omitted, because encoders write them for unset fields. Unknown
+ * field numbers are skipped. Failure modes: truncated or overlong varints, wrong wire types,
+ * invalid UTF-8, nesting beyond TT_JSON_DEPTH_MAX, and output beyond the buffer's limit. */
 #include "model/object/protobuf.h"
 
 #include "base/clock.h"
@@ -15,27 +13,27 @@ enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 64 << 20,
     MAGIC_SIZE = 4,
-    FIELDS_MAX = 1 << 20, /* fields of one body */
-    INLINE_BASE = 32,     /* more than the number of any message that is embedded */
+    FIELDS_MAX = 1 << 20, /* per body */
+    INLINE_BASE = 32,     /* exceeds every embedded field number */
 };
 static const int64_t year_1_s = -62135596800;
 static const int64_t year_9999_s = 253402300799;
 enum wire { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 
 struct reader {
-    struct tt_str rest; /* not read yet; borrows from the message */
+    struct tt_str rest; /* unread input; borrowed */
 };
 /* One field of a message. */
 struct item {
-    uint64_t number;     /* the field's; > 0 */
-    enum wire wire;      /* says which of the next two is set */
+    uint64_t number;     /* field number; > 0 */
+    enum wire wire;      /* selects value or bytes */
     uint64_t value;      /* varint, fixed */
     struct tt_str bytes; /* WIRE_BYTES */
 };
 struct conversion {
     yyjson_mut_doc *doc;    /* the result, in the arena */
-    struct tt_arena *arena; /* of this conversion alone */
-    size_t fields;          /* so far */
+    struct tt_arena *arena; /* private to this conversion */
+    size_t fields;          /* fields read so far */
     struct tt_err *err;     /* borrowed */
 };
 
@@ -110,7 +108,8 @@ static bool read_item(struct reader *r, struct item *ret)
     }
 }
 
-/* What `pick` reads must be whole: a message that is cut off would read as one with less in it. */
+/* Reports whether a message parses completely. Check this before find_field, which cannot
+ * distinguish a truncated message from a shorter one. */
 static bool is_whole(struct tt_str message)
 {
     struct reader r = {message};
@@ -123,7 +122,8 @@ static bool is_whole(struct tt_str message)
     return true;
 }
 
-/* The last field of this number in a small, whole message (Quantity, Time, map entries …). */
+/* Finds the last field with this number in a small, complete message such as a Quantity, a Time or
+ * a map entry. */
 static bool pick(struct tt_str message, uint64_t number, enum wire wire, struct item *ret)
 {
     struct reader r = {message};
@@ -164,7 +164,7 @@ static int make_base64(struct conversion *c, struct tt_str bytes, yyjson_mut_val
     return *ret != NULL ? TT_OK : no_memory(c);
 }
 
-/* Timestamp {1 seconds, 2 nanos}; an empty message is no time at all: *ret stays NULL. */
+/* Converts a Timestamp {1 seconds, 2 nanos}. For an empty message, *ret stays NULL. */
 static int make_time(struct conversion *c, struct tt_str message, bool micro, yyjson_mut_val **ret)
 {
     char text[TT_TIME_TEXT_SIZE];
@@ -207,7 +207,7 @@ static int make_object(struct conversion *c, const struct tt_type *type, struct 
     return *ret != NULL ? convert_message(c, type, 0, message, *ret, depth + 1) : no_memory(c);
 }
 
-/* What the wire type of a scalar must be. */
+/* Reports whether wire is the expected wire type for type. */
 static bool wire_fits(const struct tt_type *type, enum wire wire)
 {
     switch (type->kind) {
@@ -245,7 +245,7 @@ static int make_number(struct conversion *c, const struct tt_type *type, uint64_
     return *ret != NULL ? TT_OK : no_memory(c);
 }
 
-/* Scalars in JSON that are messages on the wire. */
+/* Reports whether type is a scalar in JSON but a message on the wire. */
 static bool is_picked(const struct tt_type *type)
 {
     return type->kind == TT_TYPE_QUANTITY || type->kind == TT_TYPE_INT_OR_STRING ||
@@ -253,7 +253,7 @@ static bool is_picked(const struct tt_type *type)
            type->kind == TT_TYPE_DURATION;
 }
 
-/* Any JSON travels as the text of it, in field 1 of a message. */
+/* Converts an arbitrary JSON value, which is encoded as text in field 1 of a message. */
 static int make_any(struct conversion *c, struct tt_str message, yyjson_mut_val **ret)
 {
     struct item raw;
@@ -314,7 +314,7 @@ static int convert_value(struct conversion *c, const struct tt_type *type, const
     return TT_OK;
 }
 
-/* The member to append to: made at first need. */
+/* Returns the list or map for a field, creating it on first use. */
 static yyjson_mut_val *container(struct conversion *c, const struct tt_field *field,
                                  yyjson_mut_val *out)
 {
@@ -342,7 +342,7 @@ static int convert_element(struct conversion *c, const struct tt_field *field,
     return r;
 }
 
-/* Map entry {1 key, 2 value}. */
+/* Converts a map entry {1 key, 2 value}. */
 static int convert_entry(struct conversion *c, const struct tt_field *field,
                          const struct item *item, yyjson_mut_val *out, unsigned depth)
 {
@@ -358,7 +358,7 @@ static int convert_entry(struct conversion *c, const struct tt_field *field,
         return malformed(c->err, "a map entry is cut off");
     }
     int r = make_text(c, pick(item->bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR(""), &key);
-    (void)pick(item->bytes, 2, WIRE_BYTES, &value); /* absent: the zero value */
+    (void)pick(item->bytes, 2, WIRE_BYTES, &value); /* absent means the zero value */
     if (r == TT_OK) {
         r = convert_value(c, field->type->item, &value, depth + 1, &val);
     }
@@ -376,8 +376,8 @@ static bool is_zero(yyjson_mut_val *val)
            (yyjson_mut_is_uint(val) && yyjson_mut_get_uint(val) == 0);
 }
 
-/* A schema, or only whether anything is allowed, {1 allows, 2 schema}: JSON has true, false or the
- * schema in that place, which is of the type that it stands in. */
+/* Converts a JSONSchemaPropsOrBool {1 allows, 2 schema} to true, false or a schema. The schema has
+ * the type of the enclosing message. */
 static int convert_choice(struct conversion *c, const struct tt_type *type,
                           const struct tt_field *field, struct tt_str message, yyjson_mut_val *out,
                           unsigned depth)
@@ -415,7 +415,7 @@ static int convert_field(struct conversion *c, const struct tt_field *field,
     return r;
 }
 
-/* Of a message in another one whose fields lie in the same JSON object, too: both numbers. */
+/* Combines the field numbers of nested embedded messages, whose fields share one JSON object. */
 static uint32_t inline_path(uint32_t outer, const struct item *item)
 {
     return item->number < INLINE_BASE ? outer * INLINE_BASE + (uint32_t)item->number : 0;
@@ -426,7 +426,8 @@ static bool is_embedded(const struct tt_field *field, uint32_t path)
     return path > 0 && (field->proto_inline == path || field->proto_inline / INLINE_BASE == path);
 }
 
-/* `inlined`: the number of the embedded message whose fields lie in the same JSON object. */
+/* Converts the fields of a message into out. inlined identifies the embedded message whose fields
+ * belong to the same JSON object, or is 0. */
 static int convert_message(struct conversion *c, const struct tt_type *type, uint32_t inlined,
                            struct tt_str bytes, yyjson_mut_val *out, unsigned depth)
 {

@@ -1,10 +1,12 @@
-/* Protobuf request bodies as kubectl 1.32 and later send them, turned into JSON by the schemas.
+/* Converts protobuf request bodies, as sent by kubectl 1.32 and later, to JSON using the schemas.
+ * The envelope is "k8s\0" followed by runtime.Unknown {1: TypeMeta {1 apiVersion, 2 kind}, 2: raw,
+ * 3: contentEncoding, 4: contentType}. Responses are always JSON. Unknown field numbers are
+ * skipped. The output is bounded by a depth of 64 and the buffer's limit.
  *
- * Envelope: "k8s\0", then runtime.Unknown {1: TypeMeta {1 apiVersion, 2 kind}, 2: raw,
- * 3: contentEncoding, 4: contentType}. Only requests are decoded; answers are JSON.
- * Ownership: the text is appended to buf. Thread: one.
- * Errors: TT_EBADREQUEST malformed, TT_EMEDIATYPE for a kind not in the registry. Unknown field
- * numbers are skipped. Bounded by depth 64 and the buffer's maximum. */
+ * Ownership: the JSON is appended to buf.
+ * Thread: one.
+ * Errors: TT_EBADREQUEST for a malformed body; TT_EMEDIATYPE for a kind that is not in the
+ * registry. */
 #ifndef MODEL_OBJECT_PROTOBUF_H
 #define MODEL_OBJECT_PROTOBUF_H
 
@@ -12,7 +14,8 @@
 #include "model/schema/registry.h"
 
 bool tt_proto_body_is(struct tt_str body); /* starts with the magic bytes */
-/* The kind named in the envelope may also be a shared type of meta/v1 (DeleteOptions, …). */
+/* Appends the body as JSON. The envelope may name a kind or a shared meta/v1 type such as
+ * DeleteOptions. */
 int tt_proto_body_to_json(const struct tt_kinds *kinds, struct tt_str body, struct tt_buf *buf,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -9,7 +9,7 @@ bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE])
 {
     bool is_seen = tt_json_get_i64(root, "status.observedGeneration", 0) >=
                    tt_json_get_i64(root, "metadata.generation", 0);
-    (void)snprintf(missing, TT_MISSING_SIZE, "%s", /* it fits */
+    (void)snprintf(missing, TT_MISSING_SIZE, "%s", /* cannot truncate */
                    is_seen ? "" : "the change has not been seen yet");
     return is_seen;
 }
@@ -24,7 +24,7 @@ bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MI
     missing[0] = '\0';
     if (failure != NULL) {
         struct tt_str message = tt_json_get_str(failure, "message");
-        (void)snprintf(missing, TT_MISSING_SIZE, "has failed: %.*s", /* may be cut */
+        (void)snprintf(missing, TT_MISSING_SIZE, "has failed: %.*s", /* may be truncated */
                        TT_STR_ARG(message.len > 0 ? message : tt_json_get_str(failure, "reason")));
     } else if (!ready_is_true(tt_condition_find(root, "Complete"))) {
         (void)snprintf(missing, TT_MISSING_SIZE, "has not completed");
@@ -43,7 +43,7 @@ static bool is_condition_true(bool is_ours, yyjson_val *root, char missing[TT_MI
         (void)snprintf(missing, TT_MISSING_SIZE, "%.*s",
                        TT_STR_ARG(message.len > 0 ? message : TT_STR("not ready")));
     } else if (is_ours && tt_json_get(root, "status.observedGeneration") != NULL) {
-        return ready_is_observed(root, missing); /* a Site, which only reports, has no such field */
+        return ready_is_observed(root, missing); /* a Site only reports and has no such field */
     }
     return missing[0] == '\0';
 }

@@ -1,29 +1,31 @@
-/* Is an object ready for others to rely on, and if not, what is missing? The one answer for
- * roll-outs that are followed and for resources that wait for each other.
+/* Determines whether an object is ready and, if not, what is missing. Rollout tracking and
+ * dependencies between resources both use this.
+ * - Deployment, DaemonSet, StatefulSet: all pods are up to date and available (for a StatefulSet,
+ *   ready). Pods held back by a partition or OnDelete may be older.
+ * - ReplicaSet: all pods are ready.
+ * - Job, Execution: it has completed. A suspended Job is ready immediately.
+ * - tutti's own kinds: the Ready condition is True for the latest generation. Kinds without a
+ *   controller, such as StateMachine, are ready as soon as they exist.
+ * - Other objects: the Ready condition is True, or there is no such condition.
  *
- *   Deployment, DaemonSet, StatefulSet: all pods are of the newest template and available (with a
- *     StatefulSet: ready); those that a partition or OnDelete leaves as they are may be older
- *   ReplicaSet: all pods are ready
- *   Job, Execution: it has completed; a suspended Job, which nobody expects to run, at once
- *   a kind of ours: its condition Ready is true for the newest generation; those that no controller
- *     looks after, such as a StateMachine, as soon as they are there
- *   anything else with a condition Ready: that is true
- *   anything else: as soon as it is there
- *
- * Ownership: borrows. Thread: any. Errors: none. */
+ * Ownership: borrows.
+ * Thread: any.
+ * Errors: none. */
 #ifndef MODEL_OBJECT_READY_H
 #define MODEL_OBJECT_READY_H
 
 #include "lib/json/json.h"
 
 enum { TT_MISSING_SIZE = 256 };
-/* group, kind: "apps", "Deployment"; root: the object. ret_missing: what is not there yet,
- * NUL-terminated; "" when it is ready. */
+/* Reports whether root, an object of this group and kind ("apps", "Deployment"), is ready. Sets
+ * ret_missing to a NUL-terminated description of what is missing, or to "" if it is ready. */
 bool tt_object_is_ready(struct tt_str group, struct tt_str kind, yyjson_val *root,
                         char ret_missing[TT_MISSING_SIZE]);
-/* A Job or an Execution: it ends, and has a limit of time of its own. */
+/* Reports whether objects of the kind run to completion and have their own deadline, as Jobs and
+ * Executions do. */
 bool tt_kind_is_work(struct tt_str group, struct tt_str kind);
-/* It is such work, and has ended without success: waiting longer is no use. */
+/* Reports whether an object that runs to completion has failed permanently, so that waiting is
+ * pointless. */
 bool tt_object_has_failed(struct tt_str group, struct tt_str kind, yyjson_val *root);
 
 /* The readiness hooks of a kind (model/kinds/area.h). */

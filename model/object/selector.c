@@ -1,8 +1,6 @@
-/* Selectors.
- *
- * A label selector is a list of requirements that must all hold. The parser reads one requirement
- * after the other: an optional '!', a key, an operator, values. Failure modes: bad syntax, bad keys
- * or values, too long or too many terms; all are TT_EBADREQUEST. Matching allocates nothing. */
+/* A label selector is a list of requirements that must all match. The parser reads each requirement
+ * as an optional '!', a key, an operator and values. Invalid syntax, keys or values, and exceeded
+ * size or term limits, return TT_EBADREQUEST. Matching does not allocate. */
 #include "model/object/selector.h"
 
 #include "base/intmath.h"
@@ -11,20 +9,20 @@
 enum op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_NOT_EXISTS };
 
 struct requirement {
-    struct tt_str key;           /* lies in the arena, or in the value it was made from */
-    enum op op;                  /* = and == are IN of one value, != NOT_IN */
+    struct tt_str key;           /* in the arena, or borrowed from the source value */
+    enum op op;                  /* = and == are OP_IN; != is OP_NOT_IN */
     const struct tt_str *values; /* OP_IN and OP_NOT_IN: at least one */
-    size_t value_count;          /* of values; 0 for EXISTS and NOT_EXISTS */
+    size_t value_count;          /* 0 for OP_EXISTS and OP_NOT_EXISTS */
 };
 struct tt_label_selector {
-    struct requirement *items; /* in the arena; all must hold */
-    size_t count;              /* of items; 0: matches everything unless nothing is set */
-    bool nothing;              /* made from a null selector: matches no object */
+    struct requirement *items; /* in the arena; all must match */
+    size_t count;              /* 0: matches everything, unless `nothing` */
+    bool nothing;              /* from a null selector; matches no object */
 };
 struct parser {
-    struct tt_arena *arena;        /* borrowed; the selector's */
-    struct tt_str text;            /* what is left */
-    struct tt_label_selector *out; /* being built */
+    struct tt_arena *arena;        /* borrowed; holds the selector */
+    struct tt_str text;            /* unparsed input */
+    struct tt_label_selector *out; /* under construction */
     struct tt_str *values;         /* scratch for one requirement */
     struct tt_err *err;            /* borrowed */
 };
@@ -52,7 +50,7 @@ static bool accept(struct parser *p, const char *token)
     return true;
 }
 
-/* A run of characters that are none of the syntax's. */
+/* Consumes and returns the next run of characters that are not operators or whitespace. */
 static struct tt_str word(struct parser *p)
 {
     skip_space(p);
@@ -151,7 +149,7 @@ static int parse_requirement(struct parser *p)
     return r == TT_OK ? add_requirement(p, key, in ? OP_IN : OP_NOT_IN, count) : r;
 }
 
-/* With room for so many requirements, of which none has more values than that. */
+/* Allocates a selector for count_max requirements with up to values_max values each. */
 static bool make_room(struct parser *p, size_t count_max, size_t values_max)
 {
     p->out = tt_arena_alloc(p->arena, sizeof *p->out);
@@ -199,8 +197,8 @@ int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
 static int from_expression(struct parser *p, yyjson_mut_val *item)
 {
     static const struct {
-        const char *name; /* of matchExpressions */
-        enum op op;       /* what it is here */
+        const char *name; /* operator in matchExpressions */
+        enum op op;
     } ops[] = {
         {"In", OP_IN},
         {"NotIn", OP_NOT_IN},
@@ -232,7 +230,7 @@ static int from_expression(struct parser *p, yyjson_mut_val *item)
                    TT_STR_ARG(op));
 }
 
-/* Of one expression, at least 1 and no more than are allowed. */
+/* Returns the largest number of values in any expression, clamped to 1..TT_SELECTOR_TERMS_MAX. */
 static size_t most_values(yyjson_mut_val *expressions)
 {
     size_t most = 1, i, n;
@@ -299,7 +297,8 @@ bool tt_label_selector_empty(const struct tt_label_selector *selector)
     return selector->count == 0 && !selector->nothing;
 }
 
-/* value.ptr is NULL when the object has no such label. */
+/* Reports whether a label value satisfies a requirement. value.ptr is NULL if the label is
+ * absent. */
 static bool holds(const struct requirement *requirement, struct tt_str value)
 {
     bool found = false;

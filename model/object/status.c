@@ -1,4 +1,4 @@
-/* Status bodies, written directly: they are small and their shape is fixed. */
+/* Status bodies are small and have a fixed shape, so they are written directly. */
 #include "model/object/status.h"
 
 #include "base/json.h"

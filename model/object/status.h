@@ -1,6 +1,7 @@
-/* meta/v1 Status: how every failure, and some successes, answer.
+/* Writes meta/v1 Status, the response body of every failure and of some successes.
  *
- * Ownership: appends to the caller's buffer; borrows the strings. Thread: any.
+ * Ownership: appends to the caller's buffer; borrows the strings.
+ * Thread: any.
  * Errors: those of the buffer. */
 #ifndef MODEL_OBJECT_STATUS_H
 #define MODEL_OBJECT_STATUS_H
@@ -12,12 +13,12 @@ struct tt_status {
     int http_code;                            /* 200 for Success */
     struct tt_str reason;                     /* empty for Success */
     struct tt_str message;                    /* may be empty for Success */
-    struct tt_str name, group, resource, uid; /* details; resource = plural name; empty: left out */
+    struct tt_str name, group, resource, uid; /* details; resource is the plural; empty: omitted */
     const struct tt_issues *causes;           /* NULL: none */
-    uint32_t retry_after_s;                   /* 0: left out */
+    uint32_t retry_after_s;                   /* 0: omitted */
 };
 void tt_status_write(struct tt_buf *buf, const struct tt_status *status);
-/* reason and code from err's code, message from its frames. */
+/* Builds a Status with the reason and HTTP code of err's code and the message of its frames. */
 void tt_status_from_err(struct tt_status *ret_status, const struct tt_err *err,
                         struct tt_arena *arena);
 

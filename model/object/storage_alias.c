@@ -35,7 +35,7 @@ const char *tt_home_path(const struct tt_home *home, struct tt_arena *arena, str
 {
     struct tt_str rest = path, first;
     const struct tt_home_word *word = home->words;
-    (void)tt_str_cut(&rest, '.', &first); /* no path is NULL */
+    (void)tt_str_cut(&rest, '.', &first); /* path is never NULL */
     while (word->here != NULL && !tt_str_eq_c(first, word->here)) {
         word++;
     }

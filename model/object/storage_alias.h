@@ -1,30 +1,32 @@
-/* Kinds whose objects are stored as those of another kind, which says the same in other words:
- * events.k8s.io/v1 is another dialect of v1 Events, autoscaling/v1 of autoscaling/v2.
+/* A storage alias is an API version whose objects are stored as an equivalent kind with different
+ * field names: events.k8s.io/v1 as v1 Events, and autoscaling/v1 as autoscaling/v2.
+ *   stored ──from_stored──▶ as the client sees it ──to_stored──▶ stored
+ * Source: the conversions of these groups in Kubernetes 1.32.
  *
- *   stored ─tt_home_leave─▶ as the client knows it ─tt_home_enter─▶ stored
- *
- * Ownership: static; objects are changed in place. Thread: any. Errors: false: the document's arena
- * is full. Source: Kubernetes 1.32, conversions of these groups. */
+ * Ownership: aliases are static; objects are modified in place.
+ * Thread: any.
+ * Errors: false if the document's arena is full. */
 #ifndef MODEL_OBJECT_STORAGE_ALIAS_H
 #define MODEL_OBJECT_STORAGE_ALIAS_H
 
 #include "lib/json/json.h"
 
 struct tt_home_word {
-    const char *here, *stored; /* names of the same member */
+    const char *here, *stored; /* a field's name in the alias and in storage */
 };
 struct tt_home {
-    struct tt_str version;        /* of the alias; the stored kind has the same kind and plural */
-    struct tt_str stored_version; /* apiVersion of what is stored */
-    const struct tt_home_word *words; /* members of the object; the last is {NULL, NULL} */
-    bool (*enter)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* what else differs; NULL: nothing */
-    bool (*leave)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* likewise */
+    struct tt_str version;        /* of the alias; kind and plural are the same */
+    struct tt_str stored_version; /* apiVersion of the stored kind */
+    const struct tt_home_word *words; /* top-level fields; ends with {NULL, NULL} */
+    bool (*enter)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* further conversion; may be NULL */
+    bool (*leave)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* further conversion; may be NULL */
 };
 bool tt_home_enter(const struct tt_home *home, yyjson_mut_doc *doc,
                    yyjson_mut_val *root) TT_MUST_USE;
 bool tt_home_leave(const struct tt_home *home, yyjson_mut_doc *doc,
                    yyjson_mut_val *root) TT_MUST_USE;
-/* A dotted path of the dialect, as it is in stored objects; in the arena; NULL: it is full. */
+/* Converts a dotted path of the alias to the path in stored objects, in the arena. Returns NULL if
+ * the arena is full. */
 const char *tt_home_path(const struct tt_home *home, struct tt_arena *arena, struct tt_str path);
 
 #endif

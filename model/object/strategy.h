@@ -1,62 +1,66 @@
 /* The strategy of a kind: the properties that admission, authorization, deletion and encryption at
  * rest read instead of comparing kind names. It is a member of the kind's row in
  * model/kinds/AREA/hooks.c. Most kinds, and all custom resources, use the zero value.
+ * Behaviour that belongs to a higher layer is selected by an enum value, for which that layer has
+ * one function (api/auth/agent.c, api/auth/site.c).
  *
- * Layers above this one name their part of a row by a value of an enum and keep one function for
- * each (api/auth/agent.c, api/auth/site.c).
- * Ownership: static, immutable. Thread: any. Errors: as the functions say. */
+ * Ownership: static and immutable.
+ * Thread: any.
+ * Errors: as documented for each hook. */
 #ifndef MODEL_OBJECT_STRATEGY_H
 #define MODEL_OBJECT_STRATEGY_H
 
 #include "model/object/object.h"
 
-/* What the agent of a node may do with objects of the kind; api/auth/agent.c. */
+/* What a node's agent may do with objects of the kind; see api/auth/agent.c. */
 enum tt_agent_right {
     TT_AGENT_NOTHING = 0,
-    TT_AGENT_NODE,    /* its own */
-    TT_AGENT_LEASE,   /* its own */
-    TT_AGENT_PODS,    /* those bound to it */
-    TT_AGENT_NEEDED,  /* reads those that its pods name, for as long as they are there */
-    TT_AGENT_TOKENS,  /* for accounts of its pods */
-    TT_AGENT_EVENTS,  /* about itself and its pods */
-    TT_AGENT_VOLUMES, /* reads all of them, and says what became of those on its node */
-    TT_AGENT_READER,  /* reads all of them: what they say is no secret among nodes */
+    TT_AGENT_NODE,    /* its own Node */
+    TT_AGENT_LEASE,   /* its own Lease */
+    TT_AGENT_PODS,    /* pods bound to its node */
+    TT_AGENT_NEEDED,  /* read those that its existing pods reference */
+    TT_AGENT_TOKENS,  /* request tokens for its pods' accounts */
+    TT_AGENT_EVENTS,  /* Events about its node and its pods */
+    TT_AGENT_VOLUMES, /* read all; write status of those on its node */
+    TT_AGENT_READER,  /* read all */
     TT_AGENT_COUNT
 };
 
-/* What another cluster may do with objects of the kind; api/auth/site.c. */
+/* What a site may do with objects of the kind; see api/auth/site.c. */
 enum tt_site_right {
     TT_SITE_NOTHING = 0,
-    TT_SITE_SELF,       /* reads the Site of its own name, and writes its status */
-    TT_SITE_DELIVERIES, /* the same with those in the namespace that is the site's */
+    TT_SITE_SELF,       /* read its own Site and write its status */
+    TT_SITE_DELIVERIES, /* read and write status in its namespace */
     TT_SITE_COUNT
 };
-/* The namespace of a site's Deliveries is this and the site's name. */
+/* Prefix of the namespace that holds a site's Deliveries. The site's name follows. */
 #define TT_SITE_NAMESPACE "site-"
 
 struct tt_behaviour {
-    enum tt_agent_right agents; /* of node agents */
-    enum tt_site_right sites;   /* of other clusters */
-    /* Stored encrypted, shown to no server, and deleted last with its namespace: whoever cleans up
-     * outside may need it. */
+    enum tt_agent_right agents; /* permissions of node agents */
+    enum tt_site_right sites;   /* permissions of sites */
+    /* Encrypted at rest, never shown to a server, and deleted last with its namespace, because
+     * external cleanup may need it. */
     bool is_sealed;
-    bool has_tags; /* spec.tags is for people: metadata.generation does not count its changes */
-    const char *const *lasting; /* names that cannot be deleted, NULL at the end; NULL: none */
-    /* Whoever wants it gone: TT_ECONFLICT and why, while it is needed. NULL: it never is. */
+    bool has_tags; /* changes to spec.tags keep the generation */
+    const char *const *lasting; /* undeletable names, NULL-terminated; may be NULL */
+    /* Returns TT_ECONFLICT and the reason if the object is still needed and must not be deleted.
+     * May be NULL. */
     int (*check_delete)(const struct tt_object *object, struct tt_err *err);
-    /* Graceful deletion: seconds it may take to end, 0 when nothing has to. asked < 0: its own
-     * default. NULL: it goes at once. */
+    /* Returns the grace period for a deletion in seconds, or 0 to delete immediately. requested < 0
+     * selects the object's default. NULL: always 0. */
     int64_t (*grace_seconds)(const struct tt_object *object, int64_t asked);
-    /* Does anything but metadata.finalizers hold it? NULL: no. */
+    /* Reports whether anything other than metadata.finalizers blocks removal. May be NULL. */
     bool (*is_held)(const struct tt_object *object);
-    /* Its status when it is first marked as deleted; false: no room. NULL: stays. */
+    /* Updates the status when the object is first marked as deleted. Returns false if the arena is
+     * full. May be NULL. */
     bool (*set_ending)(struct tt_object *object);
-    /* Older names of fields become the newer ones, so that merges meet; false: no room. NULL: those
-     * of a pod template, if it has one. */
+    /* Converts deprecated fields to their replacements, so that merges match. Returns false if the
+     * arena is full. NULL: only a pod template, if any, is normalized. */
     bool (*fold)(yyjson_mut_doc *doc, yyjson_mut_val *root);
 };
 
-/* Never NULL: without a row, that of a kind with nothing special. */
+/* Return the strategy of a resource or kind, or the zero strategy if it has no row; never NULL. */
 const struct tt_behaviour *tt_behaviour_of(struct tt_str group, struct tt_str resource);
 const struct tt_behaviour *tt_kind_behaviour(const struct tt_kind *kind);
 

@@ -1,8 +1,8 @@
-/* Semantic validation from the schema: required, enum, limits, formats, then the type's rules.
- *
- * The walk follows the tree, except for required fields, which are looked for in each object.
- * Nothing here stops at the first finding: all causes are listed, bounded by the issues' maximum.
- * Recursion is bounded by the tree's depth. */
+/* Schema-driven validation: required fields, enums, limits and formats, then the type's validation
+ * functions.
+ * The walk follows the tree, and also checks each object for missing required fields. It does not
+ * stop at the first error: all causes are reported, up to the issue limit. Recursion is bounded by
+ * the depth of the tree. */
 #include <stdio.h>
 
 #include "model/kinds/area.h"

@@ -65,10 +65,10 @@ static const struct tt_field_warning pod_spec_warnings[] = {
 enum { FINDINGS_SIZE_MAX = 4 << 10 };
 
 struct advising {
-    struct tt_issues *issues;           /* borrowed; receives the findings */
-    struct tt_arena *arena;             /* the object's; paths are written in it */
-    const struct tt_field_warning *row; /* looked for now */
-    enum tt_pod_security wished;        /* of pods, by their namespace */
+    struct tt_issues *issues;           /* borrowed; receives the warnings */
+    struct tt_arena *arena;             /* the object's; holds field paths */
+    const struct tt_field_warning *row; /* the row being matched */
+    enum tt_pod_security wished;        /* Pod Security level of the namespace */
 };
 
 static bool says_something(yyjson_mut_val *val, const char *value)
@@ -83,7 +83,7 @@ static bool says_something(yyjson_mut_val *val, const char *value)
     if (yyjson_mut_is_str(val)) {
         return yyjson_mut_get_len(val) > 0;
     }
-    /* A handler without members ({"sleep": {}}) is nothing; numbers and true are something. */
+    /* An empty container, such as {"sleep": {}}, is unset. Numbers and true are set. */
     return !yyjson_mut_is_ctn(val) || yyjson_mut_get_len(val) > 0;
 }
 
@@ -100,7 +100,7 @@ static void look_at_member(struct advising *ctx, yyjson_mut_val *object, struct 
     }
 }
 
-/* val at path, and what of the row's path is left to go. */
+/* Matches val, which is at path, against rest, the remainder of the current row's path. */
 static void look(struct advising *ctx, yyjson_mut_val *val, struct tt_str rest,
                  const struct tt_field_path *path)
 {
@@ -124,7 +124,7 @@ static void look(struct advising *ctx, yyjson_mut_val *val, struct tt_str rest,
         }
         return;
     }
-    (void)tt_str_cut(&rest, '.', &name); /* there is something left */
+    (void)tt_str_cut(&rest, '.', &name); /* rest is not empty */
     if (tt_str_eq_c(name, "containers")) {
         look_at_member(ctx, val, TT_STR("initContainers"), rest, path);
     }
@@ -142,7 +142,7 @@ static void look_for_all(struct advising *ctx, const struct tt_field_warning *ta
     }
 }
 
-/* Amounts that Kubernetes takes and warns of: fractions of a byte, say. */
+/* Warns about amounts that Kubernetes accepts with a warning, such as fractional bytes. */
 static void look_at_amounts(struct advising *ctx, yyjson_mut_val *spec,
                             const struct tt_field_path *path)
 {
@@ -161,7 +161,7 @@ static void look_at_amounts(struct advising *ctx, yyjson_mut_val *spec,
     }
 }
 
-/* The size of an empty volume is held to in memory only. */
+/* Warns about emptyDir.sizeLimit, which is enforced only for the Memory medium. */
 static void look_at_sizes(struct advising *ctx, yyjson_mut_val *spec,
                           const struct tt_field_path *path)
 {
@@ -181,7 +181,7 @@ static void look_at_sizes(struct advising *ctx, yyjson_mut_val *spec,
     }
 }
 
-/* What the namespace lets through, and would rather not have. */
+/* Warns about violations of the namespace's Pod Security warn level. */
 static void look_at_security(struct advising *ctx, yyjson_mut_val *spec)
 {
     TT_AUTO_BUF struct tt_buf found;
@@ -205,7 +205,7 @@ static void look_at_pod(struct advising *ctx, yyjson_mut_val *spec,
 
 enum { TEMPLATE_DEPTH = 5 };
 
-/* The spec of the pods that an object makes, wherever it lies. */
+/* Checks the object's pod template, at any of its possible paths. */
 static void look_at_template(struct advising *ctx, const struct tt_object *object)
 {
     static const char *const places[][TEMPLATE_DEPTH] = {
@@ -234,7 +234,7 @@ void tt_object_advise(const struct tt_object *object, enum tt_pod_security wishe
     const struct tt_kind *kind = object->kind;
     const struct tt_field_path spec = {.name = TT_STR("spec")};
     if (kind->schema != NULL) {
-        return; /* users define what it means */
+        return; /* no warnings for custom resources */
     }
     if (kind->group.len == 0 && tt_str_eq_c(kind->kind, "Pod")) {
         look_at_pod(&ctx, tt_json_mut_get(object->root, "spec"), &spec);

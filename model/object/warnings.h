@@ -1,9 +1,11 @@
-/* What of a pod this version stores but does not act upon yet, said where it is written.
+/* Warns about fields that are stored but not yet supported.
+ * Such fields are accepted, because Kubernetes manifests often contain them and most can be ignored
+ * safely, but each one produces a Warning header. docs/guides/containers/containers.md lists them
+ * for users.
  *
- * Such fields are accepted, because manifests written for Kubernetes are full of them and most are
- * harmless to leave out; but never silently: each becomes a Warning header. docs/guides/containers/containers.md is
- * the list for people.
- * Ownership: findings go to the issues' arena. Thread: any. Errors: none. */
+ * Ownership: warnings are allocated in the issues' arena.
+ * Thread: any.
+ * Errors: none. */
 #ifndef MODEL_OBJECT_WARNINGS_H
 #define MODEL_OBJECT_WARNINGS_H
 
@@ -24,8 +26,8 @@ struct tt_field_warning {
 #define TT_WARN_NO_BOUND  "the node has to have this much free at first; more may be used later"
 #define TT_WARN_NO_SINGLE "not supported yet: it counts as ReadWriteOnce"
 
-/* Looks at pods and at the pod templates of workloads; other kinds have little to say. wished: what
- * their namespace wants of pods. */
+/* Adds the warnings for an object of a built-in kind, including its pod spec or pod template.
+ * warn_level is the Pod Security level that its namespace warns about. */
 void tt_object_advise(const struct tt_object *object, enum tt_pod_security wished,
                       struct tt_issues *ret_issues);
 

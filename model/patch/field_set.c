@@ -1,21 +1,20 @@
-/* One idea carries all of it: a value and a set of fields are trees of the same shape, so that each
- * function walks two or three of them side by side. Lists with items of their own are walked by the
- * items' keys, in the notation of the set. */
+/* A value and its field set are trees of the same shape, so each function walks two or three such
+ * trees in parallel. Items of non-atomic lists are matched by their keys, in FieldsV1 notation. */
 #include "model/patch/field_set.h"
 
 enum { STEPS_MAX = 64 << 20, KEY_SIZE_MAX = 64 << 10, SHOWN_SIZE_MAX = 200 };
 
 struct item {
-    struct tt_str key;   /* as in sets; "" when it lacks one */
+    struct tt_str key;   /* FieldsV1 key; "" if a key field is missing */
     yyjson_mut_val *val; /* borrowed */
 };
 struct items {
     struct item *at; /* in the arena; NULL while count is 0 */
-    size_t count;    /* of at */
-    size_t next;     /* where the next look-up begins: lists are mostly in the same order */
+    size_t count;
+    size_t next;     /* start of the next search; order rarely changes */
 };
 
-/* ---- places ---- */
+/* ---- schema positions ---- */
 
 static bool has_members(struct kinds_place at, yyjson_mut_val *val)
 {
@@ -49,8 +48,8 @@ static struct kinds_place item_of(struct kinds_place at)
     return (struct kinds_place){at.type != NULL ? at.type->item : NULL, NULL};
 }
 
-/* Looking up each of `count` names among as many may take that many steps squared: one object may
- * not hold up everybody else. */
+/* Charges the quadratic cost of looking up count names among count names, so that one object cannot
+ * stall the server. Returns false if the budget is exhausted. */
 static bool afford(struct kinds_fields *ctx, size_t count)
 {
     if (count > STEPS_MAX / (count + 1) || ctx->steps + count * count > STEPS_MAX) {
@@ -77,7 +76,7 @@ static struct tt_str keep_text(struct kinds_fields *ctx, const char *prefix, yyj
     return copy != NULL ? tt_str(copy, buf.len) : TT_STR("");
 }
 
-/* The key that comes after `last` in order of names; NULL: that was the last one. */
+/* Returns the list key that follows last in name order, or NULL if there is none. */
 static const struct tt_str *next_key(const struct tt_field *field, const struct tt_str *last)
 {
     const struct tt_str *next = NULL;
@@ -91,7 +90,8 @@ static const struct tt_str *next_key(const struct tt_field *field, const struct 
     return next;
 }
 
-/* An item without a key has the key's default, which is filled in only later. */
+/* Returns the FieldsV1 key of a list item. A missing key field uses its default, because defaulting
+ * runs later. */
 static struct tt_str key_of(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *item)
 {
     if (at.field->list_type == TT_LIST_SET) {
@@ -159,7 +159,8 @@ static void put(struct kinds_fields *ctx, yyjson_mut_val *obj, struct tt_str nam
     }
 }
 
-/* Appends without a look at what is there: names come from an object and are different. */
+/* Appends an entry without checking for duplicates. The names come from one object, so they are
+ * distinct. */
 static void add(struct kinds_fields *ctx, yyjson_mut_val *set, struct tt_str key,
                 yyjson_mut_val *below)
 {
@@ -180,7 +181,7 @@ static void add_member(struct kinds_fields *ctx, yyjson_mut_val *set, struct tt_
     add(ctx, set, tt_str(key, name.len + 2), below);
 }
 
-/* The field itself belongs to the set, too. */
+/* Adds the field itself to its set of children. */
 static void include(struct kinds_fields *ctx, yyjson_mut_val *set)
 {
     if (yyjson_mut_obj_size(set) > 0) {
@@ -231,10 +232,10 @@ void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less)
             kinds_fields_subtract(mine, theirs);
             mine = yyjson_mut_obj_size(mine) > 0 ? NULL : mine;
         } else if (!includes_itself(theirs)) {
-            mine = NULL; /* only fields below it go */
+            mine = NULL; /* only its children are removed */
         }
         if (mine != NULL) {
-            (void)tt_json_remove(set, name); /* it is there */
+            (void)tt_json_remove(set, name); /* known to exist */
         }
     }
 }
@@ -373,8 +374,9 @@ static void append(struct kinds_fields *ctx, yyjson_mut_val *arr, yyjson_mut_val
     }
 }
 
-/* The wish's items in its order, at the places where its items stood; others stay where they are,
- * so that two who apply in turns do not move each other's. */
+/* Merges two lists. The desired items fill the positions of their live counterparts in the desired
+ * order. Other items keep their positions, so that alternating appliers do not reorder each other's
+ * items. */
 static yyjson_mut_val *merge_lists(struct kinds_fields *ctx, struct kinds_place at,
                                    yyjson_mut_val *live, yyjson_mut_val *wish)
 {
@@ -399,7 +401,7 @@ static yyjson_mut_val *merge_lists(struct kinds_fields *ctx, struct kinds_place 
     return result;
 }
 
-/* live or what takes its place. */
+/* Returns live after merging desired into it, or the value that replaces live. */
 static yyjson_mut_val *merged(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                               yyjson_mut_val *wish)
 {
@@ -441,7 +443,7 @@ static void prune_list(struct kinds_fields *ctx, struct kinds_place at, yyjson_m
         struct tt_str key = items.at[i].key;
         yyjson_mut_val *const both[2] = {tt_json_member(dropped_kept[0], key),
                                          tt_json_member(dropped_kept[1], key)};
-        /* An item stays while somebody has named it: some of its fields alone would be no item. */
+        /* An item is kept while any manager owns it, because a partial item would be invalid. */
         if (both[0] == NULL || !includes_itself(both[0]) || includes_itself(both[1])) {
             kinds_fields_prune(ctx, item_of(at), items.at[i].val, both);
             append(ctx, live, items.at[i].val);
@@ -449,9 +451,9 @@ static void prune_list(struct kinds_fields *ctx, struct kinds_place at, yyjson_m
     }
 }
 
-/* Nobody names anything in it any more: what defaults put there goes with it. Entries of their own
- * (labels, finalizers) go one by one, as the control plane has some; so do the parts of an object.
- */
+/* Reports whether an unowned value is removed whole, including its defaulted fields. Maps and
+ * non-atomic lists (labels, finalizers) are pruned entry by entry, because the control plane also
+ * writes them. So are the top-level members of an object. */
 static bool goes_whole(struct kinds_place parent, struct kinds_place at, yyjson_mut_val *val)
 {
     bool is_part = parent.field == NULL && declared(parent, TT_STR("metadata")) != NULL;
@@ -478,7 +480,7 @@ static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjso
             kinds_fields_prune(ctx, member_of(at, name), val, both);
         }
         if (is_whole || (both[1] == NULL && yyjson_mut_get_len(val) == 0)) {
-            (void)tt_json_remove(live, name); /* it may have gone already */
+            (void)tt_json_remove(live, name); /* may already be removed */
         }
     }
 }

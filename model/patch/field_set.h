@@ -1,13 +1,14 @@
-/* Sets of fields, kept in the notation of metadata.managedFields (FieldsV1):
- *
+/* Field sets in the notation of metadata.managedFields (FieldsV1):
  *   {"f:spec": {"f:ports": {"k:{\"port\":80}": {".": {}, "f:name": {}}}}}
- * f: is a member, k: an item of a list by its keys, v: an item of a list that is a set. {} or a "."
- * inside says that the field itself belongs to the set, not only some that lie below it. What
- * counts as one value (atomic lists and maps) the schema says; without one, lists do.
- * Ownership: sets and values live in the context's document. Thread: one. Errors: the context's
- * `is_full` (no memory, or too many members and items to compare) and `fault` (a list item without
- * its keys, or one that is there twice): look at them at the end. Recursion follows documents, 64
- * levels. */
+ * f: is a member, k: is a list item identified by its keys, and v: is an item of a set. {} or a "."
+ * entry means that the field itself is in the set, and not only its children. The schema defines
+ * which lists and maps are atomic; without a schema, lists are. Recursion follows the documents,
+ * which have at most 64 levels.
+ *
+ * Ownership: sets and values live in the context's document.
+ * Thread: one.
+ * Errors: check the context when done. `is_full` means out of memory or too many comparisons;
+ * `error` describes a list item with missing or duplicate keys. */
 #ifndef MODEL_PATCH_FIELD_SET_H
 #define MODEL_PATCH_FIELD_SET_H
 
@@ -15,36 +16,38 @@
 #include "model/schema/schema.h"
 
 struct kinds_fields {
-    yyjson_mut_doc *doc;    /* where everything new is made; borrowed */
-    struct tt_arena *arena; /* of doc */
-    size_t steps;           /* that look-ups may have taken so far */
-    bool is_full;           /* what came out is incomplete */
-    const char *fault;      /* what is wrong with a list, in the arena; NULL: nothing */
+    yyjson_mut_doc *doc;    /* borrowed; owns all new values */
+    struct tt_arena *arena; /* the arena of doc */
+    size_t steps;           /* upper bound of lookup steps so far */
+    bool is_full;           /* the result is incomplete */
+    const char *fault;      /* list error, in the arena; NULL: none */
 };
-/* Where a value stands; zero: nothing is known about it. */
+/* The position of a value in the schema. All zero if it is unknown. */
 struct kinds_place {
-    const struct tt_type *type;   /* of the value */
-    const struct tt_field *field; /* the member it is; NULL at the root and in lists and maps */
+    const struct tt_type *type;
+    const struct tt_field *field; /* NULL at the root and for list and map items */
 };
 enum kinds_difference { KINDS_CHANGED = 1, KINDS_ADDED = 2 }; /* flags */
 
-/* All fields of a value; NULL for an empty list that has items of its own. */
+/* Returns the set of all fields in a value, or NULL for an empty non-atomic list. */
 yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
                                 yyjson_mut_val *val) TT_MUST_USE;
-/* Fields of `now` that have another value in `was` (CHANGED) or none (ADDED); NULL: none. */
+/* Returns the fields of was_now[1] that have a different value in was_now[0] (KINDS_CHANGED) or are
+ * missing from it (KINDS_ADDED), or NULL if there are none. */
 yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place at,
                                     yyjson_mut_val *const was_now[2],
                                     unsigned differences) TT_MUST_USE;
-/* Puts what `wish` says into live, a value of ctx->doc that is an object. */
+/* Merges desired into live, which must be an object in ctx->doc. */
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *wish);
-/* Removes from live the fields of `dropped` that `kept` does not hold (NULL: it holds none). */
+/* Removes from live the fields that are in dropped_kept[0] but not in dropped_kept[1], which may be
+ * NULL. */
 void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *const dropped_kept[2]);
 
-/* set becomes set ∪ more. */
+/* Adds the fields of more to set. */
 void kinds_fields_unite(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more);
-/* set loses `less` and all that lies below its fields; NULL: nothing. */
+/* Removes the fields of less, and their children, from set. less may be NULL. */
 void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less);
 
 #endif

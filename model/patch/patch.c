@@ -1,5 +1,4 @@
-/* Patches of objects: which kind a content type names, and the way from patch text to a checked
- * object. */
+/* Maps content types to patch types, applies a patch and decodes the result. */
 #include "lib/json/patch.h"
 #include "model/object/object.h"
 #include "model/object/renames.h"
@@ -8,8 +7,8 @@
 enum { PATCHED_VALUES_MAX = 400000 };
 
 static const struct {
-    const char *content_type; /* without parameters; compared without case */
-    enum tt_patch_type type;  /* STRATEGIC only where the kind allows it */
+    const char *content_type; /* without parameters; case-insensitive */
+    enum tt_patch_type type;  /* STRATEGIC only if the kind supports it */
 } types[] = {
     {"application/json-patch+json", TT_PATCH_JSON},
     {"application/merge-patch+json", TT_PATCH_MERGE_JSON},

@@ -1,10 +1,9 @@
-/* Applying, in the order of tt_managed_apply:
- *
- *   merge     the configuration into a copy of what is stored
- *   conflicts fields that thereby changed and that others own: refused, or taken with force
- *   prune     fields that the manager applied last time and not now, unless others own them
- *   record    the configuration's fields are the manager's; nobody owns what is gone
- * Failure: nothing of it is kept; callers apply to copies. */
+/* The steps of tt_managed_apply:
+ *   merge      merge the configuration into a copy of the stored object
+ *   conflicts  reject changes to fields of other managers, or take them over with force
+ *   prune      remove fields that the manager no longer applies, unless others own them
+ *   record     assign the applied fields to the manager, and release removed fields
+ * Callers pass copies, so a failure leaves nothing behind. */
 #include "model/patch/server_side_apply.h"
 
 #include "base/clock.h"
@@ -16,7 +15,7 @@ _Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_
 #define FIRST_MANAGER  "before-first-apply"
 #define OTHER_MANAGERS "ancient-changes"
 
-/* What identifies an object or is the server's to say belongs to nobody. */
+/* Identity and server-owned fields have no manager. */
 static const char *const unowned[] = {"f:name",
                                       "f:namespace",
                                       "f:generateName",
@@ -29,12 +28,12 @@ static const char *const unowned[] = {"f:name",
                                       "f:managedFields",
                                       "f:deletionGracePeriodSeconds"};
 
-/* One object while its owners are looked after. */
+/* The state for updating the managedFields of one object. */
 struct owners {
-    struct kinds_fields ctx;          /* makes new values in the object's document */
-    const struct tt_kind *kind;       /* of the object */
-    const struct tt_manager *manager; /* who writes */
-    yyjson_mut_val *managed;          /* the entries; changed in place */
+    struct kinds_fields ctx;          /* allocates in the object's document */
+    const struct tt_kind *kind;
+    const struct tt_manager *manager; /* the writer */
+    yyjson_mut_val *managed;          /* the entries; modified in place */
 };
 
 static int too_large(struct tt_err *err)
@@ -52,7 +51,7 @@ yyjson_mut_val *tt_managed_get(const struct tt_object *object)
 int tt_managed_set(struct tt_object *object, yyjson_mut_val *managed, struct tt_err *err)
 {
     if (yyjson_mut_arr_size(managed) == 0) {
-        (void)tt_json_remove_path(object->root, "metadata.managedFields"); /* absent is fine */
+        (void)tt_json_remove_path(object->root, "metadata.managedFields"); /* may be absent */
         return TT_OK;
     }
     return tt_json_set(object->doc, object->root, "metadata.managedFields", managed)
@@ -84,12 +83,12 @@ static struct kinds_place root_of(const struct owners *o)
     return (struct kinds_place){o->kind->type, NULL};
 }
 
-/* The set without what nobody owns; NULL: nothing is left of it. */
+/* Removes the fields that cannot be owned from set. Returns NULL if none remain. */
 static yyjson_mut_val *ownable(const struct tt_kind *kind, yyjson_mut_val *set)
 {
     yyjson_mut_val *metadata = tt_json_member(set, TT_STR("f:metadata"));
     for (size_t i = 0; i < sizeof unowned / sizeof unowned[0]; i++) {
-        (void)tt_json_remove(metadata, tt_str_c(unowned[i])); /* absent is fine, here and below */
+        (void)tt_json_remove(metadata, tt_str_c(unowned[i])); /* may be absent, here and below */
     }
     if (yyjson_mut_obj_size(metadata) == 0) {
         (void)tt_json_remove(set, TT_STR("f:metadata"));
@@ -102,7 +101,8 @@ static yyjson_mut_val *ownable(const struct tt_kind *kind, yyjson_mut_val *set)
     return yyjson_mut_obj_size(set) > 0 ? set : NULL;
 }
 
-/* What `now` has that `was` has not, or has differently. */
+/* Returns the ownable fields that were added or changed between was and now, as selected by
+ * kinds. */
 static yyjson_mut_val *differences(struct owners *o, yyjson_mut_val *was, yyjson_mut_val *now,
                                    unsigned kinds)
 {
@@ -144,7 +144,7 @@ static size_t count_of(const struct owners *o, const char *operation)
     return count;
 }
 
-/* The manager owns these fields from now on; an entry that says so already keeps its time. */
+/* Sets the fields that a manager owns. An unchanged entry keeps its time. */
 static void record(struct owners *o, struct tt_str manager, const char *operation,
                    yyjson_mut_val *fields)
 {
@@ -167,7 +167,7 @@ static void record(struct owners *o, struct tt_str manager, const char *operatio
     o->ctx.is_full = !ok;
 }
 
-/* All but one entry (NULL: all) lose these fields. */
+/* Removes fields from every entry except `except`, which may be NULL. */
 static void lose(struct owners *o, yyjson_mut_val *fields, const yyjson_mut_val *but)
 {
     size_t i, n;
@@ -186,7 +186,7 @@ static int finish(struct owners *o, struct tt_object *object, struct tt_err *err
     yyjson_mut_val *entry;
     while ((entry = yyjson_mut_arr_get(o->managed, i)) != NULL) {
         if (yyjson_mut_obj_size(fields_in(entry)) == 0) {
-            (void)yyjson_mut_arr_remove(o->managed, i); /* it owns nothing any more */
+            (void)yyjson_mut_arr_remove(o->managed, i); /* it owns no fields */
         } else {
             i++;
         }
@@ -196,7 +196,7 @@ static int finish(struct owners *o, struct tt_object *object, struct tt_err *err
 
 /* ---- conflicts ---- */
 
-/* ".name", `[name="web"]`, `[="x"]` behind the path. */
+/* Appends a FieldsV1 key to a path as ".name", `[name="web"]` or `[="x"]`. */
 static struct tt_str step_below(struct tt_arena *arena, struct tt_str path, struct tt_str key)
 {
     struct tt_str rest = tt_str_skip(key, key.len < 2 ? key.len : 2);
@@ -226,7 +226,7 @@ static struct tt_str step_below(struct tt_arena *arena, struct tt_str path, stru
     return copy != NULL ? tt_str(copy, buf.len) : path;
 }
 
-/* One conflict for each field that changed and is owned. */
+/* Adds one conflict for each changed field that the entry owns. */
 static void compare(struct tt_issues *conflicts, yyjson_mut_val *entry,
                     yyjson_mut_val *const changed_owned[2], struct tt_str path)
 {
@@ -252,7 +252,7 @@ static void compare(struct tt_issues *conflicts, yyjson_mut_val *entry,
     }
 }
 
-/* As kubectl shows it: the fields below the manager that owns them. */
+/* Formats conflicts as kubectl shows them, grouped by manager. */
 static struct tt_str conflict_message(const struct tt_issues *conflicts)
 {
     const struct tt_issue *items = conflicts->items;
@@ -311,7 +311,7 @@ static int settle_conflicts(struct owners *o, const yyjson_mut_val *own, yyjson_
 
 /* ---- applying ---- */
 
-/* The fields of a configuration, without those it cannot set. */
+/* Computes the ownable fields of an applied configuration. */
 static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_val **ret_fields,
                        struct tt_err *err)
 {
@@ -319,7 +319,7 @@ static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_va
         return TT_FAIL(err, TT_EBADREQUEST, "metadata.managedFields must be nil");
     }
     if (config->kind->has_status) {
-        (void)tt_json_remove(config->root, TT_STR("status")); /* absent is fine */
+        (void)tt_json_remove(config->root, TT_STR("status")); /* may be absent */
     }
     *ret_fields = ownable(o->kind, kinds_fields_of(&o->ctx, root_of(o), config->root));
     if (o->ctx.fault != NULL) {
@@ -329,8 +329,8 @@ static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_va
     return o->ctx.is_full ? too_large(err) : TT_OK;
 }
 
-/* Before the first apply nobody kept the owners: all that is there belongs to one manager, which no
- * client is. */
+/* Assigns all existing fields to FIRST_MANAGER on the first apply, because ownership was not
+ * tracked before. */
 static void record_first(struct owners *o, yyjson_mut_val *root)
 {
     yyjson_mut_val *fields = ownable(o->kind, kinds_fields_of(&o->ctx, root_of(o), root));
@@ -442,7 +442,8 @@ static int check_claimed(yyjson_mut_val *claimed, struct tt_err *err)
                         ENTRIES_MAX, TT_MANAGER_SIZE_MAX);
 }
 
-/* An empty list, or one with an empty entry: how clients ask to forget the owners. */
+/* Reports whether claimed is an empty list or has one empty entry, which clients send to clear
+ * managedFields. */
 static bool is_reset(yyjson_mut_val *claimed)
 {
     return yyjson_mut_arr_size(claimed) == 0 ||

@@ -1,25 +1,23 @@
-/* Strategic merge patch.
- *
- * Objects merge member by member; null deletes. Lists whose field says `merge` are merged: objects
- * by their merge key, scalars as sets; all others are replaced. Directives come first: $patch on an
- * object (replace, delete), $retainKeys, $deleteFromPrimitiveList/x, and at last
- * $setElementOrder/x, which orders the merged list: elements it names in its order, the others
- * where they stood. Without it the patch's own list says the order. A member that is new goes
- * through the same code with an empty target, so that directives and nulls inside it never reach
- * the store. Failure modes: malformed directives, elements without merge key, lists too long to
- * merge pairwise. Recursion is bounded by the patch's depth. */
+/* Objects merge member by member, and null deletes a member. Lists with the merge strategy are
+ * merged, objects by their merge key and scalars as sets; other lists are replaced.
+ * Directives are applied in this order: $patch on an object (replace, delete), $retainKeys,
+ * $deleteFromPrimitiveList/x, and $setElementOrder/x. The last orders the elements that it names
+ * and leaves the others in place; without it, the patch's own list gives the order.
+ * A new member is merged into an empty target, so directives and nulls inside it never reach the
+ * store. Failure modes: malformed directives, elements without a merge key, and lists too long to
+ * compare pairwise. Recursion is bounded by the depth of the patch. */
 #include "model/patch/strategic.h"
 
 #include "base/intmath.h"
 
-/* Comparisons one patch may need: two lists of 2000 elements each. */
+/* Comparison budget per patch, enough for two lists of 2000 elements. */
 enum { PAIRS_MAX = 4 << 20, DIRECTIVE_MAX = 256 };
 
 #define ORDER_PREFIX  TT_STR("$setElementOrder/")
 #define DELETE_PREFIX TT_STR("$deleteFromPrimitiveList/")
 
 struct merge {
-    yyjson_mut_doc *doc; /* of target and patch; new values are made in it */
+    yyjson_mut_doc *doc; /* owns target, patch and new values */
     size_t pairs;        /* comparisons so far */
     struct tt_err *err;  /* borrowed */
 };
@@ -47,7 +45,8 @@ static struct tt_str directive(yyjson_mut_val *val)
     return tt_json_mut_str_of(yyjson_mut_obj_get(val, "$patch"));
 }
 
-/* The element of `list` with the same merge key (or, without key, the same value). */
+/* Returns the element of list with the same merge key as like, or with the same value if key is
+ * empty. */
 static yyjson_mut_val *find_element(yyjson_mut_val *list, struct tt_str key, yyjson_mut_val *like)
 {
     yyjson_mut_val *wanted = key.len > 0 ? tt_json_member(like, key) : like, *item;
@@ -62,7 +61,8 @@ static yyjson_mut_val *find_element(yyjson_mut_val *list, struct tt_str key, yyj
     return NULL;
 }
 
-/* old_count: elements at the front that the patch did not add. */
+/* Removes element from list and adjusts *old_count, the number of leading elements that predate the
+ * patch. */
 static void remove_element(yyjson_mut_val *list, yyjson_mut_val *element, size_t *old_count)
 {
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(list);
@@ -90,7 +90,7 @@ static int merge_scalars(struct merge *m, yyjson_mut_val *target, yyjson_mut_val
     return TT_OK;
 }
 
-/* One element of a patch list into the target list. */
+/* Merges one element of a patch list into the target list. */
 static int merge_element(struct merge *m, const struct tt_field *field, yyjson_mut_val *target,
                          yyjson_mut_val *item, size_t *old_count)
 {
@@ -116,7 +116,8 @@ static int merge_element(struct merge *m, const struct tt_field *field, yyjson_m
     return merge_object(m, field->type->item, found, item);
 }
 
-/* {"$patch": "replace"} as an element: the other elements of the patch are the new list. */
+/* Reports whether patch has the element {"$patch": "replace"}, which makes its other elements the
+ * new list. */
 static bool replaces_list(yyjson_mut_val *patch)
 {
     size_t i, n;
@@ -130,7 +131,8 @@ static bool replaces_list(yyjson_mut_val *patch)
     return false;
 }
 
-/* What is new is behind what was there, of which old_count elements are left. */
+/* Merges a patch list into target. New elements are appended after the *old_count remaining old
+ * ones. */
 static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_val *target,
                       yyjson_mut_val *patch, size_t *old_count)
 {
@@ -146,7 +148,7 @@ static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_
     }
     bool replace = replaces_list(patch);
     if (replace) {
-        (void)yyjson_mut_arr_clear(target); /* an array: cannot fail */
+        (void)yyjson_mut_arr_clear(target); /* cannot fail on an array */
         *old_count = 0;
     }
     yyjson_mut_arr_foreach(patch, i, n, item)
@@ -162,7 +164,7 @@ static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_
     return TT_OK;
 }
 
-/* Position of an element in a list, by merge key or value; -1: not there. */
+/* Returns the index of an element, matched by merge key or value, or -1. */
 static ptrdiff_t position(yyjson_mut_val *list, struct tt_str key, yyjson_mut_val *like)
 {
     yyjson_mut_val *wanted = key.len > 0 ? tt_json_member(like, key) : like, *item;
@@ -178,14 +180,15 @@ static ptrdiff_t position(yyjson_mut_val *list, struct tt_str key, yyjson_mut_va
     return -1;
 }
 
-/* One element while ordering. */
+/* A list element during reordering. */
 struct placed {
     yyjson_mut_val *val; /* borrowed from the list */
-    ptrdiff_t wanted;    /* in $setElementOrder; -1: not named there */
-    ptrdiff_t was;       /* among those that were there; -1: new */
+    ptrdiff_t wanted;    /* index in $setElementOrder; -1: not listed */
+    ptrdiff_t was;       /* index among the old elements; -1: new */
 };
 
-/* Unnamed elements that stood before `was`, or all that are left when `was` is PTRDIFF_MAX. */
+/* Appends the unlisted elements whose old index is before `was`, or all remaining ones if `was` is
+ * PTRDIFF_MAX. */
 static void append_others(yyjson_mut_val *list, struct placed *items, size_t count, size_t *next,
                           ptrdiff_t was)
 {
@@ -197,20 +200,21 @@ static void append_others(yyjson_mut_val *list, struct placed *items, size_t cou
         if (was != PTRDIFF_MAX && (at->was < 0 || was < 0 || at->was > was)) {
             return;
         }
-        (void)yyjson_mut_arr_append(list, at->val); /* both exist: cannot fail */
+        (void)yyjson_mut_arr_append(list, at->val); /* cannot fail */
     }
 }
 
-/* Named elements in their order, the others merged in by where they stood before. */
+/* Rebuilds the list with the listed elements in order and the others interleaved by their old
+ * position. */
 static void interleave(yyjson_mut_val *list, struct placed *items, size_t count, size_t order_size)
 {
     size_t next = 0;
-    (void)yyjson_mut_arr_clear(list); /* an array: cannot fail */
+    (void)yyjson_mut_arr_clear(list); /* cannot fail on an array */
     for (size_t w = 0; w < order_size; w++) {
         for (size_t i = 0; i < count; i++) {
             if (items[i].wanted == (ptrdiff_t)w) {
                 append_others(list, items, count, &next, items[i].was);
-                (void)yyjson_mut_arr_append(list, items[i].val); /* cannot fail either */
+                (void)yyjson_mut_arr_append(list, items[i].val); /* cannot fail */
             }
         }
     }
@@ -285,7 +289,8 @@ static bool merges_list(const struct tt_field *field)
            field->type->kind == TT_TYPE_LIST;
 }
 
-/* The list of the patch under the field's name merged or put in place, then ordered. */
+/* Merges the patch's list into the target's list for this field, creating it if needed, and then
+ * orders it. */
 static int merge_list_member(struct merge *m, const struct tt_field *field, yyjson_mut_val *target,
                              yyjson_mut_val *patch, yyjson_mut_val *order)
 {
@@ -310,7 +315,7 @@ static int merge_child_object(struct merge *m, const struct tt_type *type, yyjso
 {
     yyjson_mut_val *child = tt_json_member(target, name);
     if (tt_str_eq(directive(patch), TT_STR("delete"))) {
-        (void)tt_json_remove(target, name); /* absent is fine */
+        (void)tt_json_remove(target, name); /* may be absent */
         return TT_OK;
     }
     if (!yyjson_mut_is_obj(child)) {
@@ -327,14 +332,14 @@ static struct tt_str member_name(struct tt_str directive_key, struct tt_str pref
     return tt_str_skip(directive_key, prefix.len);
 }
 
-/* A member whose name starts with '$'. */
+/* Applies a patch member whose name starts with '$'. */
 static int merge_directive(struct merge *m, const struct tt_type *type, yyjson_mut_val *target,
                            yyjson_mut_val *patch, yyjson_mut_val *key)
 {
     struct tt_str name = tt_json_mut_str_of(key);
     yyjson_mut_val *val = yyjson_mut_obj_iter_get_val(key);
     if (tt_str_eq(name, TT_STR("$patch")) || tt_str_eq(name, TT_STR("$retainKeys"))) {
-        return TT_OK; /* done before the members */
+        return TT_OK; /* already applied by merge_object */
     }
     if (!yyjson_mut_is_arr(val)) {
         return TT_FAIL(m->err, TT_EBADREQUEST, "%.*s is not a list",
@@ -347,7 +352,8 @@ static int merge_directive(struct merge *m, const struct tt_type *type, yyjson_m
     if (tt_str_starts(name, ORDER_PREFIX)) {
         struct tt_str of = member_name(name, ORDER_PREFIX);
         const struct tt_field *field = field_of(type, of);
-        /* With a list of that name in the patch the order is applied there. */
+        /* If the patch also has a list of that name, the order is applied when that list is
+         * merged. */
         return merges_list(field) && tt_json_member(patch, of) == NULL
                    ? merge_list_member(m, field, target, NULL, val)
                    : TT_OK;
@@ -363,7 +369,7 @@ static int merge_member(struct merge *m, const struct tt_type *type, yyjson_mut_
     yyjson_mut_val *val = yyjson_mut_obj_iter_get_val(key);
     const struct tt_field *field = field_of(type, name);
     if (yyjson_mut_is_null(val)) {
-        (void)tt_json_remove(target, name); /* absent is fine */
+        (void)tt_json_remove(target, name); /* may be absent */
         return TT_OK;
     }
     if (yyjson_mut_is_arr(val) && merges_list(field)) {
@@ -396,7 +402,7 @@ static int merge_object(struct merge *m, const struct tt_type *type, yyjson_mut_
                        TT_STR_ARG(tt_str_head(op, DIRECTIVE_MAX / 2)));
     }
     if (tt_str_eq(op, TT_STR("replace")) || tt_str_eq(op, TT_STR("delete"))) {
-        (void)yyjson_mut_obj_clear(target); /* an object: cannot fail */
+        (void)yyjson_mut_obj_clear(target); /* cannot fail on an object */
     }
     if (tt_str_eq(op, TT_STR("delete"))) {
         return TT_OK;

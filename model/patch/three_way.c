@@ -1,4 +1,4 @@
-/* Recursion follows the manifest and is bounded by the documents' depth (64 levels). */
+/* Recursion follows the manifest and is bounded by the depth limit of documents (64 levels). */
 #include "model/patch/three_way.h"
 
 #include "model/object/renames.h"
@@ -9,16 +9,16 @@
 
 enum {
     CONFIG_SIZE_MAX = 4 << 20,
-    CONFIG_KEPT_MAX = 256 << 10, /* what Kubernetes allows for all annotations */
+    CONFIG_KEPT_MAX = 256 << 10, /* Kubernetes' limit for all annotations */
     RETAINED_MAX = 64,
-    FEW_MEMBERS_MAX = 12, /* up to here each is put in its place; most objects have no more */
+    FEW_MEMBERS_MAX = 12, /* insertion sort limit; covers most objects */
     HASH_SIZE = 32,
 };
 #define HASH_NAME "sha256"
 
 struct merge {
-    yyjson_mut_doc *doc; /* of live */
-    bool is_full;        /* the arena */
+    yyjson_mut_doc *doc; /* owns live */
+    bool is_full;        /* the arena is full */
 };
 
 static void merge_objects(struct merge *m, const struct tt_type *type, yyjson_mut_val *live,
@@ -57,7 +57,7 @@ static bool contains(yyjson_mut_val *arr, yyjson_mut_val *val)
     return false;
 }
 
-/* The item of a list with the same value of the key as `like`. */
+/* Returns the list item that has the same value for key as like, or NULL. */
 static yyjson_mut_val *same_item(yyjson_mut_val *arr, yyjson_mut_val *like, struct tt_str key)
 {
     yyjson_mut_val *wanted = tt_json_member(like, key);
@@ -103,11 +103,12 @@ static void retain_keys(yyjson_mut_val *live, yyjson_mut_val *next)
         }
     }
     for (size_t i = 0; i < count; i++) {
-        (void)tt_json_remove(live, names[i]); /* it is there */
+        (void)tt_json_remove(live, names[i]); /* known to exist */
     }
 }
 
-/* One object of a field: with retainKeys, a change of any member drops the members not named. */
+/* Merges one object. With retainKeys, any change removes the members that the manifest does not
+ * list. */
 static void merge_member(struct merge *m, const struct tt_field *field, const struct tt_type *type,
                          yyjson_mut_val *live, yyjson_mut_val *const both[2])
 {
@@ -119,7 +120,8 @@ static void merge_member(struct merge *m, const struct tt_field *field, const st
     }
 }
 
-/* Items of the manifest in its order, then those of others. */
+/* Merges lists by key. The manifest's items come first, in its order, followed by the items of
+ * other writers. */
 static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field,
                                    yyjson_mut_val *live, yyjson_mut_val *last, yyjson_mut_val *next)
 {
@@ -166,7 +168,7 @@ static yyjson_mut_val *merge_set(struct merge *m, yyjson_mut_val *live, yyjson_m
     return result;
 }
 
-/* The same items, in any order? Then live stays as it is. */
+/* Reports whether two lists have the same items in any order. */
 static bool same_items(yyjson_mut_val *a, yyjson_mut_val *b)
 {
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(a);
@@ -210,7 +212,7 @@ static void merge_field(struct merge *m, const struct tt_type *type, yyjson_mut_
     yyjson_mut_val *is = tt_json_member(live, name);
     yyjson_mut_val *was = tt_json_member(last, name);
     if (yyjson_mut_is_null(next)) {
-        (void)tt_json_remove(live, name); /* gone or was not there */
+        (void)tt_json_remove(live, name); /* may be absent */
     } else if (yyjson_mut_is_obj(is) && yyjson_mut_is_obj(next)) {
         yyjson_mut_val *const both[2] = {was, next};
         merge_member(m, field, below, is, both);
@@ -228,7 +230,7 @@ static void merge_objects(struct merge *m, const struct tt_type *type, yyjson_mu
     yyjson_mut_val *key;
     while ((key = yyjson_mut_obj_iter_next(&iter)) != NULL) {
         if (tt_json_member(next, key_of(key)) == NULL) {
-            (void)tt_json_remove(live, key_of(key)); /* someone may have removed it already */
+            (void)tt_json_remove(live, key_of(key)); /* may already be removed */
         }
     }
     iter = yyjson_mut_obj_iter_with(next);
@@ -270,7 +272,8 @@ static void write_escaped(struct tt_buf *buf, char c)
     }
 }
 
-/* As Go's encoder writes text: <, > and & escaped too. Most texts need no escape. */
+/* Writes a JSON string as Go's encoder does, which also escapes <, > and &. Optimized for strings
+ * without escapes. */
 static void write_text(struct tt_buf *buf, struct tt_str s)
 {
     char *out = tt_buf_reserve(buf, s.len + 2);
@@ -294,7 +297,7 @@ static void write_text(struct tt_buf *buf, struct tt_str s)
 }
 
 struct member {
-    struct tt_str name;  /* the key; borrowed */
+    struct tt_str name;  /* borrowed */
     yyjson_mut_val *val; /* borrowed */
 };
 
@@ -369,7 +372,8 @@ static void write_sorted(struct tt_buf *buf, yyjson_mut_val *val)
     }
 }
 
-/* An object has no room for a large manifest twice: its hash says whether it is the same. */
+/* Replaces a manifest with its hash. An object cannot hold a large manifest twice, and the hash
+ * still detects changes. */
 static bool shorten(struct tt_buf *text)
 {
     uint8_t hash[HASH_SIZE];
@@ -408,12 +412,13 @@ int tt_applied_set(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *e
     return TT_OK;
 }
 
-/* What a manifest known by its hash has said: all that is there, but for what the server keeps. */
+/* Returns the assumed content of a manifest that was stored as a hash: the live object without
+ * metadata and status. */
 static yyjson_mut_val *all_of(struct tt_arena *arena, yyjson_mut_val *live)
 {
     yyjson_mut_doc *doc = tt_json_new(arena);
     yyjson_mut_val *all = doc != NULL ? tt_json_copy_values(doc, live) : NULL;
-    (void)tt_json_remove(all, TT_STR("metadata")); /* of both, one may be missing */
+    (void)tt_json_remove(all, TT_STR("metadata")); /* either may be absent */
     (void)tt_json_remove(all, TT_STR("status"));
     return all;
 }

@@ -1,5 +1,4 @@
-/* Discovery: which groups, versions and resources there are, in the aggregated and the older form.
- * Kinds come sorted by group, version and plural, so each document is one walk. The first version
+/* Kinds are sorted by group, version and plural, so each document takes one pass. The first version
  * of a group is the preferred one (registry.c). */
 #include "model/render/discovery.h"
 
@@ -66,7 +65,8 @@ static void aggregated_resource(struct tt_json_writer *w, const struct tt_kind *
     tt_json_object_end(w);
 }
 
-/* True when kind `index` starts a new group (or, with versions, a new group-version). */
+/* Reports whether the kind at index starts a new group or, if versions is set, a new group
+ * version. */
 static bool starts(const struct tt_kinds *kinds, size_t index, bool versions)
 {
     if (index == 0) {
@@ -76,7 +76,7 @@ static bool starts(const struct tt_kinds *kinds, size_t index, bool versions)
     return !tt_str_eq(is->group, was->group) || (versions && !tt_str_eq(is->version, was->version));
 }
 
-/* Closes the version that is open, and its group when another one begins. */
+/* Closes the open version, and also its group if group_too is set. */
 static void close_version(struct tt_json_writer *w, bool group_too)
 {
     tt_json_array_end(w); /* resources */
@@ -167,7 +167,7 @@ static void group_version(struct tt_json_writer *w, const char *key, const struc
     tt_json_object_end(w);
 }
 
-/* One APIGroup; `with_kind` when it is a document of its own. */
+/* Writes one APIGroup. with_kind is set if it is a standalone document. */
 static void group(struct tt_json_writer *w, const struct tt_kinds *kinds, struct tt_str name,
                   bool with_kind)
 {
@@ -187,7 +187,7 @@ static void group(struct tt_json_writer *w, const struct tt_kinds *kinds, struct
         }
     }
     tt_json_array_end(w);
-    if (preferred != NULL) { /* callers ask for groups that exist */
+    if (preferred != NULL) { /* callers pass only existing groups */
         group_version(w, "preferredVersion", preferred);
     }
     tt_json_object_end(w);

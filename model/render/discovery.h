@@ -1,15 +1,17 @@
-/* Discovery documents, aggregated and legacy, written from a registry snapshot.
+/* Writes aggregated and legacy discovery documents from a registry snapshot. Callers cache them by
+ * tt_kinds_generation.
  *
- * Ownership: appends to the caller's buffer. Thread: any. Errors: false when a group or version is
- * unknown; the buffer's own otherwise. Callers cache by tt_kinds_generation. */
+ * Ownership: appends to the caller's buffer.
+ * Thread: any.
+ * Errors: false for an unknown group or version; otherwise those of the buffer. */
 #ifndef MODEL_RENDER_DISCOVERY_H
 #define MODEL_RENDER_DISCOVERY_H
 
 #include "base/buf.h"
 #include "model/schema/registry.h"
 
-/* apidiscovery.k8s.io/{v2,v2beta1} APIGroupDiscoveryList; core: /api (only the core group), else
- * /apis (all others). version: "v2" or "v2beta1". */
+/* Writes an apidiscovery.k8s.io APIGroupDiscoveryList for /api (the core group) if core is set,
+ * else for /apis (all other groups). version is "v2" or "v2beta1". */
 void tt_discovery_aggregated(struct tt_buf *buf, const struct tt_kinds *kinds, bool core,
                              const char *version);
 void tt_discovery_api_versions(struct tt_buf *buf, struct tt_str server_address); /* GET /api */

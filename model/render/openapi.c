@@ -1,8 +1,6 @@
-/* OpenAPI v3 documents.
- *
- * A document has the paths of each kind of one group-version (collection and item, with the
- * parameters and content types clients look for) and the component schemas reachable from them.
- * Reachable types are gathered breadth-first; each is written once. */
+/* A document has the collection and item paths of each kind in one group version, with the
+ * parameters and content types that clients expect, and the component schemas reachable from them.
+ * Reachable types are collected breadth-first and each is written once. */
 #include "model/render/openapi.h"
 
 #include "base/hash.h"
@@ -14,14 +12,14 @@
 enum {
     TYPES_MAX = 4096,
     TEXT_MAX = 1024,
-    FORMAT = 3, /* part of the hash: another one when this file writes the same kinds differently */
+    FORMAT = 3, /* part of the hash; increment when the output changes */
 };
 
 /* Types found so far, in order of discovery. */
 struct reached {
-    const struct tt_type **types; /* owned; named objects, each once; types borrowed */
-    size_t count;                 /* of types; <= TYPES_MAX */
-    size_t capacity;              /* elements there is room for */
+    const struct tt_type **types; /* owned array of distinct, borrowed named types */
+    size_t count;                 /* <= TYPES_MAX */
+    size_t capacity;
 };
 
 static const char ref_prefix[] = "#/components/schemas/";
@@ -43,7 +41,7 @@ static void reach(struct reached *set, const struct tt_type *type)
         }
     }
     if (set->count == TYPES_MAX) {
-        return; /* more types than any group-version has: the document stays bounded */
+        return; /* bounds the document; no real group has this many */
     }
     if (set->count == set->capacity) {
         set->capacity = tt_size_max(64, set->capacity * 2);
@@ -71,7 +69,7 @@ static void write_ref(struct tt_json_writer *w, const char *key, struct tt_str n
     tt_json_str(w, key, tt_buf_view(&text));
 }
 
-/* text + suffix as a NUL-terminated key. */
+/* Opens an object whose key is text followed by suffix. */
 static void open_object(struct tt_json_writer *w, struct tt_str text, const char *suffix)
 {
     TT_AUTO_BUF struct tt_buf key;
@@ -84,8 +82,8 @@ static void open_object(struct tt_json_writer *w, struct tt_str text, const char
 static void write_scalar(struct tt_json_writer *w, enum tt_type_kind kind)
 {
     static const struct {
-        enum tt_type_kind kind;    /* a scalar; ANY has no row */
-        const char *type, *format; /* OpenAPI's; format NULL: none */
+        enum tt_type_kind kind;    /* scalars only; TT_TYPE_ANY has no row */
+        const char *type, *format; /* OpenAPI names; format may be NULL */
     } scalars[] = {
         {TT_TYPE_STRING, "string", NULL},
         {TT_TYPE_INT32, "integer", "int32"},
@@ -114,7 +112,7 @@ static void write_scalar(struct tt_json_writer *w, enum tt_type_kind kind)
 
 static void write_properties(struct tt_json_writer *w, const struct tt_type *type, unsigned depth);
 
-/* The members that describe a type, inside an object that is open. */
+/* Writes the members that describe a type into the open object. */
 static void write_type(struct tt_json_writer *w, const struct tt_type *type, unsigned depth)
 {
     if (type->kind == TT_TYPE_LIST) {
@@ -180,7 +178,7 @@ static void write_properties(struct tt_json_writer *w, const struct tt_type *typ
 {
     bool required = false;
     if (depth > 24) {
-        return; /* the writer tracks 63 levels; unnamed objects nest no deeper in practice */
+        return; /* the writer tracks 63 levels; real unnamed objects nest less */
     }
     tt_json_object(w, "properties");
     for (uint32_t i = 0; i < type->field_count; i++) {
@@ -219,7 +217,7 @@ static const struct tt_kind *kind_of_type(const struct tt_kinds *kinds, const st
     return NULL;
 }
 
-/* Verbatim, as clients compare it with what they defined. */
+/* Writes a value verbatim, because clients compare it with their CRD. */
 static void write_raw(struct tt_json_writer *w, struct tt_str name, yyjson_mut_val *val)
 {
     TT_AUTO_BUF struct tt_buf key;
@@ -240,7 +238,7 @@ static bool is_own(const struct tt_type *type, struct tt_str name)
     return field != NULL && field < type->fields + 3; /* apiVersion, kind, metadata */
 }
 
-/* The user's schema, with what every object has. */
+/* Writes a CRD's schema, plus the fields that every object has. */
 static void write_defined(struct tt_json_writer *w, const struct tt_kind *kind)
 {
     yyjson_mut_val *properties = yyjson_mut_obj_get(kind->schema, "properties"), *key, *item;
@@ -356,12 +354,12 @@ static void write_body(struct tt_json_writer *w, const struct tt_kind *kind, boo
     tt_json_object_end(w);
 }
 
-/* One operation; `action` is Kubernetes' verb. */
+/* One operation. `action` is the Kubernetes verb. */
 struct operation {
-    const char *method, *action; /* method: lower case, a key of the path item */
-    bool writes;                 /* takes fieldValidation and dryRun */
-    bool body;                   /* takes one: an object, or a patch when so is method */
-    bool list;                   /* answers a list */
+    const char *method, *action; /* method is lower case, as in a path item */
+    bool writes;                 /* accepts fieldValidation and dryRun */
+    bool body;                   /* has a request body: an object or a patch */
+    bool list;                   /* responds with a list */
 };
 
 static void write_operation(struct tt_json_writer *w, const struct tt_kind *kind,
@@ -500,8 +498,8 @@ bool tt_openapi_document(struct tt_buf *buf, const struct tt_kinds *kinds, struc
     return true;
 }
 
-/* Of a kind that takes whatever it is given, v2 says nothing more: its readers would refuse fields
- * that are not among the properties. */
+/* Reports whether a kind preserves unknown fields. Its v2 definition omits the properties, because
+ * v2 clients would reject any other field. */
 static bool takes_anything(const struct tt_kind *kind)
 {
     return kind != NULL && kind->schema != NULL &&
@@ -525,7 +523,8 @@ static void write_definition(struct tt_json_writer *w, const struct tt_kinds *ki
     tt_json_object_end(w);
 }
 
-/* Both versions write schemas alike but for where they lie. */
+/* Appends text with its references rewritten for v2. Schemas are otherwise the same in both
+ * versions. */
 static void put_with_v2_refs(struct tt_buf *buf, struct tt_str text)
 {
     const struct tt_str prefix = tt_str_c(ref_prefix);

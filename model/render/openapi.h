@@ -1,9 +1,11 @@
-/* OpenAPI v3 per group-version, from the schemas: enough for kubectl's create, apply and explain.
+/* Generates an OpenAPI v3 document per group version from the schemas, with enough detail for
+ * kubectl create, apply and explain.
+ * Documents are built on demand; callers may cache them by tt_kinds_generation. The hash changes
+ * whenever the document would.
  *
- * Documents are built when asked for, not kept here: callers cache the bytes by
- * tt_kinds_generation if they wish. The hash changes whenever the document would.
- * Ownership: appends to the caller's buffer. Thread: any. Errors: false for an unknown
- * group-version. */
+ * Ownership: appends to the caller's buffer.
+ * Thread: any.
+ * Errors: false for an unknown group version. */
 #ifndef MODEL_RENDER_OPENAPI_H
 #define MODEL_RENDER_OPENAPI_H
 
@@ -12,11 +14,13 @@
 
 enum { TT_OPENAPI_HASH_SIZE = 33, TT_OPENAPI_SIZE_MAX = 8 << 20 };
 
-/* GET /openapi/v3: {"paths":{"api/v1":{"serverRelativeURL":"/openapi/v3/api/v1?hash=…"}}} */
+/* Writes the index for GET /openapi/v3:
+ * {"paths":{"api/v1":{"serverRelativeURL":"/openapi/v3/api/v1?hash=..."}}}. */
 void tt_openapi_index(struct tt_buf *buf, const struct tt_kinds *kinds);
-/* path: "api/v1" or "apis/apps/v1". */
+/* Writes the document for a path such as "api/v1" or "apis/apps/v1". */
 bool tt_openapi_document(struct tt_buf *buf, const struct tt_kinds *kinds, struct tt_str path);
-/* The OpenAPI v2 document with the definitions of all kinds, for clients that read no v3. */
+/* Writes the OpenAPI v2 document with the definitions of all kinds, for clients that do not support
+ * v3. */
 void tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds);
 bool tt_openapi_hash(const struct tt_kinds *kinds, struct tt_str path,
                      char out[TT_OPENAPI_HASH_SIZE]);

@@ -1,9 +1,8 @@
-/* Tables: head with column definitions, one row per object, end.
- *
- * A row parses its object once, renders the cells and adds what includeObject
- * asks for: PartialObjectMetadata, the whole object (its stored bytes, spliced) or nothing. Only a
- * custom resource is copied, because lib/json/path evaluates mutable documents. Failure
- * modes: stored bytes that do not parse, arena full. */
+/* A table consists of a header with the column definitions and one row per object.
+ * Each row parses its object once, renders the cells and adds what includeObject requests:
+ * PartialObjectMetadata, the whole object (its stored bytes, spliced) or nothing. Only a custom
+ * resource is copied, because lib/json/path evaluates mutable documents. Failure modes: unparsable
+ * stored JSON and a full arena. */
 #include "model/render/table.h"
 
 #include "base/json.h"

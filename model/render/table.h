@@ -1,9 +1,11 @@
-/* meta.k8s.io/v1 Tables: what `kubectl get` prints, rendered from stored bytes row by row.
+/* Renders meta.k8s.io/v1 Tables, which `kubectl get` prints, row by row from stored JSON.
+ * Call tt_table_begin (with_columns is false for later watch events), tt_table_row for each object,
+ * and tt_table_end. Rows are independent, so long lists can be streamed.
  *
- * begin writes the head with the column definitions (with_columns false: later events of a watch),
- * then one row per object, then end. Rows are independent, so that long lists can be streamed.
- * Ownership: appends to the caller's buffer; scratch memory from the arena (reset it between rows
- * of long lists). Thread: one. Errors: TT_EBADREQUEST for an unknown includeObject. */
+ * Ownership: appends to the caller's buffer; uses the arena as scratch, which the caller should
+ * reset between rows of a long list.
+ * Thread: one.
+ * Errors: TT_EBADREQUEST for an unknown includeObject. */
 #ifndef MODEL_RENDER_TABLE_H
 #define MODEL_RENDER_TABLE_H
 
@@ -11,41 +13,41 @@
 #include "model/schema/schema.h"
 
 enum tt_table_include { TT_INCLUDE_METADATA, TT_INCLUDE_NONE, TT_INCLUDE_OBJECT };
-bool tt_table_include_parse(struct tt_str text, enum tt_table_include *ret); /* "" = Metadata */
+bool tt_table_include_parse(struct tt_str text, enum tt_table_include *ret); /* "" means Metadata */
 
 struct tt_table_list_meta {
     uint64_t revision;            /* shown as resourceVersion */
     struct tt_str continue_token; /* empty: none */
-    uint64_t remaining;           /* 0: not told */
+    uint64_t remaining;           /* 0: omitted */
 };
 void tt_table_begin(struct tt_buf *buf, const struct tt_kind *kind,
                     const struct tt_table_list_meta *meta, bool with_columns);
-/* first: no comma before it. stored/splice/revision: as in the store. now_ms for AGE. */
+/* One stored object to render. */
 struct tt_table_row {
     struct tt_str stored; /* JSON without resourceVersion; borrowed */
-    uint32_t splice;      /* offset in stored where that goes */
-    uint64_t revision;    /* what goes there */
-    bool first;           /* of the rows: no comma before it */
+    uint32_t splice;      /* offset of resourceVersion in stored */
+    uint64_t revision;    /* the resourceVersion to insert */
+    bool first;           /* first row: no leading comma */
 };
-/* What all rows of one table share. */
+/* Settings shared by all rows of a table. */
 struct tt_table_style {
-    const struct tt_kind *kind;    /* borrowed; its columns */
-    enum tt_table_include include; /* what stands behind the cells */
-    uint64_t now_ms;               /* for ages */
+    const struct tt_kind *kind;    /* borrowed; defines the columns */
+    enum tt_table_include include; /* the object included after the cells */
+    uint64_t now_ms;               /* wall clock, for ages */
 };
 int tt_table_row(struct tt_buf *buf, struct tt_arena *arena, const struct tt_table_style *style,
                  const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 void tt_table_end(struct tt_buf *buf);
 
-/* A PartialObjectMetadata of a stored object (also for metadata-only reads). */
+/* Writes a stored object as PartialObjectMetadata. Metadata-only reads also use this. */
 int tt_object_write_metadata(struct tt_buf *buf, struct tt_arena *arena,
                              const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 
-/* AGE cells and friends hold text rendered at now_ms; plain text tables of the ctl use the same
- * cells: returns the cell texts of one object, kind->column_count of them, in the arena. */
+/* Renders the cells of one object as strings in the arena, one per column. Ages are relative to
+ * now_ms. tuttictl uses the same cells for its text tables. */
 int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_val *root,
                    uint64_t now_ms, struct tt_str *ret_cells, struct tt_err *err) TT_MUST_USE;
-/* Columns of a kind (NAME and AGE when the schema names none). */
+/* Returns the number of columns of a kind and sets *ret_columns. The default is Name and Age. */
 size_t tt_table_columns(const struct tt_kind *kind, const struct tt_column **ret_columns);
 
 #endif

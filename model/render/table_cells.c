@@ -98,7 +98,7 @@ static void selector(struct cell *cell)
     table_cell_selector(cell, "spec.selector");
 }
 
-/* Of objects whose whole state one condition tells. */
+/* Writes the status of the Ready condition. */
 static void ready(struct cell *cell)
 {
     size_t i, n;

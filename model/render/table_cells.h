@@ -1,7 +1,8 @@
-/* Renderings that are more than one field: pod status, restarts, ports …
+/* Computed table cells, such as pod status, restarts and ports.
  *
- * Ownership: appends text to the buffer. Thread: one. Errors: none; what is absent renders as
- * kubectl users know it ("<none>", "<unknown>"). */
+ * Ownership: appends text to the buffer.
+ * Thread: one.
+ * Errors: none; a missing value renders as in kubectl ("<none>", "<unknown>"). */
 #ifndef MODEL_RENDER_TABLE_CELLS_H
 #define MODEL_RENDER_TABLE_CELLS_H
 
@@ -12,14 +13,15 @@ struct cell {
     yyjson_val *root;   /* the object */
     uint64_t now_ms;    /* wall clock, for ages */
 };
-/* False when there is no rendering of that name. */
+/* Renders the computed cell with this name. Returns false if there is none. */
 bool table_cell_render(struct cell *cell, struct tt_str name);
-/* "a=b,c=d" behind what is there; false when there was something. */
+/* Appends labels as "a=b,c=d", with a leading comma unless first is set. Returns true if first was
+ * set and there were no labels. */
 bool table_cell_pairs(struct cell *cell, yyjson_val *labels, bool first);
 
 struct cell_rendering {
-    const char *name;                  /* as the `value` of a column says it */
-    void (*render)(struct cell *cell); /* appends the text; nothing: an empty cell */
+    const char *name;                  /* the column's `value`, such as "#age" */
+    void (*render)(struct cell *cell); /* appends the text, if any */
 };
 /* Appends value, or fallback if value is empty. */
 void table_cell_text(struct cell *cell, struct tt_str value, const char *fallback);
@@ -28,7 +30,8 @@ void table_cell_selector(struct cell *cell, const char *path);
 /* Starts the next item of an abbreviated list and increments *shown. Returns false after three
  * items, and appends " + more..." the first time. */
 bool table_cell_next_item(struct cell *cell, size_t *shown);
-/* "5m" since an RFC 3339 time, "<unknown>" without one. */
+/* Appends the age of an RFC 3339 time, such as "5m", or "<unknown>" if the time is missing or
+ * invalid. */
 void table_cell_age(struct cell *cell, struct tt_str time);
 
 #endif

@@ -1,6 +1,8 @@
-/* The schema files as the build embedded them (model/module.cmake).
+/* The schema files embedded by the build (model/module.cmake).
  *
- * Ownership: static, immutable. Thread: any. Errors: as of tt_registry_new. */
+ * Ownership: static and immutable.
+ * Thread: any.
+ * Errors: those of tt_registry_new. */
 #ifndef MODEL_SCHEMA_BUILTIN_H
 #define MODEL_SCHEMA_BUILTIN_H
 
@@ -13,7 +15,7 @@ extern const struct tt_embedded_file kinds_builtin[];
 extern const size_t kinds_builtin_count;
 
 struct tt_registry;
-/* A registry of these files: tt_registry_new gives it those above. */
+/* Creates a registry from schema files. tt_registry_new passes kinds_builtin. */
 int kinds_registry_of(const struct tt_embedded_file *files, size_t count,
                       struct tt_registry **ret_registry, struct tt_err *err) TT_MUST_USE;
 

@@ -1,4 +1,4 @@
-/* Go's durations ("1h30m", "1.5s", "-2ms") and the short ages that kubectl prints. */
+/* Go durations ("1h30m", "1.5s", "-2ms") and the short ages that kubectl prints. */
 #include <stdio.h>
 
 #include "base/intmath.h"
@@ -9,8 +9,8 @@
 enum { MINUTE_S = 60, HOUR_S = 3600, DAY_S = 86400, YEAR_S = 365 * DAY_S };
 
 static const struct {
-    const char *text; /* all that stands behind the number */
-    int64_t ns;       /* of one unit */
+    const char *text; /* unit suffix */
+    int64_t ns;       /* nanoseconds per unit */
 } units[] = {
     {"ns", 1},         {"us", 1000},          {"\xc2\xb5s", 1000},     {"ms", 1000000},
     {"s", 1000000000}, {"m", 60 * SECOND_NS}, {"h", 3600 * SECOND_NS},
@@ -25,7 +25,7 @@ static size_t unit_length(struct tt_str text)
     return len;
 }
 
-/* One "<number><unit>" off the front of *text, added to *total. */
+/* Consumes one "<number><unit>" from the start of *text and adds it to *total. */
 static bool parse_part(struct tt_str *text, tt_i128 *total)
 {
     tt_i128 number = 0, divisor = 1;
@@ -106,7 +106,7 @@ size_t tt_duration_format(int64_t ns, char out[TT_DURATION_TEXT_SIZE])
     return clamp(snprintf(out, TT_DURATION_TEXT_SIZE, "%s%llu%ss", sign, s, fraction));
 }
 
-/* "3m12s", or "3m" when the smaller part is zero or not asked for. */
+/* Formats two units, such as "3m12s", or only the first if small is zero. */
 static size_t two_parts(char *out, int64_t big, char big_unit, int64_t small, char small_unit)
 {
     if (small == 0) {

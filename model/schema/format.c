@@ -1,5 +1,5 @@
-/* String formats, as tables of characters instead of regular expressions. The messages are those
- * clients know from Kubernetes, so that tools which look at them keep working. */
+/* Formats are checked with character classes instead of regular expressions. The messages match
+ * Kubernetes', so that tools that parse them keep working. */
 #include "model/schema/format.h"
 
 #include <arpa/inet.h>
@@ -206,7 +206,7 @@ static const char *format_port_name(struct tt_str text)
 static const char *format_env_name(struct tt_str text)
 {
     for (size_t i = 0; i < text.len; i++) {
-        /* Any printable ASCII but '=' may be part of a name. */
+        /* A name may contain any printable ASCII character except '='. */
         if (text.ptr[i] < ' ' || text.ptr[i] > '~' || text.ptr[i] == '=') {
             return "a valid environment variable name must consist only of printable ASCII "
                    "characters other than '='";
@@ -242,7 +242,7 @@ static const char *format_ip(struct tt_str text)
     return ok ? NULL : "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 }
 
-/* Segments of letters, digits, '-' and '_' with '.' or '/' between them. */
+/* Accepts segments of letters, digits, '-' and '_', separated by '.' or '/'. */
 static const char *format_sysctl(struct tt_str text)
 {
     bool fits = text.len <= SUBDOMAIN_MAX && text.len > 0;
@@ -275,7 +275,7 @@ static const char *format_header_name(struct tt_str text)
     return NULL;
 }
 
-/* Only in the form that RFC 5952 gives it: networks are compared as texts. */
+/* Accepts only the canonical form of RFC 5952, because networks are compared as strings. */
 static bool is_ipv6_network(struct tt_str text)
 {
     enum { ADDRESS_SIZE = 16 };
@@ -313,7 +313,7 @@ static const char *format_network(struct tt_str text)
                  "10.9.0.0/16 or 2001:db8::/32)";
 }
 
-/* HOST:PORT or [V6]:PORT. */
+/* Accepts HOST:PORT or [V6]:PORT. */
 static const char *format_host_port(struct tt_str text)
 {
     size_t colon = text.len;
@@ -341,7 +341,7 @@ static const char *format_sha256(struct tt_str text)
                : "must be a SHA-256 in hex: 64 digits, as sha256sum prints it";
 }
 
-/* Whoever calls it adds user and query himself. */
+/* Accepts an HTTP URL without credentials or a query, because the client adds those. */
 static const char *format_http_endpoint(struct tt_str text)
 {
     size_t scheme = tt_str_starts(text, TT_STR("https://"))  ? sizeof "https://" - 1
@@ -358,8 +358,8 @@ static const char *format_http_endpoint(struct tt_str text)
 }
 
 static const struct {
-    const char *name;                         /* as schemas say it */
-    const char *(*check)(struct tt_str text); /* NULL: fine; else what is wrong */
+    const char *name;                         /* name in schemas */
+    const char *(*check)(struct tt_str text); /* returns an error message, or NULL */
 } formats[] = {
     {"dns1123Label", format_dns1123_label},
     {"dns1123Subdomain", format_dns1123_subdomain},

@@ -1,10 +1,8 @@
-/* From schema files to types.
- *
- * Two passes over the files: first every named type gets its (still empty) struct, so that types
- * may refer to each other in any order and recursively; then fields are filled in. A last pass
- * finds out which types have defaults somewhere below, so that defaulting skips the others.
- * Failure modes: malformed JSON, an unknown type or rule name, a name twice; the unit is dropped.
- * What users define does not come here but to definition.c. */
+/* Builds types from the built-in schema files; model/crd/crd.c handles CRDs.
+ * The first pass creates an empty struct for every named type, so that types can refer to each
+ * other in any order and recursively. The second pass fills in the fields. A final pass marks the
+ * types that have defaults at any depth, so that defaulting can skip the others. Malformed JSON, an
+ * unknown type or validator, or a duplicate name discards the unit. */
 #include "model/schema/load.h"
 
 #include <stdlib.h>
@@ -20,20 +18,20 @@
 enum { SCRATCH_SIZE_MAX = 16 << 20, INLINE_DEPTH_MAX = 16, UNIT_TEXTS_MAX = 1 << 17 };
 
 struct loader {
-    struct kinds_unit *unit;       /* being built */
-    const struct kinds_unit *base; /* borrowed; asked for types second; NULL: none */
-    struct tt_arena *scratch;      /* the parsed files */
-    struct tt_map *texts;          /* those kept in the unit: half of them come again and again */
-    const char *file;              /* being loaded */
-    struct tt_str type_name;       /* being loaded */
-    unsigned depth;                /* of inline objects */
-    bool is_full;                  /* a text found no room in the unit: it must not be used */
+    struct kinds_unit *unit;       /* under construction */
+    const struct kinds_unit *base; /* borrowed; searched after unit; may be NULL */
+    struct tt_arena *scratch;      /* holds the parsed files */
+    struct tt_map *texts;          /* interned strings; half of them repeat */
+    const char *file;              /* current file */
+    struct tt_str type_name;       /* current type */
+    unsigned depth;                /* nesting of inline objects */
+    bool is_full;                  /* a string did not fit; the unit is unusable */
     struct tt_err *err;            /* borrowed */
 };
 
 static const struct {
-    const char *name;    /* as schemas say it */
-    struct tt_type type; /* the one that all fields of it share */
+    const char *name;    /* name in schemas */
+    struct tt_type type; /* shared by all fields of this type */
 } scalars[] = {
     {"string", {.kind = TT_TYPE_STRING}},
     {"int32", {.kind = TT_TYPE_INT32}},
@@ -49,7 +47,7 @@ static const struct {
     {"any", {.kind = TT_TYPE_ANY}},
 };
 static const struct {
-    struct tt_str prefix, full; /* how type names are cut short, and their package */
+    struct tt_str prefix, full; /* abbreviation and full package name */
 } packages[] = {
     {{"core.", 5}, {"io.k8s.api.core.v1.", 19}},
     {{"meta.", 5}, {"io.k8s.apimachinery.pkg.apis.meta.v1.", 37}},
@@ -64,14 +62,15 @@ static int full(struct loader *l)
 
 static int bad(struct loader *l, struct tt_str what, const char *why)
 {
-    if (l->is_full) { /* whatever is wrong came from a text that is missing */
+    if (l->is_full) { /* a dropped string caused the error */
         return full(l);
     }
     return TT_FAIL(l->err, TT_EINVALID, "schema %s: %.*s: %.*s %s", l->file,
                    TT_STR_ARG(l->type_name), TT_STR_ARG(what), why);
 }
 
-/* Empty when the unit is full, which load_all tells at its end. */
+/* Interns a string in the unit. Returns "" if the unit is full, which load_all reports at the
+ * end. */
 static struct tt_str keep(struct loader *l, struct tt_str s)
 {
     char *copy = s.len > 0 ? tt_map_get(l->texts, s) : NULL;
@@ -87,7 +86,7 @@ static struct tt_str keep_member(struct loader *l, yyjson_val *obj, const char *
     return keep(l, tt_json_str_of(yyjson_obj_get(obj, name)));
 }
 
-/* An array of strings; NULL and 0 when absent. */
+/* Copies an array of strings into the unit. Leaves the outputs unchanged if it is absent. */
 static int keep_list(struct loader *l, yyjson_val *obj, const char *name,
                      const struct tt_str **ret_list, uint16_t *ret_count)
 {
@@ -111,7 +110,7 @@ static int keep_list(struct loader *l, yyjson_val *obj, const char *name,
     return TT_OK;
 }
 
-/* A default outlives the parsed file: it becomes a small document of its own in the unit. */
+/* Copies a default value into its own document in the unit, because it outlives the parsed file. */
 static int keep_value(struct loader *l, yyjson_val *val, yyjson_val **ret)
 {
     TT_AUTO_BUF struct tt_buf buf;
@@ -160,7 +159,7 @@ static const struct tt_type *find_named(struct loader *l, struct tt_str name)
     return type != NULL || l->base == NULL ? type : kinds_unit_type(l->base, name);
 }
 
-/* "PodSpec" in the package of the type being loaded, "core.PodSpec", or a full name. */
+/* Resolves a type name: "PodSpec" in the current package, "core.PodSpec", or a full name. */
 static const struct tt_type *find_type(struct loader *l, struct tt_str name)
 {
     const struct tt_type *type = find_named(l, name);
@@ -194,7 +193,8 @@ static struct tt_type *new_type(struct loader *l, enum tt_type_kind kind)
     return type;
 }
 
-/* "[]string", "map[quantity]", "PodSpec", "object" (fields follow inline in `body`). */
+/* Parses a type expression: "[]string", "map[quantity]", "PodSpec", or "object", whose fields are
+ * inline in body. */
 static int parse_type(struct loader *l, struct tt_str text, yyjson_val *body,
                       const struct tt_type **ret)
 {
@@ -217,7 +217,7 @@ static int parse_type(struct loader *l, struct tt_str text, yyjson_val *body,
         if (type == NULL || l->depth == INLINE_DEPTH_MAX) {
             return full(l);
         }
-        type->has_defaults = true; /* unnamed types are not in the list that is searched below */
+        type->has_defaults = true; /* propagate_defaults visits only named types */
         l->depth++;
         int r = fill_type(l, type, body);
         l->depth--;
@@ -272,7 +272,7 @@ static int fill_field(struct loader *l, struct tt_field *field, struct tt_str na
     return r == TT_OK ? parse_type(l, type, body, &field->type) : r;
 }
 
-/* At most half full, so that a lookup ends soon. */
+/* The table is at most half full, which keeps probe sequences short. */
 bool kinds_type_index(struct tt_arena *arena, struct tt_type *type)
 {
     uint32_t size = 4;
@@ -453,7 +453,7 @@ static int load_kind(struct loader *l, yyjson_val *root, uint64_t fingerprint)
     kind->hooks = tt_hooks_by_kind(kind->group, kind->kind);
     kind->list_kind = tt_str_c(list_kind);
     kind->api_version = tt_str_c(api_version);
-    /* The first type of a kind's file is the kind's own. */
+    /* The first type in a kind's file is the kind's root type. */
     yyjson_obj_iter it = yyjson_obj_iter_with(yyjson_obj_get(root, "types"));
     yyjson_val *first = yyjson_obj_iter_next(&it);
     kind->type = first != NULL ? find_named(l, tt_json_str_of(first)) : NULL;
@@ -491,7 +491,7 @@ static int fill_types(struct loader *l, yyjson_val *root)
         TT_ASSERT(type != NULL);
         struct tt_type **slot =
             bsearch(&type, l->unit->types, l->unit->type_count, sizeof(struct tt_type *), cmp_type);
-        TT_ASSERT(slot != NULL); /* it is one of them */
+        TT_ASSERT(slot != NULL); /* declared in the first pass */
         int r = fill_type(l, *slot, item);
         if (r < 0) {
             return r;
@@ -508,7 +508,8 @@ static bool type_has_defaults(const struct tt_type *type)
     return type->has_defaults;
 }
 
-/* has_defaults spreads upwards until nothing changes; types may be recursive. */
+/* Propagates has_defaults to enclosing types. Types may be recursive, so this iterates to a fixed
+ * point. */
 static void spread_defaults(struct kinds_unit *unit)
 {
     for (bool changed = true; changed;) {

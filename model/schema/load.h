@@ -1,40 +1,44 @@
-/* Loading schema files into a unit: the types and kinds of one or more files, in one arena.
+/* Loads schema files into a unit, which holds the types and kinds of one or more files in one
+ * arena.
  *
- * Ownership: a unit owns its arena; kinds and types live in it. Types of a base unit are borrowed:
- * a snapshot that holds a unit holds its base too. Thread: one while loading, then read-only.
- * Errors: TT_EINVALID naming file and type. */
+ * Ownership: a unit owns its arena, which holds its kinds and types. Types of a base unit are
+ * borrowed, so a snapshot that holds a unit also holds its base.
+ * Thread: one while loading, then read-only.
+ * Errors: TT_EINVALID, naming the file and the type. */
 #ifndef MODEL_SCHEMA_LOAD_H
 #define MODEL_SCHEMA_LOAD_H
 
 #include "model/schema/schema.h"
 
 enum {
-    UNIT_SIZE_MAX = 8 << 20, /* bytes of one unit's schemas */
+    UNIT_SIZE_MAX = 8 << 20, /* bytes of schemas per unit */
     UNIT_TYPES_MAX = 4096,
     UNIT_KINDS_MAX = 4096,
 };
 
 struct kinds_unit {
-    uint32_t refs;          /* under the registry's lock */
-    struct tt_arena *arena; /* owned; the types and kinds themselves */
-    struct tt_type **types; /* owned array of the named ones, sorted by name once loaded */
-    size_t type_count;      /* of types */
-    struct tt_kind **kinds; /* owned array, in the order of the files; kinds: in the arena */
-    size_t kind_count;      /* of kinds */
+    uint32_t refs;          /* guarded by the registry's lock */
+    struct tt_arena *arena; /* owned; holds the types and kinds */
+    struct tt_type **types; /* owned array of named types; sorted once loaded */
+    size_t type_count;
+    struct tt_kind **kinds; /* owned array, in file order */
+    size_t kind_count;
 };
 struct kinds_source {
-    const char *file;   /* for messages */
+    const char *file;   /* for error messages */
     struct tt_str json; /* borrowed while loading */
 };
-/* base may be NULL. The unit starts with one reference. */
+/* Loads sources into a new unit with one reference. Types are also resolved in base, which may be
+ * NULL. */
 int kinds_unit_load(const struct kinds_source *sources, size_t count, const struct kinds_unit *base,
                     struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
-/* An empty one with room for so many, to be filled by hand and sorted; one reference. */
+/* Creates an empty unit with these capacities and one reference. The caller fills it and then calls
+ * kinds_unit_sort. */
 struct kinds_unit *kinds_unit_new(size_t type_max, size_t kind_max);
-void kinds_unit_sort(struct kinds_unit *unit); /* types by name */
+void kinds_unit_sort(struct kinds_unit *unit); /* sorts the types by name */
 void kinds_unit_free(struct kinds_unit *unit);
-uint64_t kinds_fingerprint(uint64_t before, struct tt_str text); /* of texts, one after another */
-/* Lets the fields of an object type be found; false: the arena is full. */
+uint64_t kinds_fingerprint(uint64_t before, struct tt_str text); /* chained hash */
+/* Builds the field lookup table of an object type. Returns false if the arena is full. */
 bool kinds_type_index(struct tt_arena *arena, struct tt_type *type) TT_MUST_USE;
 const struct tt_type *kinds_unit_type(const struct kinds_unit *unit, struct tt_str name);
 

@@ -1,4 +1,4 @@
-/* Open addressing: the hash picks a slot, what does not fit goes to the next free one. */
+/* Open addressing with linear probing. */
 #include "model/schema/name_set.h"
 
 enum { SLOTS_MIN = 8 };
@@ -17,7 +17,7 @@ void name_set_init(struct name_set *set, struct tt_arena *arena, size_t count_ma
     }
 }
 
-/* Where the name is, or where it would go. */
+/* Returns the slot that holds name, or the free slot where it belongs. */
 static struct tt_str *slot_of(const struct name_set *set, struct tt_str name)
 {
     size_t at = tt_str_hash(name) & set->mask;

@@ -1,9 +1,7 @@
-/* Quantities and durations.
- *
- * A quantity is <sign><digits>[.<digits>]<suffix>, suffix one of n u m "" k M G T P E, Ki … Ei, or
- * e/E and a decimal exponent. The number is gathered as an integer and a count of fraction digits,
- * then scaled to nano units in 128 bits, rounding away from zero below nano. Values beyond
- * ±2^96 nano-units are refused rather than saturated. */
+/* A quantity is <sign><digits>[.<digits>]<suffix>. The suffix is one of n u m "" k M G T P E, Ki to
+ * Ei, or e/E with a decimal exponent. The number is read as an integer and a count of fraction
+ * digits, then scaled to nano units in 128 bits, rounding away from zero. Values beyond +/-2^96
+ * nano units are rejected rather than saturated. */
 #include "model/schema/quantity.h"
 
 #include <stdio.h>
@@ -16,7 +14,7 @@ enum { EXPONENT_MAX = 30, FRACTION_MAX = 30 };
 
 static const struct {
     char text[3];                   /* NUL-terminated; "" for plain numbers */
-    enum tt_quantity_format format; /* the family it is written back in */
+    enum tt_quantity_format format; /* family used for formatting */
     int power;                      /* of 10, or of 2 for the binary family */
 } suffixes[] = {
     {"n", TT_QUANTITY_DECIMAL, -9}, {"u", TT_QUANTITY_DECIMAL, -6}, {"m", TT_QUANTITY_DECIMAL, -3},
@@ -27,7 +25,7 @@ static const struct {
     {"Ei", TT_QUANTITY_BINARY, 60},
 };
 
-/* Multiplies within bounds; false on overflow. */
+/* Multiplies *value in place. Returns false on overflow. */
 static bool mul(tt_i128 *value, tt_i128 by)
 {
     return !__builtin_mul_overflow(*value, by, value);
@@ -38,7 +36,7 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* The suffix at the end of text: its family and power. */
+/* Parses a suffix into its family and power. */
 static bool parse_suffix(struct tt_str text, enum tt_quantity_format *format, int *power)
 {
     for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
@@ -62,7 +60,7 @@ static bool parse_suffix(struct tt_str text, enum tt_quantity_format *format, in
     return true;
 }
 
-/* digits × 10^power10 × 2^power2 in nano units, rounded up when there is a rest. */
+/* Computes digits * 10^power10 * 2^power2 in nano units, rounding up. */
 static bool scale(tt_i128 digits, int power10, int power2, tt_i128 *ret)
 {
     power10 += 9;
@@ -85,8 +83,8 @@ static bool scale(tt_i128 digits, int power10, int power2, tt_i128 *ret)
     return *ret <= NANO_MAX;
 }
 
-/* "12.5": all digits as one integer, how many of them are behind the point, and the length of the
- * number. False when there are no digits or too many. */
+/* Parses a number such as "12.5" into its digits as one integer, the count of fraction digits and
+ * its length. Returns false if there are no digits or too many. */
 static bool parse_digits(struct tt_str text, tt_i128 *ret_digits, int *ret_fraction,
                          size_t *ret_length)
 {
@@ -194,7 +192,7 @@ size_t tt_quantity_format(const struct tt_quantity *quantity, char out[TT_QUANTI
     }
     size_t count = sizeof suffixes / sizeof suffixes[0];
     tt_i128 size = nano < 0 ? -nano : nano;
-    /* Binary suffixes only from 1024 up and for whole numbers, as Kubernetes writes them. */
+    /* As in Kubernetes, binary suffixes are used only for integers of at least 1024. */
     bool binary = quantity->format == TT_QUANTITY_BINARY && nano % NANO == 0 && size >= 1024 * NANO;
     for (size_t i = count; i-- > 0;) {
         bool is_binary = suffixes[i].format == TT_QUANTITY_BINARY;

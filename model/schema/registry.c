@@ -1,12 +1,14 @@
 /* Snapshots of kinds.
  *
- * A snapshot is a sorted array of kinds and the units that own them. Readers take a reference under
- * a lock that is held for two instructions; after that they read without any. define builds the
- * next snapshot beside the current one and swaps the pointer; the old one lives until its last
- * reader lets go. Units: one holds the built-in schemas and is part of each snapshot, because the
- * types of the others refer to its types; each definition has one of its own, which later snapshots
- * share while its row stays the same. Failure modes: a definition that is wrong, too large or wants
- * a name that is taken is remembered with the reason and has no kinds. */
+ * A snapshot is a sorted array of kinds plus the units that own them. Readers hold the lock only to
+ * take a reference. tt_registry_define builds the next snapshot and swaps the pointer; the old one
+ * lives until its last reader releases it.
+ *
+ * The unit of the built-in schemas is part of every snapshot, because other units refer to its
+ * types. Each definition has its own unit, which later snapshots share while its row is unchanged.
+ *
+ * Failure: a definition that is invalid, too large or has a name conflict is recorded with the
+ * reason and serves no kinds. */
 #include "model/schema/registry.h"
 
 #include <pthread.h>
@@ -19,40 +21,40 @@
 #include "model/schema/builtin.h"
 #include "model/schema/load.h"
 
-/* One kind and where it comes from. */
+/* A kind and the unit that owns it. */
 struct entry {
     const struct tt_kind *kind; /* in the unit's arena */
-    struct kinds_unit *unit;    /* counted once per entry and once more for unit 0 */
+    struct kinds_unit *unit;    /* one reference per entry */
 };
-/* What became of a definition. */
+/* The result of loading a definition. */
 struct defined {
     char *name;              /* owned; NUL-terminated */
     uint64_t revision;       /* of its row */
-    struct kinds_unit *unit; /* a reference; NULL: it could not be read */
-    char problem[256];       /* why it is not served; "": it is */
+    struct kinds_unit *unit; /* a reference; NULL if loading failed */
+    char problem[256];       /* why it is not served, or "" */
 };
 struct tt_kinds {
-    struct tt_registry *registry; /* whose lock guards refs */
-    uint32_t refs;                /* of readers, and one while it is current */
-    uint64_t generation;          /* from 1, one more with each that is published */
-    size_t count;                 /* of entries */
+    struct tt_registry *registry; /* its lock guards refs */
+    uint32_t refs;                /* one per reader, plus one while current */
+    uint64_t generation;          /* starts at 1; incremented on publication */
+    size_t count;
     struct kinds_unit *builtin;   /* holds one reference */
-    struct defined *defined;      /* owned; as they were given */
-    size_t defined_count;         /* of defined */
-    struct entry entries[];       /* by group, version, plural */
+    struct defined *defined;      /* owned; in the given order */
+    size_t defined_count;
+    struct entry entries[];       /* sorted by group, version, plural */
 };
 struct tt_registry {
-    pthread_mutex_t lock;        /* current, and all reference counts */
-    uint32_t refs;               /* the owner and each snapshot */
-    struct tt_kinds *current;    /* one reference; NULL only while it is freed */
-    _Atomic uint64_t generation; /* of current: told without the lock */
-    _Atomic uint64_t revision;   /* of the newest define, likewise */
+    pthread_mutex_t lock;        /* guards current and all reference counts */
+    uint32_t refs;               /* one for the owner and one per snapshot */
+    struct tt_kinds *current;    /* one reference; NULL only during teardown */
+    _Atomic uint64_t generation; /* of current; read without the lock */
+    _Atomic uint64_t revision;   /* of the latest define; read without the lock */
 };
 
-/* "v2beta1": 2, beta, 1. Others are not of this form. */
+/* A parsed API version: "v2beta1" has major 2, stage beta and minor 1. */
 struct version {
-    unsigned stage;        /* 3: stable, 2: beta, 1: alpha, 0: of another form */
-    uint64_t major, minor; /* the numbers; minor 0: none */
+    unsigned stage;        /* 3: stable, 2: beta, 1: alpha, 0: other format */
+    uint64_t major, minor; /* minor is 0 if absent */
 };
 
 static struct version version_of(struct tt_str text)
@@ -78,7 +80,7 @@ static struct version version_of(struct tt_str text)
     return version;
 }
 
-/* What clients prefer comes first: stable ones, then the newest. */
+/* Orders versions by preference: stable first, then newest first. */
 static int cmp_version(struct tt_str left, struct tt_str right)
 {
     const struct version a = version_of(left), b = version_of(right);
@@ -107,7 +109,7 @@ static int cmp_entry(const void *a, const void *b)
     return cmp_kind(x->kind, y->kind);
 }
 
-/* With the lock held. */
+/* Requires the lock. */
 static void unit_drop(struct kinds_unit *unit)
 {
     TT_ASSERT(unit->refs > 0);
@@ -135,7 +137,7 @@ static void snapshot_push(struct tt_kinds *kinds, const struct tt_kind *kind,
     unit->refs++;
 }
 
-/* With the lock held; true: the registry itself is to be freed. */
+/* Requires the lock. Returns true if the caller must destroy the registry. */
 static bool snapshot_drop(struct tt_kinds *kinds)
 {
     TT_ASSERT(kinds->refs > 0);
@@ -160,14 +162,14 @@ static bool snapshot_drop(struct tt_kinds *kinds)
 
 static void registry_destroy(struct tt_registry *registry)
 {
-    (void)pthread_mutex_destroy(&registry->lock); /* unlocked by construction */
+    (void)pthread_mutex_destroy(&registry->lock); /* cannot fail: it is unlocked */
     tt_free(registry);
 }
 
 int tt_registry_new(struct tt_registry **ret_registry, struct tt_err *err)
 {
     int r = kinds_registry_of(kinds_builtin, kinds_builtin_count, ret_registry, err);
-    tt_large_give_back(); /* the parsed files are more than what is left of them */
+    tt_large_give_back(); /* the parsed files are larger than the result */
     return r;
 }
 
@@ -198,7 +200,7 @@ int kinds_registry_of(const struct tt_embedded_file *files, size_t count,
     qsort(kinds->entries, kinds->count, sizeof(struct entry), cmp_entry);
     kinds->generation = 1;
     atomic_init(&registry->generation, kinds->generation);
-    unit->refs--; /* the loader's; the snapshot has its own */
+    unit->refs--; /* the loader's reference; the snapshot has its own */
     registry->current = kinds;
     *ret_registry = registry;
     return TT_OK;
@@ -211,7 +213,7 @@ void tt_registry_free(struct tt_registry *registry)
     }
     (void)pthread_mutex_lock(&registry->lock);
     bool last = snapshot_drop(TT_TAKE(registry->current));
-    TT_ASSERT(!last); /* the owner's own reference is still there */
+    TT_ASSERT(!last); /* the owner still holds a reference */
     last = --registry->refs == 0;
     (void)pthread_mutex_unlock(&registry->lock);
     if (last) {
@@ -219,7 +221,7 @@ void tt_registry_free(struct tt_registry *registry)
     }
 }
 
-/* ---- kinds that users define ---- */
+/* ---- custom resources ---- */
 
 static bool is_in(const struct tt_str *list, size_t count, struct tt_str name)
 {
@@ -230,7 +232,7 @@ static bool is_in(const struct tt_str *list, size_t count, struct tt_str name)
     return found;
 }
 
-/* Would a client that names one of them not know which? */
+/* Reports whether the two kinds share a name that clients use. */
 static bool is_ambiguous(const struct tt_kind *a, const struct tt_kind *b)
 {
     bool same = tt_str_eq(a->kind, b->kind) || tt_str_eq(a->list_kind, b->kind) ||
@@ -245,7 +247,7 @@ static bool is_ambiguous(const struct tt_kind *a, const struct tt_kind *b)
     return same;
 }
 
-/* A kind of the same group that has one of its names already. */
+/* Returns a kind of the same group with a conflicting name, or NULL. */
 static const struct tt_kind *find_rival(const struct tt_kinds *kinds, const struct tt_kind *kind)
 {
     for (size_t i = 0; i < kinds->count; i++) {
@@ -267,7 +269,7 @@ static const struct defined *find_defined(const struct tt_kinds *kinds, struct t
     return NULL;
 }
 
-/* Without the lock: only the one writer changes what is current. */
+/* Reads `current` without the lock, because only the single writer changes it. */
 static void define_one(struct tt_registry *registry, const struct tt_definition *definition,
                        struct defined *defined)
 {
@@ -291,7 +293,7 @@ static void define_one(struct tt_registry *registry, const struct tt_definition 
     }
 }
 
-/* With the lock held: serves it, or says why not. */
+/* Adds the definition's kinds to the snapshot, or records the name conflict. Requires the lock. */
 static void accept(struct tt_kinds *next, struct defined *defined)
 {
     struct kinds_unit *unit = defined->unit;
@@ -317,7 +319,7 @@ static void publish(struct tt_registry *registry, struct tt_kinds *next)
     struct tt_kinds *old = registry->current;
     registry->current = next;
     atomic_store_explicit(&registry->generation, next->generation, memory_order_release);
-    (void)snapshot_drop(old); /* never the last: the owner is here */
+    (void)snapshot_drop(old); /* never the last reference: the owner holds one */
 }
 
 static bool is_same(const struct tt_kinds *kinds, const struct tt_definition *definitions,
@@ -354,7 +356,7 @@ static struct defined *define_all(struct tt_registry *registry,
 void tt_registry_define(struct tt_registry *registry, const struct tt_definition *definitions,
                         size_t count, uint64_t revision)
 {
-    /* One writer at a time, so that the current snapshot stays what it is without the lock. */
+    /* There is a single writer, so the current snapshot is stable without the lock. */
     if (!is_same(registry->current, definitions, count)) {
         struct defined *all = define_all(registry, definitions, count);
         (void)pthread_mutex_lock(&registry->lock);

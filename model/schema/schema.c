@@ -1,5 +1,5 @@
-/* Lookups in schemas: fields by an open-addressed table that the loader made, lists by walking
- * (they have a handful of entries). */
+/* Schema lookups. Fields use an open-addressing table that the loader builds; the short lists are
+ * searched linearly. */
 #include "model/schema/schema.h"
 
 #include "model/schema/schema_hash.h"

@@ -1,19 +1,21 @@
-/* The hash of field names, shared by the loader that fills the tables and the lookup.
+/* The hash function for field names, shared by the schema loader and field lookup.
  *
- * Ownership: none. Thread: any. Errors: none. */
+ * Ownership: none.
+ * Thread: any.
+ * Errors: none. */
 #ifndef MODEL_SCHEMA_SCHEMA_HASH_H
 #define MODEL_SCHEMA_SCHEMA_HASH_H
 
 #include "base/str.h"
 
-/* Of all its bytes, by eight: users choose names, and many that are alike must not meet. */
+/* Hashes every byte, eight at a time, so that similar user-defined names do not collide. */
 static inline uint32_t kinds_field_hash(struct tt_str name)
 {
     uint64_t first = 0, last = 0;
     if (name.len >= 8) {
         memcpy(&first, name.ptr, 8);
         memcpy(&last, name.ptr + name.len - 8, 8);
-        for (size_t at = 8; at + 8 < name.len; at += 8) { /* few are so long */
+        for (size_t at = 8; at + 8 < name.len; at += 8) { /* rare: names over 16 bytes */
             uint64_t more;
             memcpy(&more, name.ptr + at, 8);
             first = (first * UINT64_C(0x9e3779b97f4a7c15)) ^ more;

@@ -1,5 +1,6 @@
-/* Most steps of most passes are NONE, so that is found first and cheaply: the object remembers the
- * same wish, and everything the wish says is in it. Only otherwise is it copied and merged. */
+/* Most resources are unchanged in most passes, so that case is detected first and cheaply: the
+ * last-applied annotation is the same and the object contains all desired fields. Only otherwise is
+ * the object copied and merged. */
 #include "model/stack/change.h"
 
 #include "model/kinds/core/normalize.h"
@@ -65,7 +66,7 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
     return r == TT_OK && *ret_root == NULL ? tt_world_get(world, ref, &item, ret_root, err) : r;
 }
 
-/* ---- the wish ---- */
+/* ---- the desired object ---- */
 
 static bool is_plain(const struct tt_stack_world *world)
 {
@@ -98,7 +99,8 @@ static bool is_unknown(yyjson_mut_val *val)
     return tt_str_starts(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN));
 }
 
-/* A Secret's stringData goes into data as base64, in which nobody would see that it is unknown. */
+/* Moves unknown values from a Secret's stringData to data. Base64 encoding would hide that they are
+ * unknown. */
 static bool fold_unknown(const struct tt_object *wish)
 {
     yyjson_mut_val *texts =
@@ -110,7 +112,7 @@ static bool fold_unknown(const struct tt_object *wish)
             continue;
         }
         yyjson_mut_val *data = yyjson_mut_obj_get(wish->root, "data");
-        if (!yyjson_mut_is_obj(data)) { /* it is unknown as a whole, if anything */
+        if (!yyjson_mut_is_obj(data)) { /* absent, or unknown as a whole */
             data = yyjson_mut_obj(wish->doc);
             ok = tt_json_put(wish->doc, wish->root, TT_STR("data"), data);
         }
@@ -121,7 +123,7 @@ static bool fold_unknown(const struct tt_object *wish)
     return ok;
 }
 
-/* The object as the stack wants it, with the memory of what it wants. */
+/* Builds the desired object, including its last-applied annotation. */
 static int make_wish(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
 {
     struct tt_object *wish = &step->wanted;
@@ -152,7 +154,7 @@ static int make_wish(const struct tt_stack_world *world, struct tt_step *step, s
                : r;
 }
 
-/* ---- what differs ---- */
+/* ---- differences ---- */
 
 static const char *keep_message(const struct tt_stack_world *world, struct tt_str message)
 {
@@ -166,7 +168,8 @@ static struct tt_str applied_of(yyjson_val *object)
         yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_LAST_APPLIED));
 }
 
-/* A successor's name is a free one: nobody has said that what lies there may be taken over. */
+/* Chooses an unused name for the successor, because an existing object must not be adopted without
+ * permission. */
 static bool name_successor(const struct tt_stack_world *world, struct tt_step *step)
 {
     if (step->kind != TT_STEP_REPLACE || !step->part->is_made_first) {
@@ -183,7 +186,8 @@ static bool name_successor(const struct tt_stack_world *world, struct tt_step *s
            tt_json_set_str(step->wanted.doc, step->wanted.root, "metadata.name", step->successor);
 }
 
-/* NULL: it may go, for a new one to come. fields: those that cannot be changed. */
+/* Returns why the object cannot be replaced, or NULL if it can. `fields` lists the changed
+ * immutable fields. */
 static const char *why_not_replace(const struct tt_stack_world *world, const struct tt_step *step,
                                    const char *fields)
 {
@@ -203,7 +207,8 @@ static const char *why_not_replace(const struct tt_stack_world *world, const str
     return text != NULL ? text : "it may not be replaced";
 }
 
-/* fields: those that force it, for people. */
+/* Makes the change a REPLACE, or rejects it. `fields` names the fields that force the
+ * replacement. */
 static int replace_for(const struct tt_stack_world *world, struct tt_step *step,
                        struct tt_str fields, struct tt_err *err)
 {
@@ -218,7 +223,7 @@ static int replace_for(const struct tt_stack_world *world, struct tt_step *step,
                                                             : TT_TOO_LARGE(err, "the stack");
 }
 
-/* Would it be fine as a new object? Then it is one. */
+/* Handles an invalid update: the object is replaced if it would be valid as a new object. */
 static int judge_refused(const struct tt_stack_world *world, struct tt_step *step,
                          const struct tt_issues *causes, struct tt_err *err)
 {
@@ -268,7 +273,7 @@ static int normalise(const struct tt_stack_world *world, struct tt_step *step, s
     return r == TT_OK ? TT_OK : judge_refused(world, step, &causes, err);
 }
 
-/* The object as it should be begins as the one that is there. */
+/* Initializes the desired object as a copy of the stored one. */
 static bool start_from_old(struct tt_step *step)
 {
     yyjson_mut_doc *doc = tt_json_new(step->old.arena);
@@ -284,7 +289,7 @@ static bool start_from_old(struct tt_step *step)
     return step->old.versions == NULL || step->wanted.versions != NULL;
 }
 
-/* step->wanted: the wish; becomes what the object should be. */
+/* Merges change->desired into the stored object and leaves the result in change->desired. */
 static int compare(const struct tt_stack_world *world, struct tt_step *step, bool may_pare,
                    struct tt_err *err)
 {
@@ -295,7 +300,7 @@ static int compare(const struct tt_stack_world *world, struct tt_step *step, boo
     struct tt_str now = tt_json_mut_str_of(tt_json_member(
         tt_json_mut_get(wish.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
     yyjson_mut_val *last = NULL;
-    step->is_drift = !step->is_adoption && tt_str_eq(before, now); /* it may have been ours once */
+    step->is_drift = !step->is_adoption && tt_str_eq(before, now); /* an adopted object may have an old annotation */
     int r = may_pare ? tt_edit_pare(&wish, step->stored, &step->old, &step->kept, err) : TT_OK;
     step->is_pared = step->old.root != NULL;
     if (r == TT_OK && !step->is_pared) {
@@ -318,9 +323,9 @@ static int compare(const struct tt_stack_world *world, struct tt_step *step, boo
     return r == TT_OK ? normalise(world, step, err) : r;
 }
 
-/* ---- whose it is ---- */
+/* ---- ownership ---- */
 
-/* A mark counts as long as its stack is there. */
+/* Reports whether the object's annotation names a Stack that still exists. */
 static bool is_owned(const struct tt_stack_world *world, yyjson_val *object)
 {
     struct tt_str name = tt_stack_mark(object), ns;
@@ -352,7 +357,7 @@ static void refuse_foreign(const struct tt_stack_world *world, struct tt_step *s
     }
 }
 
-/* Something is wrong with what the stack says, and others are not concerned. */
+/* Reports whether the error is caused by this resource's spec, and so affects no other resource. */
 static bool is_bad_value(int r)
 {
     return r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
@@ -407,7 +412,7 @@ int tt_step_find_pared(const struct tt_stack_world *world, const struct tt_part 
     return find_step(world, part, tt_kind_is_stack(part->kind), ret_step, err);
 }
 
-/* Bytes of its text; more than an object may have when it does not fit. */
+/* Returns the serialized size in bytes, or a value above any object limit on overflow. */
 static size_t size_of(yyjson_mut_val *object)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -425,9 +430,10 @@ bool tt_step_needs_whole(const struct tt_step *step)
            TT_OBJECT_SIZE_MAX + size_of(step->old.root);
 }
 
-/* ---- with unknown values ---- */
+/* ---- unknown values ---- */
 
-/* It is one, or holds one. Bounded by the depth of documents. */
+/* Reports whether the value is or contains an unknown value. The document's depth bounds the
+ * recursion. */
 static bool holds_unknown(yyjson_mut_val *val)
 {
     bool is_found = is_unknown(val);
@@ -444,7 +450,7 @@ static bool holds_unknown(yyjson_mut_val *val)
     return is_found;
 }
 
-/* The field holds something unknown, or lies within what is. */
+/* Reports whether the field contains an unknown value or is inside one. */
 static bool is_in_doubt(yyjson_mut_val *val, struct tt_str field)
 {
     struct tt_str member;
@@ -454,8 +460,9 @@ static bool is_in_doubt(yyjson_mut_val *val, struct tt_str field)
     return holds_unknown(val);
 }
 
-/* A copy of val in which all that is unknown has turned out as it was, or is left out where nothing
- * was. NULL: so is val itself; or *ret_is_full. Bounded by the depth of documents. */
+/* Copies `val`, replacing each unknown value with its old value or omitting it if there was none.
+ * Returns NULL if `val` itself is omitted or *ret_is_full is set. The document's depth bounds the
+ * recursion. */
 static yyjson_mut_val *as_before(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
                                  bool *ret_is_full)
 {
@@ -488,8 +495,8 @@ static yyjson_mut_val *as_before(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjso
     return copy;
 }
 
-/* Adds to text the fields of object that cannot be changed and differ; with only_in_doubt those of
- * them that depend on what is unknown. */
+/* Appends the changed immutable fields to `text`; with `only_unknown`, only those that depend on
+ * unknown values. */
 static void list_fixed(const struct tt_object *object, const struct tt_object *old,
                        bool only_in_doubt, struct tt_buf *text)
 {
@@ -521,7 +528,7 @@ int tt_step_foresee(const struct tt_stack_world *world, struct tt_step *step, st
     }
     if (tt_object_adopt(&known, TT_FIELDS_WARN, &issues, NULL) == TT_OK &&
         tt_object_prepare_update(&known, &step->old, TT_PART_MAIN, NULL) == TT_OK) {
-        list_fixed(&known, &step->old, false, &fields); /* as they will be stored, not as written */
+        list_fixed(&known, &step->old, false, &fields); /* compares the normalized form */
     }
     if (fields.len > 0) {
         return replace_for(world, step, tt_buf_view(&fields), err);

@@ -1,20 +1,21 @@
-/* Every object is filled in with samples where values are not known yet, then goes the way of a
- * create. What must hold for values (limits, formats) is checked where all of them are known, and
- * otherwise when they are. An inner Stack is read and checked the same way. Objects are made one
- * after the other in a scratch arena; issues are copied out of it. */
+/* Validates the objects of a Stack. Each object is interpolated, with placeholders for unknown
+ * values, and then processed like a create request. Value constraints (limits, formats) are checked
+ * here only if all values are known, and otherwise at apply time. Nested Stacks are checked
+ * recursively. Objects are built one at a time in a scratch arena, and issues are copied out of it.
+ */
 #include "model/stack/interpolate.h"
 
 enum {
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
-    FILLED_MAX = 256 << 20, /* bytes of all objects: parameters can make gigabytes of a megabyte */
+    FILLED_MAX = 256 << 20, /* total bytes; parameters can expand a Stack 1000-fold */
 };
 
 struct check {
     const struct tt_graph *graph; /* borrowed */
     struct tt_issues *issues;     /* borrowed */
-    struct tt_arena *scratch;     /* owned; of one object */
-    size_t *filled;               /* borrowed; bytes so far, with those of outer stacks */
+    struct tt_arena *scratch;     /* owned; holds one object */
+    size_t *filled;               /* borrowed; bytes so far, including parent Stacks */
 };
 
 static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
@@ -48,7 +49,7 @@ static int check_inner(struct check *check, const struct tt_part *part, struct t
                                     check->filled, err);
 }
 
-/* As it would be created; unknown_count > 0: with samples in it. */
+/* Checks the object as a create would. It contains placeholders if unknown_count > 0. */
 static int check_object(struct tt_object *object, size_t unknown_count, struct tt_issues *found,
                         struct tt_err *err)
 {
@@ -104,12 +105,12 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
                                                : tt_fill(&fill, NULL, outputs, &path, &value, err);
 }
 
-/* What lies in the scratch arena is counted, and goes. */
+/* Adds the scratch arena's usage to the total and resets the arena. */
 static int count_filled(struct check *check, struct tt_err *err)
 {
     *check->filled += tt_arena_used(check->scratch);
     tt_arena_reset(check->scratch);
-    tt_arena_hold_secret(check->scratch); /* the next one may be a Secret, too */
+    tt_arena_hold_secret(check->scratch); /* the next object may be a Secret too */
     return *check->filled <= FILLED_MAX
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE,
@@ -118,8 +119,9 @@ static int count_filled(struct check *check, struct tt_err *err)
                          FILLED_MAX >> 20);
 }
 
-/* What is found of an object follows from its own text, from parameters, and from the kinds that it
- * refers to. An inner stack is counted with all that its parameters make of it. */
+/* Reports whether the resource must be checked again. The result depends on its own text, the
+ * parameters and the kinds that it refers to. A nested Stack is always checked, so that its
+ * expanded size is counted. */
 static bool may_differ(const struct tt_graph *graph, const bool *is_edited, uint32_t at)
 {
     const struct tt_part *part = &graph->parts[at];
@@ -141,7 +143,7 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const 
     struct tt_field_path item = {.parent = &list};
     struct tt_field_path path = {.parent = &item, .name = TT_STR("object")};
     int r = TT_OK;
-    tt_arena_hold_secret(scratch); /* a stack may hold Secrets */
+    tt_arena_hold_secret(scratch); /* a Stack may contain Secrets */
     for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
         if (!may_differ(graph, is_edited, i)) {
             continue;

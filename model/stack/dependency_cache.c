@@ -1,12 +1,12 @@
-/* Each object that is held has a small arena of its own: the next one gets the same memory, where
- * one arena for all would take fresh pages for thousands. */
+/* Each cached object has its own small arena, so its memory is reused for the next one. A single
+ * arena would allocate fresh pages for thousands of objects. */
 #include "model/stack/dependency_cache.h"
 
-enum { CHUNK = 2 << 10, OBJECT_MAX = 64 << 20, HELD_MAX = 2 << 20 /* and one object more */ };
+enum { CHUNK = 2 << 10, OBJECT_MAX = 64 << 20, HELD_MAX = 2 << 20 /* may be exceeded by one object */ };
 
 struct tt_need {
-    uint32_t waiting_count; /* resources and outputs that need it and are not planned yet */
-    struct tt_arena *arena; /* owned; of its stored object; NULL: it is not held */
+    uint32_t waiting_count; /* dependent resources and outputs not planned yet */
+    struct tt_arena *arena; /* owned; holds the stored object; NULL if not cached */
 };
 
 static int count_output(void *ctx, struct tt_str text, const struct tt_field_path *path)
@@ -40,7 +40,7 @@ bool tt_needed_init(struct tt_needed *needed, const struct tt_graph *graph, yyjs
     }
     *needed = (struct tt_needed){.graph = graph, .planned = planned, .needs = needs};
     const struct tt_reference_visit visit = {count_output, needed};
-    TT_IGNORE(tt_references_each(NULL, outputs, NULL, &visit)); /* it gives 0 */
+    TT_IGNORE(tt_references_each(NULL, outputs, NULL, &visit)); /* always returns 0 */
     return true;
 }
 
@@ -60,7 +60,7 @@ struct tt_arena *tt_needed_arena(struct tt_needed *needed, const struct tt_part 
 {
     struct tt_need *need = &needed->needs[part - needed->graph->parts];
     TT_ASSERT(need->arena == NULL);
-    /* Of a stack others see its outputs as they are going to be. */
+    /* A nested Stack is not cached, because references see its planned outputs. */
     if (need->waiting_count > 0 && needed->size < HELD_MAX && !tt_kind_is_stack(part->kind)) {
         need->arena = tt_arena_new(CHUNK, OBJECT_MAX);
     }

@@ -1,10 +1,12 @@
-/* What a plan has at hand of the resources that others need: references to them are followed
- * without reading them again, however many there are.
+/* Caches the stored objects that other resources depend on during a plan, so that references to
+ * them do not read and parse them again.
  *
- * An object that stays as it is is held until the last resource that needs it is planned. What has
- * no room is read from the store each time.
- * Ownership: it owns the arenas of what it holds; the rest lies in the one given. Thread: that of
- * the arena. Errors: false when that is full. */
+ * An unchanged object is cached until its last dependent is planned. Objects beyond the size limit
+ * are read from the store each time.
+ *
+ * Ownership: the cache owns the arenas of cached objects; the rest is in the given arena.
+ * Thread: the arena's.
+ * Errors: false if the arena is full. */
 #ifndef MODEL_STACK_DEPENDENCY_CACHE_H
 #define MODEL_STACK_DEPENDENCY_CACHE_H
 
@@ -13,20 +15,22 @@
 struct tt_need;
 struct tt_needed {
     const struct tt_graph *graph; /* borrowed */
-    yyjson_val **planned;         /* as of tt_stack_world; whoever plans may set others, too */
-    struct tt_need *needs;        /* by the index of parts */
-    size_t size;                  /* bytes that are held */
+    yyjson_val **planned;         /* as in tt_stack_world; the planner sets entries too */
+    struct tt_need *needs;        /* by resource index */
+    size_t size;                  /* cached bytes */
 };
-/* outputs: of the stack; what they refer to is needed to the end. May be NULL. */
+/* Initializes the cache. Resources that the Stack's `outputs` (may be NULL) refer to are needed
+ * until the end. */
 bool tt_needed_init(struct tt_needed *needed, const struct tt_graph *graph, yyjson_val *outputs,
                     struct tt_arena *arena) TT_MUST_USE;
 void tt_needed_fini(struct tt_needed *needed);
-/* An output needs it, or a resource that is not planned yet. */
+/* Reports whether an output, or a resource that is not planned yet, depends on the resource. */
 bool tt_is_needed(const struct tt_needed *needed, const struct tt_part *part);
-/* Where its stored object is to be read; NULL: anywhere, it will not be held. */
+/* Returns the arena into which to read the resource's stored object, or NULL if it will not be
+ * cached. */
 struct tt_arena *tt_needed_arena(struct tt_needed *needed, const struct tt_part *part);
-/* It is planned, in the graph's order. stays: its object as it was read, if it stays so; or NULL.
- */
+/* Marks the resource as planned; call it in graph order. `unchanged` is its stored object if the
+ * plan does not change it, otherwise NULL. */
 void tt_needed_done(struct tt_needed *needed, const struct tt_part *part, yyjson_val *stays);
 
 #endif

@@ -1,4 +1,4 @@
-/* Recursion follows both objects and is bounded by the depth of documents. */
+/* The recursion follows both objects and is bounded by their depth. */
 #include "model/stack/diff.h"
 
 #include <openssl/sha.h>
@@ -8,20 +8,20 @@
 #include "model/stack/retention.h"
 
 struct walk {
-    yyjson_mut_doc *doc;     /* of list */
-    yyjson_mut_val *list;    /* what was found */
+    yyjson_mut_doc *doc;     /* owns list */
+    yyjson_mut_val *list;    /* the differences */
     struct tt_arena *arena;  /* owned; for paths */
-    size_t count;            /* found, listed or not */
-    bool is_secret;          /* values are not shown */
-    yyjson_mut_val *secrets; /* as of tt_diff */
-    bool is_full;            /* the document */
-    uint64_t revision;       /* as of tt_diff */
-    struct tt_buf *more;     /* borrowed; the fields that are not listed, to be hashed */
+    size_t count;            /* differences, listed or not */
+    bool is_secret;          /* values are hidden */
+    yyjson_mut_val *secrets; /* as in struct tt_diff */
+    bool is_full;            /* the document is full */
+    uint64_t revision;       /* as in struct tt_diff */
+    struct tt_buf *more;     /* borrowed; the unlisted fields, to be hashed */
 };
-/* A value on both sides; NULL where there is none. */
+/* A value before and after the change. */
 struct both {
-    yyjson_mut_val *before; /* may be NULL */
-    yyjson_mut_val *after;  /* likewise */
+    yyjson_mut_val *before; /* NULL if absent */
+    yyjson_mut_val *after;  /* NULL if absent */
 };
 
 static void compare(struct walk *walk, const struct tt_type *type, struct both vals,
@@ -33,7 +33,7 @@ static bool put(struct walk *walk, yyjson_mut_val *item, const char *name, yyjso
            tt_json_put(walk->doc, item, tt_str_c(name), tt_json_copy(walk->doc, val));
 }
 
-/* spec.parameters[NAME], or something in it. */
+/* Reports whether the path is in a hidden spec.parameters[NAME]. */
 static bool is_secret_parameter(const struct walk *walk, const struct tt_field_path *path)
 {
     const struct tt_field_path *list = path != NULL ? path->parent : NULL;
@@ -72,7 +72,8 @@ static bool add_values(struct walk *walk, yyjson_mut_val *item, struct both vals
                                     tt_str_skip(text, (size_t)at + sizeof TT_UNKNOWN - 1));
 }
 
-/* A secret does not go into the hash, against which guesses could be tried. */
+/* Adds an unlisted field to the hash input. Secret values are left out, because the hash would
+ * allow guessing them. */
 static void add_more(struct walk *walk, struct both vals, const struct tt_field_path *path)
 {
     yyjson_mut_val *const sides[] = {vals.before, vals.after};
@@ -111,8 +112,8 @@ static void tell(struct walk *walk, struct both vals, const struct tt_field_path
 
 /* ---- lists ---- */
 
-/* There may be thousands, mostly in the same order: it is looked for behind the one that was found
- * last, once around. */
+/* Finds the item with the same key. Lists can have thousands of items in mostly the same order, so
+ * the search starts after the last match and wraps around. */
 static yyjson_mut_val *same_item(yyjson_mut_val *list, yyjson_mut_arr_iter *last,
                                  yyjson_mut_val *like, struct tt_str key)
 {
@@ -143,7 +144,7 @@ static bool all_have(yyjson_mut_val *list, struct tt_str key)
     return true;
 }
 
-/* The member that names an item; "" when there is none. */
+/* Returns the member that identifies list items, or "". */
 static struct tt_str key_of(const struct tt_field *field, struct both lists)
 {
     struct tt_str key = field != NULL ? field->merge_key : TT_STR("");
@@ -200,7 +201,7 @@ static void compare_lists(struct walk *walk, const struct tt_field *field, struc
 
 /* ---- objects ---- */
 
-/* Of the object itself: what nobody asks for. */
+/* Reports whether the field is managed by the system. */
 static bool is_kept_for_itself(const struct tt_field_path *path)
 {
     static const char *const roots[] = {"apiVersion", "kind", "status"};

@@ -1,30 +1,32 @@
-/* What differs between two objects, field by field, for people and programs to read.
+/* Computes a field-by-field diff of two objects, for users and clients.
  *
- * Items of lists are named by their key where the kind says which (containers[web]), else by their
- * place. What the system keeps for itself is left out: status, identity, what apply remembers. The
- * values of Secrets are never shown, nor the parameters that go into them. Ownership: results lie
- * in the document given. Thread: that of the document. Errors: TT_ETOOLARGE. */
+ * List items are identified by their key if the schema defines one (containers[web]), otherwise by
+ * index. System-managed fields are omitted: status, identity and the last-applied annotation.
+ * Secret values, and the parameters used in them, are never shown.
+ *
+ * Ownership: results are allocated in the given document.
+ * Thread: the document's.
+ * Errors: TT_ETOOLARGE. */
 #ifndef MODEL_STACK_DIFF_H
 #define MODEL_STACK_DIFF_H
 
 #include "model/object/object.h"
 
-enum { TT_DIFF_FIELDS_MAX = 2000 }; /* of one object; what is beyond is counted */
+enum { TT_DIFF_FIELDS_MAX = 2000 }; /* per object; further fields are only counted */
 enum { TT_DIFF_HASH_TEXT_SIZE = 65 };
 
 struct tt_diff {
     const struct tt_kind *kind; /* borrowed */
-    yyjson_mut_val *before;     /* NULL: a new object */
-    yyjson_mut_val *after;      /* as it is going to be */
-    yyjson_mut_val *secrets;    /* members: names of spec.parameters that are not shown; or NULL */
-    uint64_t revision;          /* of before: in the hash it stands for what is not shown */
-    size_t count;               /* result: all that differ, listed or not */
-    char more_hash[TT_DIFF_HASH_TEXT_SIZE]; /* result: of those that are not listed; "": all are */
+    yyjson_mut_val *before;     /* NULL for a new object */
+    yyjson_mut_val *after;      /* the planned object */
+    yyjson_mut_val *secrets;    /* its keys name the hidden spec.parameters; or NULL */
+    uint64_t revision;          /* of `before`; hashed in place of hidden values */
+    size_t count;               /* result: differing fields, listed or not */
+    char more_hash[TT_DIFF_HASH_TEXT_SIZE]; /* result: hash of the unlisted fields, or "" */
 };
-/* Appends {"path", "before", "after"} to list, a value of doc, for each field; "unknown" in place
- * of "after" for a value that is not there yet, "isSecret" in place of both for one that is not
- * shown.
- */
+/* Appends {"path", "before", "after"} to `list`, which belongs to `doc`, for each differing field.
+ * "unknown" replaces "after" for a value known after apply, and "isSecret" replaces both for a
+ * hidden value. */
 int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list,
             struct tt_err *err) TT_MUST_USE;
 

@@ -1,6 +1,6 @@
-/* Both lists are walked side by side. Where names differ, something was added or taken out, and the
- * stored resource is looked up by name; one that lies behind us has changed its place. The first
- * resource that is the same stays in both: an empty list would be taken for none. */
+/* Walks both lists in parallel. Where names differ, a resource was added or removed, and the stored
+ * one is looked up by name; a match before the cursor means reordering. The first unchanged
+ * resource remains in both lists, because an empty list would be treated as absent. */
 #include "model/stack/edit.h"
 
 #include "base/map.h"
@@ -8,14 +8,14 @@
 /* A stored resource. */
 struct item {
     yyjson_val *stored;     /* borrowed */
-    yyjson_mut_val *wished; /* the same in the wish, where both are left out; else NULL */
+    yyjson_mut_val *wished; /* its desired counterpart if trimmed, else NULL */
 };
 struct paring {
-    struct item *items;     /* in the arena, as listed */
-    size_t count;           /* of items */
-    size_t next;            /* of items: those before it are behind us */
-    struct tt_map *by_name; /* owned; name → item; NULL until it is needed */
-    struct tt_str kept;     /* the one that is the same and stays in both; "": none yet */
+    struct item *items;     /* in the arena, in list order */
+    size_t count;
+    size_t next;            /* cursor into items */
+    struct tt_map *by_name; /* owned; name → item; built on demand */
+    struct tt_str kept;     /* the unchanged resource kept in both, or "" */
 };
 
 static struct tt_str name_of(yyjson_val *resource)
@@ -23,7 +23,8 @@ static struct tt_str name_of(yyjson_val *resource)
     return tt_json_str_of(yyjson_obj_get(resource, "name"));
 }
 
-/* The wish says the same, or leaves to defaults what it does not say. Doubt says no. */
+/* Reports whether the desired resource equals the stored one after defaulting. Returns false if
+ * uncertain. */
 static bool is_same(const struct tt_type *type, yyjson_mut_val *wish, yyjson_val *stored)
 {
     yyjson_val *key, *val;
@@ -41,7 +42,7 @@ static bool is_same(const struct tt_type *type, yyjson_mut_val *wish, yyjson_val
     return said_count == yyjson_mut_obj_size(wish);
 }
 
-/* NULL: no stored resource has this name. */
+/* Returns the stored resource of this name, or NULL. */
 static struct item *find_item(struct paring *paring, struct tt_str name)
 {
     struct item *items = paring->items;
@@ -52,13 +53,14 @@ static struct item *find_item(struct paring *paring, struct tt_str name)
         paring->by_name = tt_map_new(paring->count + 1, NULL);
         for (size_t i = 0; i < paring->count; i++) {
             int r = tt_map_set(paring->by_name, name_of(items[i].stored), &items[i], NULL);
-            TT_ASSERT(r == TT_OK); /* there is room for all */
+            TT_ASSERT(r == TT_OK); /* the map is sized for all items */
         }
     }
     return tt_map_get(paring->by_name, name);
 }
 
-/* False: one has changed its place, or is there twice. type: of a resource. */
+/* Matches desired and stored resources of type `type`. Returns false if one is reordered or
+ * duplicated. */
 static bool pair_up(struct paring *paring, const struct tt_type *type, yyjson_mut_val *list)
 {
     yyjson_mut_val *wished;
@@ -82,7 +84,8 @@ static bool pair_up(struct paring *paring, const struct tt_type *type, yyjson_mu
     return true;
 }
 
-/* A copy of object in which the member of that name is `instead`. NULL: no room, as for instead. */
+/* Copies `object`, replacing the member `name` with `instead`. Returns NULL if the arena is full or
+ * `instead` is NULL. */
 static yyjson_mut_val *copy_but(yyjson_mut_doc *doc, yyjson_val *object, const char *name,
                                 yyjson_mut_val *instead)
 {
@@ -100,7 +103,7 @@ static yyjson_mut_val *copy_but(yyjson_mut_doc *doc, yyjson_val *object, const c
     return copy;
 }
 
-/* NULL: no room. */
+/* Copies the stored Stack without the trimmed resources. Returns NULL if the arena is full. */
 static yyjson_mut_val *pare_stored(const struct paring *paring, yyjson_mut_doc *doc,
                                    yyjson_val *stored)
 {
@@ -116,7 +119,7 @@ static yyjson_mut_val *pare_stored(const struct paring *paring, yyjson_mut_doc *
                     copy_but(doc, yyjson_obj_get(stored, "spec"), "resources", list));
 }
 
-/* The list goes round once: those that are left out come in the order of the items. */
+/* Rotates the list once, dropping the trimmed resources, which appear in the order of `items`. */
 static void pare_wish(const struct paring *paring, yyjson_mut_val *list)
 {
     size_t next = 0;
@@ -128,7 +131,7 @@ static void pare_wish(const struct paring *paring, yyjson_mut_val *list)
         if (next < paring->count && paring->items[next].wished == wished) {
             next++;
         } else {
-            (void)yyjson_mut_arr_append(list, wished); /* needs no room */
+            (void)yyjson_mut_arr_append(list, wished); /* does not allocate */
         }
     }
     TT_ASSERT(yyjson_mut_arr_size(list) > 0);

@@ -1,28 +1,31 @@
-/* An edit of a Stack: most of its resources are as they were.
+/* Trims an edited Stack to the resources that changed.
  *
- * To the Stack as an object its resources are items of a list that is replaced as a whole, and each
- * is decoded, given defaults and validated by itself. So what merging, validating and comparing say
- * of two Stacks they say as well when both lack the items that are the same: they are pared.
- * Ownership: the result lies in the wish's arena. Thread: that of the arena. Errors: TT_ETOOLARGE.
- */
+ * spec.resources is an atomic list whose items are decoded, defaulted and validated independently.
+ * Merging, validating and comparing two Stacks therefore gives the same result when the items
+ * common to both are removed ("trimmed").
+ *
+ * Ownership: results are allocated in the desired object's arena.
+ * Thread: the arena's.
+ * Errors: TT_ETOOLARGE. */
 #ifndef MODEL_STACK_EDIT_H
 #define MODEL_STACK_EDIT_H
 
 #include "model/stack/graph.h"
 
-/* What a pared Stack does not say; all is borrowed. */
+/* The full content of a trimmed Stack; borrowed. */
 struct tt_stack_edit {
-    const struct tt_graph *graph; /* of the spec as it is going to be */
-    yyjson_val *outputs;          /* of that spec; may be NULL */
+    const struct tt_graph *graph; /* of the new spec */
+    yyjson_val *outputs;          /* of the new spec; may be NULL */
 };
 
-/* Takes out of wish the resources that stored has as well, and makes *ret_old of stored without
- * them; but for one, whose name is *ret_kept. Nothing is touched where that would hide a
- * difference: resources have changed places, or one of the two has no list. */
+/* Removes the unchanged resources from `desired`, and sets *ret_old to `stored` without them. One
+ * of them is kept in both; its name is *ret_kept. Does nothing if that would hide a difference:
+ * when resources were reordered or either list is empty. */
 int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_object *ret_old,
                  struct tt_str *ret_kept, struct tt_err *err) TT_MUST_USE;
-/* For tt_graph_check: which objects of `after` are not in `before` as they are now. stack, before:
- * both whole or both pared; after: whole. In the arena; NULL: it cannot be told. */
+/* Returns, for tt_graph_check, which objects of `after` are new or changed since `before`. `stack`
+ * and `before` are both full or both trimmed; `after` is full. The result is in the arena, or NULL
+ * if it cannot be determined. */
 const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *before,
                          const struct tt_graph *after, struct tt_arena *arena) TT_MUST_USE;
 

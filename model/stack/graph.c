@@ -1,7 +1,6 @@
-/* Happy path: every resource is read, named, and given its kind and place; then its references and
- * dependsOn become edges; then the order is found by taking away, again and again, what needs
- * nothing that is left. What cannot be taken away lies on a cycle or behind one, and the cycle is
- * told. */
+/* Reads each resource's name, kind and object reference, turns its references and dependsOn into
+ * edges, and sorts the graph with Kahn's algorithm. Resources that remain unsorted are on a cycle
+ * or depend on one; the cycle is reported. */
 #include "model/stack/graph.h"
 
 #include "model/kinds/area.h"
@@ -9,14 +8,14 @@
 enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
 
 struct reader {
-    struct tt_graph *graph;     /* being made */
+    struct tt_graph *graph;     /* under construction */
     struct tt_issues *issues;   /* borrowed */
-    const struct tt_kind *kind; /* of the last part that was fine; the next has often the same */
-    uint32_t *edges;            /* of the part that is read: its needs */
-    uint32_t *seen;             /* part → 1 + the newest part that was found to need it */
-    uint32_t edge_count;        /* of edges */
-    uint32_t part;              /* that is read */
-    bool is_full;               /* the arena */
+    const struct tt_kind *kind; /* of the last valid resource; often repeats */
+    uint32_t *edges;            /* dependencies of the current resource */
+    uint32_t *seen;             /* resource index → 1 + its latest dependent */
+    uint32_t edge_count;
+    uint32_t part;              /* of the current resource */
+    bool is_full;               /* the arena is full */
 };
 
 int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err)
@@ -109,7 +108,8 @@ struct tt_str tt_part_first_name(const struct tt_part *part)
     return name.len > 0 ? name : part->name;
 }
 
-/* 1: the first object of the resource; 0: none of its objects. */
+/* Returns the successor number of `name`: 1 for the base name, 0 if it is not one of the resource's
+ * names. */
 static uint64_t number_of(const struct tt_part *part, struct tt_str name)
 {
     struct tt_str first = tt_part_first_name(part);
@@ -130,7 +130,7 @@ struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_p
     struct tt_object_ref ref = part->ref;
     uint64_t number = number_of(part, ref.name);
     const struct tt_part *taken = part;
-    for (uint32_t i = 0; taken != NULL && i <= graph->part_count; i++) { /* one of them is free */
+    for (uint32_t i = 0; taken != NULL && i <= graph->part_count; i++) { /* at least one name is free */
         const char *name =
             tt_arena_printf(arena, "%.*s-%llu", TT_STR_ARG(first), (unsigned long long)++number);
         ref.name = name != NULL ? tt_str_c(name) : TT_STR("");
@@ -144,7 +144,7 @@ void tt_graph_place(struct tt_part *part, const struct tt_object_ref *ref, struc
     struct tt_str own = tt_part_first_name(part);
     part->ref.name = tt_str_eq(first, own) ? ref->name : own;
     if (!tt_is_same_object(&part->ref, ref)) {
-        part->ref.name = own; /* it was another kind of object, or lay elsewhere */
+        part->ref.name = own; /* the kind or namespace has changed */
     }
 }
 
@@ -166,7 +166,7 @@ const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str 
     return found;
 }
 
-/* ---- parts ---- */
+/* ---- resources ---- */
 
 static const char *refusal_of(const struct tt_kind *kind)
 {
@@ -198,8 +198,8 @@ static bool has_references(struct tt_str text)
     return tt_str_find_str(text, TT_STR("${")) >= 0;
 }
 
-/* Where the object lies is never the result of something else: rights on it are checked when the
- * stack is written. */
+/* Sets the resource's object reference. It must be literal, because permissions on the object are
+ * checked when the Stack is written. */
 static void place_part(struct reader *reader, struct tt_part *part)
 {
     struct tt_str name = tt_part_first_name(part);
@@ -275,7 +275,7 @@ static int visit_text(struct tt_str text, const struct tt_field_path *path,
     return r;
 }
 
-/* Bounded by the depth of documents. */
+/* The document's depth bounds the recursion. */
 static int visit_value(yyjson_val *val, const struct tt_field_path *path,
                        const struct tt_reference_visit *visit)
 {
@@ -367,7 +367,7 @@ static void read_edges(struct reader *reader, yyjson_val *val, struct tt_part *p
     yyjson_val *name;
     size_t n;
     reader->edge_count = 0;
-    TT_IGNORE(tt_references_each(part->kind, part->object, &object, &visit)); /* it gives 0 */
+    TT_IGNORE(tt_references_each(part->kind, part->object, &object, &visit)); /* always returns 0 */
     yyjson_arr_foreach(yyjson_obj_get(val, "dependsOn"), here.index, n, name)
     {
         const struct tt_part *needed = tt_graph_part(reader->graph, tt_json_str_of(name));
@@ -389,7 +389,7 @@ static void read_edges(struct reader *reader, yyjson_val *val, struct tt_part *p
 
 /* ---- order ---- */
 
-/* A need of the part that is not in the order either: one that is left always has one. */
+/* Returns an unsorted dependency of an unsorted resource. One always exists. */
 static uint32_t need_left(const struct tt_graph *graph, const uint32_t *left, uint32_t at)
 {
     const struct tt_part *part = &graph->parts[at];
@@ -401,7 +401,7 @@ static uint32_t need_left(const struct tt_graph *graph, const uint32_t *left, ui
     return part->needs[i];
 }
 
-/* Follows what is left until a part comes again. */
+/* Reports a cycle, found by following unsorted dependencies until a resource repeats. */
 static void tell_cycle(struct reader *reader, const uint32_t *left)
 {
     const struct tt_graph *graph = reader->graph;
@@ -427,13 +427,13 @@ static void tell_cycle(struct reader *reader, const uint32_t *left)
     part_issue(reader, TT_ISSUE_INVALID, "object", text.ptr, graph->parts[first].name);
 }
 
-/* left: needs of each part that are not in the order yet. dependents are walked by their needs
- * turned around: first[i] … first[i + 1] of back. */
+/* The reversed graph. The dependents of resource i are back[first[i]] up to, but excluding,
+ * back[first[i + 1]]. */
 struct turned {
-    uint32_t *first; /* part_count + 1 */
-    uint32_t *back;  /* parts that need it */
-    uint32_t *left;  /* part_count */
-    uint32_t *order; /* part_count */
+    uint32_t *first; /* resource_count + 1 offsets */
+    uint32_t *back;  /* dependents */
+    uint32_t *left;  /* unsorted dependencies per resource */
+    uint32_t *order; /* the sorted resources */
 };
 
 static bool turn(const struct tt_graph *graph, struct turned *ret)
@@ -458,7 +458,7 @@ static bool turn(const struct tt_graph *graph, struct turned *ret)
     for (uint32_t i = 2; i < count + 2; i++) {
         ret->first[i] += ret->first[i - 1];
     }
-    for (uint32_t i = 0; i < count; i++) { /* moves first[i + 1] to where i + 1 begins */
+    for (uint32_t i = 0; i < count; i++) { /* advances first[i + 1] to the start of i + 1 */
         for (uint32_t n = 0; n < graph->parts[i].need_count; n++) {
             ret->back[ret->first[graph->parts[i].needs[n] + 1]++] = i;
         }
@@ -494,7 +494,7 @@ static void find_order(struct reader *reader)
     }
 }
 
-/* ---- the whole ---- */
+/* ---- the whole graph ---- */
 
 static bool make_room(struct reader *reader, uint32_t count)
 {

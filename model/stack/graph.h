@@ -1,10 +1,13 @@
-/* The graph of a Stack: its resources, what each needs, and an order in which needs come first.
+/* The dependency graph of a Stack's resources, with a topological order.
  *
- * A resource needs what it refers to and what its dependsOn names. Reading finds what is wrong with
- * the whole (names, references, cycles), tt_graph_check what is wrong with single objects (fields,
- * types of what they refer to). Every issue names its field: spec.resources[2].object.data.url.
- * Ownership: the graph lives in the arena and borrows from spec and kinds. Thread: that of the
- * arena. Errors: TT_EINVALID when there are issues, TT_ETOOLARGE when the arena is full. */
+ * A resource depends on the resources that it references or lists in dependsOn. tt_graph_read
+ * validates the structure (names, references, cycles), and tt_graph_check the individual objects
+ * (fields, reference types). Every issue names its field, such as
+ * spec.resources[2].object.data.url.
+ *
+ * Ownership: the graph is allocated in the arena and borrows from the spec and the kinds.
+ * Thread: the arena's.
+ * Errors: TT_EINVALID if there are issues, TT_ETOOLARGE if the arena is full. */
 #ifndef MODEL_STACK_GRAPH_H
 #define MODEL_STACK_GRAPH_H
 
@@ -18,77 +21,81 @@
 
 enum { TT_STACK_PARTS_MAX = 10000 };
 
-/* A resource of a stack. */
+/* A resource of a Stack. */
 struct tt_part {
-    struct tt_str name;         /* within the stack */
-    yyjson_val *object;         /* what is wanted, with references */
-    const struct tt_kind *kind; /* of object */
-    struct tt_object_ref ref;   /* where it lies */
-    const uint32_t *needs;      /* indexes of parts, each once */
-    uint32_t need_count;        /* of needs */
-    bool is_protected;          /* is neither deleted nor replaced */
-    bool is_retained;           /* stays when it leaves the stack */
-    bool may_adopt;             /* takes over an object that is there already */
-    bool is_made_first;         /* where it is replaced, the new object comes before the old goes */
-    bool refers_beside;         /* to objects beside the stack: ${KIND/NAME:PATH} */
-    bool has_parameters;        /* in its object: ${parameters.NAME} */
+    struct tt_str name;         /* unique within the Stack */
+    yyjson_val *object;         /* the desired object, before interpolation */
+    const struct tt_kind *kind;
+    struct tt_object_ref ref;   /* identifies its object */
+    const uint32_t *needs;      /* indexes of its dependencies, without duplicates */
+    uint32_t need_count;
+    bool is_protected;          /* never deleted or replaced */
+    bool is_retained;           /* its object is kept when the resource is removed */
+    bool may_adopt;             /* may adopt an existing object */
+    bool is_made_first;         /* a replacement is created before the deletion */
+    bool refers_beside;         /* contains ${KIND/NAME:PATH} */
+    bool has_parameters;        /* contains ${parameters.NAME} */
 };
 struct tt_graph {
-    struct tt_part *parts;        /* as listed */
-    uint32_t part_count;          /* of parts and order */
-    const uint32_t *order;        /* indexes of parts: those that others need come first */
+    struct tt_part *parts;        /* in spec order */
+    uint32_t part_count;
+    const uint32_t *order;        /* resource indexes, dependencies first */
     yyjson_val *parameters;       /* an object or NULL */
     uint32_t *slots;              /* hash of the name → index + 1 */
-    uint32_t *object_slots;       /* hash of the object's place → index + 1 */
-    uint32_t slot_mask;           /* of both: a power of two less one */
+    uint32_t *object_slots;       /* hash of the object reference → index + 1 */
+    uint32_t slot_mask;           /* size of both tables minus 1 */
     struct tt_arena *arena;       /* borrowed */
     const struct tt_kinds *kinds; /* borrowed */
-    struct tt_str ns;             /* of the stack; borrowed */
+    struct tt_str ns;             /* the Stack's namespace; borrowed */
 };
 struct tt_graph_source {
-    struct tt_arena *arena;       /* borrowed; where the graph will lie */
+    struct tt_arena *arena;       /* borrowed; receives the graph */
     const struct tt_kinds *kinds; /* borrowed */
-    struct tt_str ns;             /* of the stack: where parts lie that name no other */
-    yyjson_val *spec;             /* of the stack */
-    bool is_places_only;          /* no needs, no order: what is referred to may be missing */
-    yyjson_val *resources;        /* in place of spec.resources; NULL: those */
+    struct tt_str ns;             /* the Stack's namespace, the default for objects */
+    yyjson_val *spec;
+    bool is_places_only;          /* skips dependencies, order and reference checks */
+    yyjson_val *resources;        /* overrides spec.resources; may be NULL */
 };
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;
-/* is_edited: by the index of parts, false where the object was checked before as it is now: nothing
- * else that it depends on is taken for granted. NULL: all are. */
+/* Validates the objects and outputs. `is_edited`, by resource index, is false for objects that were
+ * already validated in their current form; those are skipped unless their inputs may have changed.
+ * NULL validates all. */
 int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
                    struct tt_issues *issues, struct tt_err *err) TT_MUST_USE;
-/* NULL: there is none of this name. */
+/* Returns the resource of this name, or NULL. */
 const struct tt_part *tt_graph_part(const struct tt_graph *graph, struct tt_str name);
-/* The resource whose object lies there; NULL: none. */
+/* Returns the resource that manages this object, or NULL. */
 const struct tt_part *tt_graph_part_of(const struct tt_graph *graph,
                                        const struct tt_object_ref *ref);
 bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref *b);
-/* Its object's name as the stack says it. */
+/* Returns the object's name in the spec, without a successor's suffix. */
 struct tt_str tt_part_first_name(const struct tt_part *part);
-/* Replacements that are made first have a name of their own: web, web-2, web-3 … The next one after
- * part->ref, in the arena; "": no room. */
+/* Returns the next successor name after resource->ref (web, web-2, web-3, ...), for a replacement
+ * that is created first. The name is in the arena, or "" if that is full. */
 struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_part *part,
                                  struct tt_arena *arena);
-/* The resource lies at ref if the stack called it `first` then and does so now, else where the
- * stack says. Once all are placed, their index is made anew: TT_EINVALID when two are the same
- * object. */
+/* tt_graph_bind points the resource at `ref` if its base name is still `first`, and otherwise at
+ * the object in the spec. After binding all resources, call tt_graph_index to rebuild the index; it
+ * returns TT_EINVALID if two resources are the same object. */
 void tt_graph_place(struct tt_part *part, const struct tt_object_ref *ref, struct tt_str first);
 int tt_graph_index(struct tt_graph *graph, struct tt_err *err) TT_MUST_USE;
-/* The kind that "secret", "secrets" or "Secret" names; NULL: none, or more than one. */
+/* Returns the kind named by a word such as "secret", "secrets" or "Secret", or NULL if it is
+ * unknown or ambiguous. */
 const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str word);
 bool tt_kind_is_stack(const struct tt_kind *kind);
 bool tt_kind_holds_secrets(const struct tt_kind *kind); /* its objects are Secrets */
-/* The first issue as the message of an error, with how many more there are. */
+/* Returns TT_EINVALID with the first issue and the number of further ones, or TT_OK if there are
+ * none. */
 int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err);
 
-/* Calls each(ctx, reference, path) for the references of a value, as far as they are the stack's
- * to fill in: of a Stack in a Stack only its parameters and metadata. */
+/* The callback of tt_references_each, which visits the references that this Stack interpolates. In
+ * a nested Stack, those are only in its parameters and metadata. */
 struct tt_reference_visit {
-    /* path: of the text it stands in. Other results than 0 end the visit and are returned. */
+    /* `path` is the field that contains the reference. A non-zero result stops the visit and is
+     * returned. */
     int (*each)(void *ctx, struct tt_str reference, const struct tt_field_path *path);
-    void *ctx; /* passed to each */
+    void *ctx;
 };
 int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
                        const struct tt_field_path *path, const struct tt_reference_visit *visit);

@@ -1,5 +1,6 @@
-/* Recursion follows the wish and is bounded by the depth of documents. Types go along with values:
- * they decide what a number becomes, and, while checking, what may stand where. */
+/* The recursion follows the input and is bounded by its depth. Each value carries its schema type,
+ * which determines how numbers are converted and, in validation mode, which references are
+ * allowed. */
 #include "model/stack/interpolate.h"
 
 #include "model/object/renames.h"
@@ -8,18 +9,18 @@
 
 enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
 
-/* What a reference leads to. */
+/* The target of a reference. */
 struct source {
-    const struct tt_kind *kind; /* NULL: a parameter */
-    struct tt_object_ref ref;   /* of the object */
-    yyjson_val *value;          /* of a parameter */
-    struct tt_str path;         /* below it */
+    const struct tt_kind *kind; /* NULL for a parameter */
+    struct tt_object_ref ref;   /* for an object */
+    yyjson_val *value;          /* for a parameter */
+    struct tt_str path;         /* within the object or parameter */
 };
-/* Where a value goes. */
+/* The field that receives a value. */
 struct place {
-    const struct tt_kind *kind;       /* of the object; NULL: none */
-    const struct tt_type *type;       /* of the field; NULL: any */
-    const struct tt_field_path *path; /* of the field, for messages */
+    const struct tt_kind *kind;       /* of the object; may be NULL */
+    const struct tt_type *type;       /* NULL: any type */
+    const struct tt_field_path *path; /* for messages */
 };
 
 static bool is_any(const struct tt_type *type)
@@ -74,7 +75,7 @@ static const char *type_name(const struct tt_type *type)
     return names[type->kind];
 }
 
-/* ---- where references lead ---- */
+/* ---- resolving references ---- */
 
 static void issue(struct tt_fill *fill, const struct place *place, struct tt_str reference,
                   const char *message, const char *more)
@@ -84,7 +85,8 @@ static void issue(struct tt_fill *fill, const struct place *place, struct tt_str
                   TT_STR_ARG(tt_str_head(reference, SHOWN_MAX)), message, more);
 }
 
-/* False: it leads nowhere, which the graph has told, or is told here while checking. */
+/* Finds a reference's target. Returns false if there is none, which tt_graph_read or validation
+ * mode reports. */
 static bool source_of(const struct tt_graph *graph, struct tt_str text, struct source *ret_source)
 {
     struct tt_reference reference;
@@ -156,9 +158,10 @@ static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_va
     return r;
 }
 
-/* ---- checking ---- */
+/* ---- validation ---- */
 
-/* Below metadata. One annotation holds the whole object as it was applied. */
+/* Reports whether a path below metadata includes the last-applied annotation, which contains the
+ * whole object. */
 static bool includes_wish(struct tt_str path)
 {
     struct tt_str member, annotation;
@@ -169,9 +172,9 @@ static bool includes_wish(struct tt_str path)
            (!tt_path_next(&path, &annotation) || tt_str_eq_c(annotation, TT_LAST_APPLIED));
 }
 
-/* What a Secret holds goes into Secrets only, and of a Stack, which may hold Secrets, nothing but
- * its metadata and what it says of itself. Whatever else is stored sealed is so since it may hold
- * either. */
+/* Returns why the reference could leak a secret, or NULL. Secret data may only go into Secrets. A
+ * Stack may contain Secrets, so only its metadata and status can be referenced. Other kinds that
+ * are encrypted at rest may contain either, and are treated like Secrets. */
 static const char *leak_of(const struct source *source, const struct place *place)
 {
     struct tt_str path = source->path, first = TT_STR("");
@@ -201,14 +204,15 @@ static int found_open(void *ctx, struct tt_str reference, const struct tt_field_
     return 1;
 }
 
-/* A parameter of an inner stack may itself be given by a reference. */
+/* Reports whether a nested Stack's parameter itself contains a reference. */
 static bool is_open(yyjson_val *parameter)
 {
     const struct tt_reference_visit visit = {found_open, NULL};
     return tt_references_each(NULL, parameter, NULL, &visit) != 0;
 }
 
-/* The type it leads to; NULL: any, or something is wrong and was told. */
+/* Validates a reference and returns its type, or NULL if it may have any type or an issue was
+ * added. */
 static const struct tt_type *check_reference(struct tt_fill *fill, struct tt_str text,
                                              const struct place *place)
 {
@@ -271,7 +275,8 @@ static yyjson_mut_val *sample(yyjson_mut_doc *doc, const struct tt_type *type)
     return yyjson_mut_str(doc, "x");
 }
 
-/* False: parameters alone say what it becomes. */
+/* Validates the references in a string. Returns false if its value depends only on known
+ * parameters. */
 static bool check_text(struct tt_fill *fill, struct tt_str text, const struct place *place)
 {
     size_t before = fill->unknown_count;
@@ -463,7 +468,8 @@ static int fill_value(struct tt_fill *fill, yyjson_val *val, const struct place 
     return r == TT_OK && *ret_val == NULL ? TT_TOO_LARGE(err, "the object") : r;
 }
 
-/* An inner Stack fills in its own references; only what it is given comes from here. */
+/* Interpolates only a nested Stack's metadata and parameters; that Stack resolves its other
+ * references itself. */
 static int fill_stack(struct tt_fill *fill, yyjson_val *val, const struct place *place,
                       yyjson_mut_val **ret_val, struct tt_err *err)
 {

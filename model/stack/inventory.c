@@ -36,15 +36,16 @@ void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix)
                   TT_STR_ARG(stack->name));
 }
 
-/* The rows that are asked for. */
+/* A query for inventory rows. */
 struct rows {
     struct tt_version *version;     /* borrowed */
-    struct tt_str from, to;         /* their keys lie between */
-    const struct tt_listed *listed; /* but for those about its objects; NULL: all */
-    struct tt_arena *scratch;       /* borrowed; of one row */
+    struct tt_str from, to;         /* key range */
+    const struct tt_listed *listed; /* rows to skip; NULL: none */
+    struct tt_arena *scratch;       /* borrowed; holds one row */
 };
 
-/* One that cannot be read is not, so that this is told. */
+/* Reports whether the spec lists the row's object. An unreadable row counts as unlisted, so that
+ * its error is reported. */
 static bool is_listed(const struct rows *rows, const struct tt_item *item)
 {
     const struct tt_listed *listed = rows->listed;
@@ -61,7 +62,7 @@ static bool is_listed(const struct rows *rows, const struct tt_item *item)
            tt_graph_part_of(listed->graph, &holding.ref) != NULL;
 }
 
-/* NULL: there is none. */
+/* Returns the next matching row, or NULL. */
 static const struct tt_item *next_row(const struct rows *rows, struct tt_scan *scan)
 {
     const struct tt_item *item = tt_scan_next(scan);
@@ -71,7 +72,7 @@ static const struct tt_item *next_row(const struct rows *rows, struct tt_scan *s
     return item;
 }
 
-/* They are counted first, so that the arena holds no more than these. */
+/* Counts the rows first, to allocate exactly as many entries. */
 static int read_rows(const struct rows *rows, struct tt_arena *arena,
                      struct tt_inventory *ret_inventory, struct tt_err *err)
 {
@@ -88,7 +89,7 @@ static int read_rows(const struct rows *rows, struct tt_arena *arena,
     r = r ? r : tt_scan_new(rows->version, rows->from, rows->to, 0, &scan, err);
     for (; r == TT_OK && inventory.count < count; inventory.count++) {
         const struct tt_item *item = next_row(rows, scan);
-        TT_ASSERT(item != NULL); /* a version does not change */
+        TT_ASSERT(item != NULL); /* versions are immutable */
         if (!read_row(arena, item, rows->from.len, &inventory.items[inventory.count])) {
             return TT_FAIL(err, TT_ECORRUPT, "the row %.*s cannot be read", TT_STR_ARG(item->key));
         }

@@ -1,10 +1,10 @@
-/* Each object is looked at as apply would: merged with what is stored. A Stack is then taken apart:
- * its resources in the order of needs, each seeing those before it as they are going to be, and
- * what it has made and does not list any more. Its own step costs what was edited (edit.h), and its
- * graph is read once.
+/* Merges each object with its stored version, as apply would. For a Stack, then plans its resources
+ * in dependency order, each against the planned state of the earlier ones, followed by the objects
+ * to prune. The Stack's own change costs time proportional to the edit (edit.h), and its graph is
+ * read once.
  *
- * One resource at a time lies in the scratch arena; what the others refer to is kept in that of the
- * plan. */
+ * The scratch arena holds one resource at a time. Objects that others reference are kept in the
+ * plan's arena. */
 #include "model/stack/plan.h"
 
 #include "model/stack/dependency_cache.h"
@@ -15,15 +15,16 @@ enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, DEPTH_MAX = 8 };
 
 struct planner {
     const struct tt_plan_source *source; /* borrowed */
-    struct tt_lines lines;               /* what is told so far */
-    struct tt_arena *keep;               /* owned; lives as long as the plan is made */
-    struct tt_arena *scratch;            /* owned; of one resource */
-    unsigned depth;                      /* of stacks in stacks */
-    struct tt_future future;             /* owned; what the wish has changed so far */
-    bool is_wish; /* its objects are planned, not stacks as they are stored */
+    struct tt_lines lines;               /* the output so far */
+    struct tt_arena *keep;               /* owned; lives for the whole plan */
+    struct tt_arena *scratch;            /* owned; holds one resource */
+    unsigned depth;                      /* Stack nesting depth */
+    struct tt_future future;             /* owned; the objects changed so far */
+    bool is_wish; /* planning input objects, not stored Stacks */
 };
 
-/* What comes next may be a Secret as well. */
+/* Resets the scratch arena and keeps it marked as secret, because the next object may be a
+ * Secret. */
 static void clear_scratch(const struct planner *planner)
 {
     tt_arena_reset(planner->scratch);
@@ -32,7 +33,7 @@ static void clear_scratch(const struct planner *planner)
 
 /* ---- one object ---- */
 
-/* Of objects that are no stack's; a stack adds its own. */
+/* Returns a world for objects outside any Stack. For a Stack, the caller adds its fields. */
 static struct tt_stack_world world_of(struct planner *planner, const struct tt_graph *graph)
 {
     const struct tt_plan_source *source = planner->source;
@@ -52,7 +53,8 @@ static void refuse(struct planner *planner, struct tt_step *step, const struct t
     step->why = tt_arena_strndup(planner->keep, why, strlen(why));
 }
 
-/* True: the step is a refusal, and the same one whatever is stored. */
+/* Rejects the change and returns true if the user may not read the object. The rejection does not
+ * depend on what is stored. */
 static bool refuse_unreadable(struct planner *planner, const struct tt_stack_world *world,
                               const struct tt_part *part, struct tt_step *ret_step)
 {
@@ -66,8 +68,8 @@ static bool refuse_unreadable(struct planner *planner, const struct tt_stack_wor
     return true;
 }
 
-/* The object as it is going to be, as a value that outlives the scratch arena. TT_EINVALID: it has
- * more bytes than size_max. */
+/* Copies the planned object out of the scratch arena. Returns TT_EINVALID if it exceeds `size_max`
+ * bytes. */
 static int read_wanted(struct planner *planner, const struct tt_step *step, size_t size_max,
                        yyjson_val **ret_root, struct tt_err *err)
 {
@@ -86,7 +88,7 @@ static int read_wanted(struct planner *planner, const struct tt_step *step, size
     return r;
 }
 
-/* What is wrong with a new object is told now, not when it is made. */
+/* Validates a new object, so that errors appear in the plan rather than at apply time. */
 static int check_new(struct planner *planner, struct tt_step *step, struct tt_err *err)
 {
     struct tt_object object = step->wanted;
@@ -114,7 +116,7 @@ static int check_new(struct planner *planner, struct tt_step *step, struct tt_er
     return TT_OK;
 }
 
-/* ---- what a stack takes down ---- */
+/* ---- pruning ---- */
 
 static int tell_inner_leaving(struct planner *planner, const struct tt_holding *holding,
                               struct tt_err *err);
@@ -141,7 +143,7 @@ static int tell_leaving(struct planner *planner, const struct tt_stack_id *stack
     return r;
 }
 
-/* A stack that is deleted takes along what it has made, or leaves all of it in place. */
+/* Reports the objects of a deleted nested Stack, which are deleted with it or all retained. */
 static int tell_inner_leaving(struct planner *planner, const struct tt_holding *holding,
                               struct tt_err *err)
 {
@@ -164,21 +166,21 @@ static int tell_inner_leaving(struct planner *planner, const struct tt_holding *
     return r;
 }
 
-/* ---- a stack ---- */
+/* ---- Stacks ---- */
 
-/* A stack as it is going to be; all of it outlives the scratch arena. */
+/* A Stack as planned. All members outlive the scratch arena. */
 struct stack {
     struct tt_stack_id id;     /* borrowed */
-    yyjson_val *root;          /* its resources are not looked for here: it may be pared */
-    struct tt_graph graph;     /* of all of them */
-    struct tt_needed needed;   /* while they are planned */
-    struct tt_settled settled; /* likewise */
+    yyjson_val *root;          /* may be trimmed; use graph for the resources */
+    struct tt_graph graph;     /* all resources */
+    struct tt_needed needed;   /* valid while its resources are planned */
+    struct tt_settled settled; /* valid while its resources are planned */
 };
 
 static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val **ret_seen,
                       struct tt_err *err);
 
-/* resources: in place of those of its root; may be NULL. */
+/* Reads the Stack's graph. `resources`, if not NULL, overrides spec.resources. */
 static int read_graph(const struct planner *planner, struct stack *stack, yyjson_val *resources,
                       struct tt_err *err)
 {
@@ -192,7 +194,6 @@ static int read_graph(const struct planner *planner, struct stack *stack, yyjson
     return tt_graph_read(&source, &issues, &stack->graph, err);
 }
 
-/* Its controller would do nothing. */
 static bool is_suspended(yyjson_val *stack)
 {
     return yyjson_is_true(tt_json_get(stack, "spec.suspend"));
@@ -215,17 +216,17 @@ static int plan_inner(struct planner *planner, const struct tt_step *step, yyjso
     return plan_stack(planner, &stack, ret_seen, err);
 }
 
-/* A new object takes the place of the old one: what the system says of it is not known yet, and so
- * not what others make of that. */
+/* Removes the system-set fields from a replacement, so that they and values derived from them are
+ * unknown. */
 static void forget_old(struct tt_step *step)
 {
     static const char *const own[] = {"status", "metadata.uid", "metadata.creationTimestamp"};
     for (size_t i = 0; step->kind == TT_STEP_REPLACE && i < sizeof own / sizeof own[0]; i++) {
-        (void)tt_json_remove_path(step->wanted.root, own[i]); /* absent is fine */
+        (void)tt_json_remove_path(step->wanted.root, own[i]); /* may be absent */
     }
 }
 
-/* For those that are planned later and refer to it. */
+/* Records the planned object for later resources that reference it. */
 static int note_future(struct planner *planner, struct tt_step *step, struct tt_err *err)
 {
     struct tt_object_ref ref = step->part->ref;
@@ -236,14 +237,15 @@ static int note_future(struct planner *planner, struct tt_step *step, struct tt_
                : TT_OK;
 }
 
-/* The stack was admitted with all that it lists. But an inner one may be planned as it is stored,
- * with other resources, and what is protected may lie under the name of a successor. */
+/* Reports whether admitting the Stack covered this resource. It does not cover a nested Stack,
+ * which may be planned as stored with other resources, or a protected resource, which may have a
+ * successor's name. */
 static bool is_admitted(const struct planner *planner, const struct tt_part *part)
 {
     return planner->depth == 1 && !part->is_protected;
 }
 
-/* Who refers to it finds nothing there. */
+/* Reports an unreadable resource. References to it resolve against an empty object. */
 static int tell_unreadable(struct planner *planner, struct tt_stack_world *world,
                            const struct tt_step *step, struct tt_err *err)
 {
@@ -253,8 +255,8 @@ static int tell_unreadable(struct planner *planner, struct tt_stack_world *world
     return r == TT_OK ? tt_lines_add_step(&planner->lines, world, step, err) : r;
 }
 
-/* Applying the wish does nothing about drift that the stack does not repair. Who asks about the
- * stored stack is told of it. */
+/* Drops a change that is drift that the Stack does not repair, because applying would not make it.
+ * A plan of the stored Stack still reports such drift. */
 static int leave_drift(const struct planner *planner, const struct tt_stack_world *world,
                        yyjson_val *stack, struct tt_step *step, struct tt_err *err)
 {
@@ -275,14 +277,15 @@ static int leave_drift(const struct planner *planner, const struct tt_stack_worl
     return r;
 }
 
-/* Not one that is refused, nor one that somebody has deleted and that stays away. */
+/* Reports whether the resource is a Stack to descend into: not rejected, and not deleted externally
+ * without repair. */
 static bool is_stack_to_plan(const struct tt_step *step)
 {
     return tt_kind_is_stack(step->part->kind) && step->kind != TT_STEP_REFUSED &&
            (tt_step_is_changing(step) || step->item != NULL);
 }
 
-/* What those find that refer to it, where that is not what is stored; and all within it. */
+/* Publishes a changed object for references to it, and plans a nested Stack's resources. */
 static int plan_beyond(struct planner *planner, struct stack *stack, const struct tt_step *step,
                        struct tt_err *err)
 {
@@ -297,8 +300,8 @@ static int plan_beyond(struct planner *planner, struct stack *stack, const struc
     return r == TT_OK && is_stack ? plan_inner(planner, step, wanted, planned, err) : r;
 }
 
-/* A stack that was planned earlier has taken the object, or the outputs of its stack, as they are
- * stored. What was not there it has told as known later. */
+/* Adds a warning if an earlier Stack in the plan used the stored version of this object or of its
+ * Stack's outputs. Missing values were already reported as known after apply. */
 static void tell_if_missed(const struct planner *planner, const struct tt_stack_world *world,
                            struct tt_step *step)
 {
@@ -347,8 +350,8 @@ static int plan_part(struct planner *planner, struct tt_stack_world *world, stru
     return r;
 }
 
-/* Its outputs follow from its resources as they are going to be; those that are not known yet are
- * left out. Others can refer to nothing of a stack but its metadata and status. */
+/* Computes the Stack's planned outputs, omitting unknown ones. Only a Stack's metadata and status
+ * can be referenced, so only those are recorded. */
 static int plan_outputs(struct planner *planner, const struct tt_stack_world *world,
                         yyjson_val *root, yyjson_val **ret_seen, struct tt_err *err)
 {
@@ -382,7 +385,8 @@ static int plan_outputs(struct planner *planner, const struct tt_stack_world *wo
                : r;
 }
 
-/* ret_seen: what those find that refer to it, untouched where its outputs stay; may be NULL. */
+/* Plans a Stack's resources, outputs and pruning. If its outputs change, sets *ret_seen (may be
+ * NULL) to the object that references resolve against. */
 static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val **ret_seen,
                       struct tt_err *err)
 {
@@ -407,7 +411,7 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
     return r == TT_OK ? tell_leaving(planner, &stack->id, &listed, false, err) : r;
 }
 
-/* ---- an object of the wish ---- */
+/* ---- input objects ---- */
 
 static int read_object(const struct planner *planner, yyjson_val *object, size_t index,
                        struct tt_part *ret_part, struct tt_err *err)
@@ -432,7 +436,7 @@ static int read_object(const struct planner *planner, yyjson_val *object, size_t
                : TT_FAIL(err, TT_EBADREQUEST, "objects[%zu]: metadata.name is missing", index);
 }
 
-/* stack: NULL for other kinds. */
+/* Calls the admit callback. `stack` is NULL for other kinds. */
 static int ask_admit(const struct planner *planner, struct tt_plan_write write,
                      const struct stack *stack, struct tt_err *err)
 {
@@ -446,7 +450,7 @@ static int ask_admit(const struct planner *planner, struct tt_plan_write write,
     return source->admit != NULL ? source->admit(source->ctx, &write, err) : TT_OK;
 }
 
-/* Its graph is read once, for those who judge it and for the plan. */
+/* Reads the Stack and its graph once, for both admission and the plan. */
 static int read_stack(struct planner *planner, const struct tt_step *step, struct stack *stack,
                       struct tt_err *err)
 {
@@ -456,8 +460,8 @@ static int read_stack(struct planner *planner, const struct tt_step *step, struc
     return r == TT_OK ? read_graph(planner, stack, all, err) : r;
 }
 
-/* Whoever asks sees nothing that he could not see or do himself. ret_stack: NULL for other kinds.
- */
+/* Runs admission, so that the plan reveals nothing that the user could not read or do. `ret_stack`
+ * is NULL for other kinds. */
 static int admit(struct planner *planner, struct tt_step *step, struct stack *ret_stack,
                  struct tt_err *err)
 {
@@ -491,10 +495,10 @@ static int look_at_object(struct planner *planner, const struct tt_stack_world *
 {
     int r = tt_step_find_pared(world, part, ret_step, err);
     if (r == TT_OK && tt_step_needs_whole(ret_step)) {
-        clear_scratch(planner); /* there is no room for both */
+        clear_scratch(planner); /* the arena may not fit both */
         r = tt_step_find(world, part, ret_step, err);
     }
-    if (!tt_kind_is_stack(part->kind)) { /* of a stack its resources say it */
+    if (!tt_kind_is_stack(part->kind)) { /* a Stack's resources carry the warning */
         tell_if_missed(planner, world, ret_step);
     }
     return r == TT_OK ? check_new(planner, ret_step, err) : r;
@@ -520,11 +524,11 @@ static int plan_object(struct planner *planner, const struct tt_part *part, stru
         return r;
     }
     tt_settled_init(&stack.settled, planner->source->version, &step, &stack.graph);
-    clear_scratch(planner); /* a large stack is several times there */
+    clear_scratch(planner); /* it holds several copies of a large Stack */
     return plan_stack(planner, &stack, NULL, err);
 }
 
-/* A stack as it is stored: what it would do next. */
+/* Plans what the controller would do next for a stored Stack. */
 static int plan_stored(struct planner *planner, struct tt_str name, struct tt_err *err)
 {
     const struct tt_plan_source *source = planner->source;
@@ -583,7 +587,7 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         struct tt_str name = tt_json_str_of(object);
         r = r == TT_OK ? plan_stored(&planner, name.len > 0 ? name : TT_STR("-"), err) : r;
     }
-    tt_future_fini(&planner.future); /* what stored stacks would do is no part of the wish */
+    tt_future_fini(&planner.future); /* stored Stacks do not affect the input objects */
     planner.is_wish = true;
     yyjson_arr_foreach(source->objects, i, n, object)
     {

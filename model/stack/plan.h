@@ -1,18 +1,20 @@
-/* A plan: what applying objects would do, told before anything is done.
+/* Computes a plan: the changes that applying a set of objects would make.
  *
- * Of a Stack all its resources are planned, those of stacks within it too, and what it would take
- * down. It is a function of one version of the store and of the wish. Values that will only be
- * known on the way stay unknown, and so does what is made of them.
+ * For a Stack, the plan covers all its resources, those of nested Stacks, and the objects that it
+ * would prune. A plan is a pure function of one store version and the desired objects. Values known
+ * only after apply remain unknown, as do values derived from them.
  *
- *   {"summary": {"create": 1, …}, "changes": [{"action": "create", "stack": "default/shop",
+ *   {"summary": {"create": 1, ...}, "changes": [{"action": "create", "stack": "default/shop",
  *    "resource": "web", "apiVersion", "kind", "namespace", "name", "resourceVersion", "why",
- *    "successor": "web-2" (a replacement of this name is made before the object goes),
- *    "object": 0 (of the wish: which one it belongs to),
- *    "fields": […diff.h], "moreFields": 0 (that are not listed), "moreHash" (of those),
- *    "needs": […]}]}
- * Ownership: the result lies in the document given. Thread: that of the document. Errors:
- * TT_EBADREQUEST for objects without kind or name, TT_ETOOLARGE; what is wrong with one object is a
- * change "refuse" that says why. */
+ *    "successor": "web-2" (the replacement that is created before the deletion),
+ *    "object": 0 (index of the input object that causes the change),
+ *    "fields": [see diff.h], "moreFields": 0 (unlisted fields), "moreHash" (their hash),
+ *    "needs": [...]}]}
+ *
+ * Ownership: the result is allocated in the given document.
+ * Thread: the document's.
+ * Errors: TT_EBADREQUEST for objects without a kind or name, TT_ETOOLARGE. An invalid object yields
+ * a change with the action "refuse" and a reason. */
 #ifndef MODEL_STACK_PLAN_H
 #define MODEL_STACK_PLAN_H
 
@@ -21,33 +23,33 @@
 
 enum { TT_PLAN_OBJECTS_MAX = 1000 };
 
-/* An object as it would be written, or as it stays; all is borrowed. */
+/* An object as it would be written, or as it remains; all members are borrowed. */
 struct tt_plan_write {
-    const struct tt_object *object;   /* of a Stack maybe pared, like old (edit.h) */
-    const struct tt_object *old;      /* a copy of what is stored; NULL: nothing */
-    const struct tt_stack_edit *edit; /* of a Stack: all that it lists; else NULL */
-    bool is_changing;                 /* else nothing would be written */
+    const struct tt_object *object;   /* a Stack may be trimmed, like `old` (edit.h) */
+    const struct tt_object *old;      /* a copy of the stored object, or NULL */
+    const struct tt_stack_edit *edit; /* a Stack's full content; otherwise NULL */
+    bool is_changing;                 /* false if nothing would be written */
 };
 struct tt_plan_source {
     struct tt_version *version;   /* borrowed */
     const struct tt_kinds *kinds; /* borrowed */
-    struct tt_str ns;             /* of objects that name none */
-    yyjson_val *objects;          /* an array of whole objects; borrowed; may be NULL */
-    yyjson_val *stacks;           /* names of stacks as they are stored; likewise */
-    bool is_whole;                /* tells what stays as it is, too, and what each needs */
-    /* As of tt_stack_world. */
+    struct tt_str ns;             /* the default namespace */
+    yyjson_val *objects;          /* array of desired objects; borrowed; may be NULL */
+    yyjson_val *stacks;           /* names of stored Stacks; borrowed; may be NULL */
+    bool is_whole;                /* also lists unchanged objects and dependencies */
+    /* As in tt_stack_world. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
-    /* As of tt_stack_world: asked before anything that is stored there is looked at. */
+    /* As in tt_stack_world; called before a stored object is read. */
     int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
-    /* May whoever asks see and do this? NULL: he may. */
+    /* Checks that the user may read the object and perform the write. NULL allows everything. */
     int (*admit)(void *ctx, const struct tt_plan_write *write, struct tt_err *err);
-    /* Each object that was looked at, whether or not it is there. NULL: nobody asks. */
+    /* Called for each planned object, whether or not it exists. May be NULL. */
     void (*see)(void *ctx, const struct tt_object_ref *ref, bool is_changing);
-    /* An object is going to be written: others may know what becomes of it, and add to its line.
-     * NULL: nobody asks. */
+    /* Called for each object to be created or updated, to add a preview of its effects to `line`.
+     * May be NULL. */
     int (*foresee)(void *ctx, const struct tt_step *step, yyjson_mut_val *line, struct tt_err *err);
-    void *ctx; /* passed to all of these */
+    void *ctx; /* passed to all callbacks */
 };
 int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
                  yyjson_mut_val **ret_plan, struct tt_err *err) TT_MUST_USE;

@@ -1,5 +1,5 @@
-/* Nothing is told twice: a Stack's own change is told without the objects in it. Nor is anything
- * told that goes into a Secret. */
+/* A Stack's own diff omits its objects, which have their own lines. Values that go into a Secret
+ * are never shown. */
 #include "model/stack/plan_output.h"
 
 #include <stdio.h>
@@ -38,7 +38,7 @@ static bool put_names(struct tt_lines *lines, yyjson_mut_val *item, const struct
     return ok;
 }
 
-/* ret_item: what it has become; NULL: it is not listed. */
+/* Adds a line. Sets *ret_item to its JSON, unless the line is omitted. */
 static int add_line(struct tt_lines *lines, const struct tt_line *line, yyjson_mut_val **ret_item,
                     struct tt_err *err)
 {
@@ -68,9 +68,9 @@ int tt_lines_add(struct tt_lines *lines, const struct tt_line *line, struct tt_e
     return add_line(lines, line, &item, err);
 }
 
-/* ---- a step ---- */
+/* ---- changes ---- */
 
-/* A copy of a Stack without the objects in it: those are lines of their own. */
+/* Copies a Stack without its objects, which have their own lines. Returns other kinds unchanged. */
 static yyjson_mut_val *shell_of(const struct tt_kind *kind, yyjson_mut_doc *doc,
                                 yyjson_mut_val *root)
 {
@@ -80,17 +80,17 @@ static yyjson_mut_val *shell_of(const struct tt_kind *kind, yyjson_mut_doc *doc,
         copy = tt_json_copy_values(doc, root);
         yyjson_mut_arr_foreach(tt_json_mut_get(copy, "spec.resources"), i, n, item)
         {
-            (void)tt_json_remove(item, TT_STR("object")); /* a bad one may have none */
+            (void)tt_json_remove(item, TT_STR("object")); /* absent in an invalid resource */
         }
     }
     return copy;
 }
 
-/* Parameters of a Stack that go into Secrets, found so far. */
+/* Collects the parameters of a Stack that are used in Secrets. */
 struct secrets {
     yyjson_mut_doc *doc;   /* borrowed */
-    yyjson_mut_val *names; /* their members */
-    bool is_full;          /* the document */
+    yyjson_mut_val *names; /* its keys are the parameter names */
+    bool is_full;          /* the document is full */
 };
 
 static int found_secret(void *ctx, struct tt_str text, const struct tt_field_path *path)
@@ -105,7 +105,8 @@ static int found_secret(void *ctx, struct tt_str text, const struct tt_field_pat
     return 0;
 }
 
-/* What an inner stack is given may go into Secrets there. stack: may be NULL. */
+/* Collects the secret parameters of `stack`, which may be NULL. Those passed to a nested Stack
+ * count, because it may use them in Secrets. */
 static void find_secrets(const struct tt_lines *lines, yyjson_val *stack, struct secrets *secrets)
 {
     const struct tt_reference_visit visit = {found_secret, secrets};
@@ -121,7 +122,7 @@ static void find_secrets(const struct tt_lines *lines, yyjson_val *stack, struct
             tt_kinds_kind(lines->source->kinds, tt_json_get_str(object, "apiVersion"),
                           tt_json_get_str(object, "kind"));
         if (kind != NULL && (tt_kind_holds_secrets(kind) || tt_kind_is_stack(kind))) {
-            TT_IGNORE(tt_references_each(kind, object, NULL, &visit)); /* it gives 0 */
+            TT_IGNORE(tt_references_each(kind, object, NULL, &visit)); /* always returns 0 */
         }
     }
 }

@@ -1,8 +1,8 @@
-/* The lines of a plan (plan.h), as they are written down: one for each object that something would
- * be done about, and a count of all.
+/* Builds the output of a plan (plan.h): one line per changed object, and a count per action.
  *
- * Ownership: lines lie in the document, with copies of what they say. Thread: that of the document.
- * Errors: TT_ETOOLARGE, and what the source's foresee says. */
+ * Ownership: lines and their strings are allocated in the document.
+ * Thread: the document's.
+ * Errors: TT_ETOOLARGE, and errors of the source's preview callback. */
 #ifndef MODEL_STACK_PLAN_OUTPUT_H
 #define MODEL_STACK_PLAN_OUTPUT_H
 
@@ -13,40 +13,40 @@ enum tt_action {
     TT_ACTION_UPDATE,
     TT_ACTION_REPLACE,
     TT_ACTION_DELETE,
-    TT_ACTION_RELEASE, /* the object leaves its stack and stays */
+    TT_ACTION_RELEASE, /* the object is removed from its Stack but kept */
     TT_ACTION_REFUSE,
     TT_ACTION_UNCHANGED,
     TT_ACTION_COUNT,
 };
 struct tt_lines {
     const struct tt_plan_source *source; /* borrowed */
-    yyjson_mut_doc *doc;                 /* borrowed; of changes */
-    yyjson_mut_val *changes;             /* the list */
-    struct tt_arena *scratch;            /* borrowed; of one object */
+    yyjson_mut_doc *doc;                 /* borrowed; owns changes */
+    yyjson_mut_val *changes;             /* the array of lines */
+    struct tt_arena *scratch;            /* borrowed; holds one object */
     int64_t counts[TT_ACTION_COUNT];     /* changes by action */
-    size_t object;                       /* of the wish, that is being planned */
+    size_t object;                       /* index of the current input object */
 };
 /* One line of the plan. */
 struct tt_line {
-    enum tt_action action;           /* what would be done */
-    const struct tt_stack_id *stack; /* NULL: a plain object */
-    struct tt_str resource;          /* its name within the stack */
-    struct tt_str api_version, kind; /* of the object; api_version may be empty */
-    const struct tt_object_ref *ref; /* where it lies */
-    const struct tt_item *item;      /* what is stored; NULL: nothing */
+    enum tt_action action;
+    const struct tt_stack_id *stack; /* NULL outside a Stack */
+    struct tt_str resource;          /* name within the Stack */
+    struct tt_str api_version, kind; /* api_version may be empty */
+    const struct tt_object_ref *ref;
+    const struct tt_item *item;      /* the stored item, or NULL */
     const char *why;                 /* may be NULL */
     struct tt_str successor;         /* may be empty */
     yyjson_mut_val *fields;          /* may be NULL */
-    size_t more_fields;              /* that are not listed */
-    const char *more_hash;           /* of those; may be NULL */
+    size_t more_fields;              /* number of unlisted fields */
+    const char *more_hash;           /* hash of the unlisted fields; may be NULL */
     yyjson_mut_val *needs;           /* may be NULL */
 };
 int tt_lines_add(struct tt_lines *lines, const struct tt_line *line,
                  struct tt_err *err) TT_MUST_USE;
-/* With the fields that differ. */
+/* Adds the line for a change, including its field diff. */
 int tt_lines_add_step(struct tt_lines *lines, const struct tt_stack_world *world,
                       const struct tt_step *step, struct tt_err *err) TT_MUST_USE;
-/* The whole plan. */
+/* Returns the complete plan in *ret_plan. */
 int tt_lines_finish(const struct tt_lines *lines, yyjson_mut_val **ret_plan,
                     struct tt_err *err) TT_MUST_USE;
 

@@ -1,8 +1,8 @@
 #include "model/stack/planned_state.h"
 
 enum {
-    OBJECTS_MAX = 1 << 20, /* the arena is full before */
-    MISSED_MAX = 1 << 17,  /* a request has no room to name more */
+    OBJECTS_MAX = 1 << 20, /* the arena fills up first */
+    MISSED_MAX = 1 << 17,  /* more than a request can reference */
 };
 
 void tt_future_fini(struct tt_future *future)

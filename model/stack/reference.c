@@ -8,7 +8,7 @@ enum tt_piece tt_piece_next(struct tt_str *rest, struct tt_str *ret_piece)
     if (rest->len == 0) {
         return TT_PIECE_END;
     }
-    if (at != 0) { /* what comes before; one more $ before it makes it text */
+    if (at != 0) { /* leading text; a preceding $ escapes the ${ */
         bool is_text = at > 0 && rest->ptr[at - 1] == '$';
         size_t size = at < 0 ? rest->len : (size_t)at - is_text;
         if (is_text && size == 0) {

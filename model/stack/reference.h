@@ -1,12 +1,16 @@
-/* References in the texts of a Stack: ${database.status.address}.
+/* Parses the references in a Stack's strings, such as ${database.status.address}.
  *
- *   ${NAME.PATH}            a field of another resource of the stack
- *   ${parameters.NAME}      a parameter of the stack
- *   ${KIND/NAME:PATH}       a field of an object beside it: ${secret/zone-key:data.secret}
- *   $${                     the text ${ itself
- * A path has members between dots, [..] around what has dots itself, numbers for items of lists:
- * status.conditions[0].type, data[tls.crt]. Ownership: parts borrow from the text. Thread: any.
- * Errors: as each function says. */
+ *   ${NAME.PATH}         a field of another resource of the Stack
+ *   ${parameters.NAME}   a parameter of the Stack
+ *   ${KIND/NAME:PATH}    a field of an external object: ${secret/zone-key:data.secret}
+ *   $${                  a literal ${
+ *
+ * A path separates members with dots, and uses brackets for list indexes and for names that contain
+ * dots: status.conditions[0].type, data[tls.crt].
+ *
+ * Ownership: results borrow from the text.
+ * Thread: any.
+ * Errors: see each function. */
 #ifndef MODEL_STACK_REFERENCE_H
 #define MODEL_STACK_REFERENCE_H
 
@@ -15,30 +19,31 @@
 
 enum tt_piece {
     TT_PIECE_END,
-    TT_PIECE_TEXT,      /* to be taken as it is */
-    TT_PIECE_REFERENCE, /* what stands between the braces */
-    TT_PIECE_OPEN,      /* a reference without its end */
+    TT_PIECE_TEXT,      /* literal text */
+    TT_PIECE_REFERENCE, /* the text between the braces */
+    TT_PIECE_OPEN,      /* an unterminated reference */
 };
-/* Cuts the next piece off *rest. */
+/* Removes the next segment from *rest and returns its type. */
 enum tt_piece tt_piece_next(struct tt_str *rest, struct tt_str *ret_piece);
-/* A text that is one reference and nothing else: then the value keeps its type. */
+/* Reports whether the text is exactly one reference, in which case the value keeps its type. */
 bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference);
 
 enum tt_reference_kind { TT_REFERENCE_PART, TT_REFERENCE_PARAMETER, TT_REFERENCE_OBJECT };
 struct tt_reference {
-    enum tt_reference_kind kind; /* what name is the name of */
-    struct tt_str type;          /* of objects: as in "secret/x" */
+    enum tt_reference_kind kind;
+    struct tt_str type;          /* an object's kind, as in "secret/x" */
     struct tt_str name;          /* of the resource, parameter or object */
-    struct tt_str path;          /* below it; may be empty for parameters */
+    struct tt_str path;          /* may be empty for parameters */
 };
-/* False: it is none of the forms above. */
+/* Parses the text between the braces. Returns false if it is malformed. */
 bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference);
 
-/* Cuts the first member off a path; false at its end, or when it has none that can be read. */
+/* Removes the first member from a path. Returns false at the end or if the path is malformed. */
 bool tt_path_next(struct tt_str *path, struct tt_str *ret_member);
-/* NULL: there is nothing. */
+/* Returns the value at `path`, or NULL if it is absent or null. */
 yyjson_val *tt_path_value(yyjson_val *root, struct tt_str path);
-/* The type of what a path leads to; NULL: no such field. Below a value of any type is any type. */
+/* Returns the type at `path`, or NULL if there is no such field. Everything below TT_TYPE_ANY has
+ * that type. */
 const struct tt_type *tt_path_type(const struct tt_type *type, struct tt_str path);
 
 #endif

@@ -3,7 +3,7 @@
 #define RETAIN  "retain"
 #define PROTECT "protect"
 enum {
-    NOTE_SIZE_MAX = 128 << 10, /* of all annotations there may be 256 KiB */
+    NOTE_SIZE_MAX = 128 << 10, /* half the 256 KiB limit of all annotations */
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
 };
@@ -14,8 +14,9 @@ static struct tt_str note_of(const struct tt_object *stack)
                                              TT_STR(TT_STACK_STAYS)));
 }
 
-/* "retain/configmaps//default/web/": the next one of a note; false: there is none. A slash is what
- * no name has: roles may be called "a, b". */
+/* Parses the annotation's next record, such as "retain/configmaps//default/web/". Returns false at
+ * the end. Slashes separate the fields because no name contains one, whereas a Role may be named
+ * "a, b". */
 static bool next_stay(struct tt_str *note, struct tt_str *ret_how, struct tt_object_ref *ret_ref)
 {
     return note->len > 0 && tt_str_cut(note, '/', ret_how) &&
@@ -29,7 +30,7 @@ static void add_stay(struct tt_buf *note, const char *how, const struct tt_objec
                   TT_STR_ARG(ref->group), TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
 }
 
-/* The resource goes on with the object of the row. */
+/* Reports whether the resource still manages the entry's object. */
 static bool goes_on(const struct tt_part *part, const struct tt_holding *holding)
 {
     struct tt_part placed;
@@ -47,7 +48,7 @@ static bool is_listed(const struct tt_graph *graph, const struct tt_holding *hol
            tt_graph_part_of(graph, &holding->ref) != NULL;
 }
 
-/* The row about that object; NULL: there is none. */
+/* Returns the object's inventory entry, or NULL. */
 static const struct tt_holding *row_of(const struct tt_inventory *rows,
                                        const struct tt_object_ref *ref)
 {
@@ -59,7 +60,8 @@ static const struct tt_holding *row_of(const struct tt_inventory *rows,
     return NULL;
 }
 
-/* What the note has said until now, as long as there is such an object and it is not listed. */
+/* Copies the existing records whose objects are still in the inventory and not listed in the new
+ * spec. */
 static void keep_stays(const struct tt_stay_edit *edit, const struct tt_inventory *rows,
                        struct tt_str note, struct tt_buf *ret_note)
 {
@@ -73,7 +75,8 @@ static void keep_stays(const struct tt_stay_edit *edit, const struct tt_inventor
     }
 }
 
-/* A resource of the spec until now. Its object's row may have the name of an earlier one. */
+/* Records the settings of an old resource that is being removed. Its object's row may have the name
+ * of an earlier resource. */
 static int see_part(const struct tt_stay_edit *edit, const struct tt_inventory *rows,
                     const struct tt_part *part, struct tt_buf *note, struct tt_err *err)
 {
@@ -86,7 +89,7 @@ static int see_part(const struct tt_stay_edit *edit, const struct tt_inventory *
     if (r != TT_OK || holding == NULL || is_listed(edit->after, holding)) {
         return r;
     }
-    if (part->is_protected && edit->is_users) { /* a successor, whose name no spec says */
+    if (part->is_protected && edit->is_users) { /* a successor, which no spec names */
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "stacks." TT_STACK_GROUP ": its resource %.*s is protected, and this would "
                        "delete %.*s: set protect: false first",
@@ -105,7 +108,7 @@ static bool put_note(struct tt_object *object, struct tt_str note)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
     if (note.len == 0) {
-        (void)tt_json_remove(annotations, TT_STR(TT_STACK_STAYS)); /* absent is fine */
+        (void)tt_json_remove(annotations, TT_STR(TT_STACK_STAYS)); /* may be absent */
         return true;
     }
     if (!yyjson_mut_is_obj(annotations)) {
@@ -117,7 +120,7 @@ static bool put_note(struct tt_object *object, struct tt_str note)
     return tt_json_put_str(object->doc, annotations, TT_STR(TT_STACK_STAYS), note);
 }
 
-/* Most stacks say nothing of the kind. */
+/* Reports whether the Stack has any retention settings. Most have none. */
 static bool has_stays(const struct tt_stay_edit *edit, const struct tt_object *old)
 {
     bool is_any = note_of(old).len > 0;

@@ -1,12 +1,14 @@
-/* What is to stay when it leaves a Stack, as its user has said it last.
+/* Records retention and protection when a resource is removed from a Stack.
  *
- * Rows remember it (inventory.h), as of the spec that the stack's controller has seen. Somebody who
- * says "this stays" in one edit and takes the resource out in the next may be faster, or a spec
- * that has failed may have said it. So the edit that takes a resource out notes on the stack itself
- * what no row says yet: in an annotation, for each such object "retain" or "protect" and its place.
+ * Inventory rows (inventory.h) hold these settings as of the last spec that the controller applied.
+ * A user may set them in one edit and remove the resource in the next before the controller runs,
+ * or set them in a spec that failed. The edit that removes a resource therefore records the
+ * settings that its row lacks in an annotation on the Stack: "retain" or "protect", and the
+ * object's reference.
  *
- * Ownership: all lies in the arenas given. Thread: that of the arena. Errors: TT_ETOOLARGE,
- * TT_EFORBIDDEN. */
+ * Ownership: everything is allocated in the given arenas.
+ * Thread: the arena's.
+ * Errors: TT_ETOOLARGE, TT_EFORBIDDEN. */
 #ifndef MODEL_STACK_RETENTION_H
 #define MODEL_STACK_RETENTION_H
 
@@ -14,26 +16,27 @@
 
 #define TT_STACK_STAYS "infra.tutti.dev/retained"
 
-/* An edit of a stack. */
+/* An edit of a Stack. */
 struct tt_stay_edit {
     struct tt_version *version;    /* borrowed */
-    struct tt_arena *arena;        /* borrowed; for what is read meanwhile */
+    struct tt_arena *arena;        /* borrowed; for temporary data */
     struct tt_stack_id stack;      /* borrowed */
-    const struct tt_graph *before; /* of the spec until now; borrowed */
-    bool is_users;                 /* who may not take out what is protected */
-    const struct tt_graph *after;  /* of the new one; borrowed; one without parts: it is deleted */
+    const struct tt_graph *before; /* of the old spec; borrowed */
+    bool is_users;                 /* a user's edit cannot remove protected resources */
+    const struct tt_graph *after;  /* of the new spec; borrowed; empty for a deletion */
 };
-/* old, object: the stack before and after, which may be the same; the latter gets the note. */
+/* Writes the retention annotation to `object`, the Stack after the edit. `old` is the Stack before
+ * it and may be the same object. */
 int tt_stay_note(const struct tt_stay_edit *edit, const struct tt_object *old,
                  struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* An edit that leaves the spec as it is leaves the note, too. */
+/* Copies the annotation from `old`, for an edit that does not change the spec. */
 int tt_stay_keep(const struct tt_object *old, struct tt_object *object,
                  struct tt_err *err) TT_MUST_USE;
-/* The same for a stack that is about to be deleted, from its spec; one that cannot be read has made
- * nothing. */
+/* Writes the retention annotation to a Stack that is about to be deleted, based on its spec. Does
+ * nothing for an invalid spec, which has created no objects. */
 int tt_stay_note_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                           struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
-/* Adds to holding what the stack's note says of its object. */
+/* Applies the Stack's retention annotation to the inventory entry. */
 void tt_stay_heed(yyjson_val *stack, struct tt_holding *holding);
 
 #endif

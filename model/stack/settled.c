@@ -1,13 +1,13 @@
-/* What becomes of a resource follows from how it is listed, from parameters, from its own object
- * and from those that it refers to; an object that has not been written since a revision is as it
- * was then. What lies beside the stack, or within an inner one, is never taken for granted. */
+/* A resource's change depends on its spec, the parameters, its own object and the objects that it
+ * references. An object that has not been written since a revision is unchanged. Resources with
+ * external references, and nested Stacks, are always checked. */
 #include "model/stack/settled.h"
 
 #include "base/json.h"
 
 enum {
-    MOVED_MIN = 32,  /* resources: fewer are looked at in less time than a write takes */
-    MOVED_SHARE = 8, /* of a large stack one in so many may have moved */
+    MOVED_MIN = 32,  /* checking fewer resources is cheaper than a write */
+    MOVED_SHARE = 8, /* a large Stack tolerates 1 in this many changed */
 };
 
 void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id)
@@ -15,7 +15,7 @@ void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id)
     tt_buf_printf(id, "%.*s.%.*s", TT_STR_ARG(stack->ns), TT_STR_ARG(stack->name));
 }
 
-/* 0: there is no row about this very stack and its spec. */
+/* Returns the settled revision, or 0 if there is no row for this Stack and generation. */
 static uint64_t revision_of(struct tt_version *version, struct tt_arena *arena,
                             const struct tt_stack_id *id, const struct tt_item *item,
                             yyjson_val *root)
@@ -67,7 +67,8 @@ bool tt_settled_renew(const struct tt_stack_world *world, const struct tt_item *
     return true;
 }
 
-/* What is left in a pared stack may differ. */
+/* Marks the resources that remain in a trimmed Stack as edited, except the one kept as a
+ * placeholder. */
 static void find_edits(struct tt_settled *settled, const struct tt_step *step,
                        const struct tt_graph *graph)
 {

@@ -1,11 +1,13 @@
-/* When a Stack was last found settled: all its resources as one generation of its spec wants them,
- * and nothing left to take down. A row says it, t/stack-settled/<namespace>.<stack>.
+/* Records the revision at which a Stack was last settled: all resources matched one generation of
+ * its spec, and nothing remained to prune. The row is t/stack-settled/<namespace>.<stack>.
  *
- * That stays true of that revision whatever happens later, and so of every resource to which
- * nothing has happened since, nor to what it needs. A plan need not look at those: it costs what
- * has changed. Without the row, or with one about another spec or stack, it looks at all.
- * Ownership: lies in the arena. Thread: that of the arena. Errors: none; in doubt nothing is
- * settled. */
+ * A resource is still settled if neither it nor its dependencies have changed since that revision.
+ * Plans skip such resources, so their cost is proportional to the changes. If the row is missing or
+ * belongs to another spec or Stack, all resources are checked.
+ *
+ * Ownership: allocated in the arena.
+ * Thread: the arena's.
+ * Errors: none; if uncertain, nothing counts as settled. */
 #ifndef MODEL_STACK_SETTLED_H
 #define MODEL_STACK_SETTLED_H
 
@@ -13,27 +15,28 @@
 
 #define TT_SETTLED_TABLE "stack-settled"
 
-/* ---- for the stack's controller ---- */
+/* ---- for the Stack controller ---- */
 
-void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id); /* of its row; appended */
-/* All is settled in the world's version, by the spec of `stack` (item, root). True: so much has
- * happened since the row that it is to say so; its text is appended. */
+void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id); /* appends the row's ID */
+/* Reports whether enough objects have changed to justify rewriting the row, and if so appends its
+ * JSON. The Stack (`item`, `root`) must be settled in the world's version. */
 bool tt_settled_renew(const struct tt_stack_world *world, const struct tt_item *item,
                       yyjson_val *root, struct tt_buf *json);
 
 /* ---- for plans ---- */
 
 struct tt_settled {
-    uint64_t revision;          /* at which it was; 0: not known, and nothing below counts */
-    bool are_parameters_edited; /* they are not as they were then */
-    bool *is_edited;            /* by the index of parts: it is not listed as it was then */
-    bool *is_quiet; /* likewise: it is planned, and who refers to it finds what he did then */
+    uint64_t revision;          /* 0: unknown, and the other members are invalid */
+    bool are_parameters_edited; /* since that revision */
+    bool *is_edited;            /* by resource index: its spec has changed since */
+    bool *is_quiet; /* by resource index: references to it are unchanged */
 };
-/* step: of the stack itself; graph: of it as it is going to be. */
+/* Initializes `settled` from the Stack's own change and its planned graph. */
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
                      const struct tt_step *step, const struct tt_graph *graph);
-/* True: nothing is to be done about it, and *ret_step says so, without `stored`. Parts are asked
- * about in the graph's order, and tt_settled_see is told of each. */
+/* tt_settled_find returns true if the resource is still settled, and sets *ret_change to
+ * TT_STACK_UNCHANGED without `stored`. Call it in graph order, and pass each resource's change to
+ * tt_settled_record. */
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
                      const struct tt_part *part, struct tt_step *ret_step);
 void tt_settled_see(struct tt_settled *settled, const struct tt_graph *graph,

@@ -8,7 +8,7 @@ void burst_see(struct burst *burst, uint64_t now_ms, uint64_t log_size)
     if (passed_ms < LOOK_MS) {
         return;
     }
-    /* After a snapshot the log begins anew. */
+    /* The size restarts from 0 after a snapshot. */
     uint64_t grown = log_size > burst->looked_size ? log_size - burst->looked_size : 0;
     *burst = (struct burst){
         .looked_ms = now_ms, .looked_size = log_size, .is_on = grown / passed_ms >= GROWTH_PER_MS};

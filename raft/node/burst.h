@@ -1,25 +1,29 @@
-/* A burst: the log grows so fast that those who write need the processor.
+/* Detects write bursts, in which the log grows so fast that writers need the CPU.
+ * A snapshot started during a burst gets little CPU time, and while it runs it retains every
+ * replaced object, which nearly doubles memory use. Snapshots are therefore deferred until the
+ * burst ends, as long as the log stays within bounds (docs/adr/0016).
  *
- * A snapshot that is begun then gets hardly any of it, and as long as it lasts it holds what is
- * replaced meanwhile: nearly every object is there twice. So it waits for the end of the burst
- * while the log has room (docs/adr/0016).
- * Ownership: a value. Thread: the node's. Errors: none. Pure: time comes in. */
+ * Ownership: plain value.
+ * Thread: the node's; the caller supplies the time.
+ * Errors: none. */
 #ifndef RAFT_NODE_BURST_H
 #define RAFT_NODE_BURST_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { BURST_LOG_TIMES = 4 /* so many times what makes a snapshot due is room enough to wait */ };
+enum { BURST_LOG_TIMES = 4 /* a snapshot may be deferred up to this multiple of its threshold */ };
 
 struct burst {
-    uint64_t looked_ms;   /* when the growth was measured last */
-    uint64_t looked_size; /* of the log, then */
-    bool is_on;           /* as it came out */
+    uint64_t looked_ms;   /* time of the last sample */
+    uint64_t looked_size; /* log size at the last sample */
+    bool is_on;           /* the last sample found a burst */
 };
-/* To be told often; measures once a second. log_size: bytes since the last snapshot. */
+/* Samples the log's growth, at most once a second; call it frequently. `log_size` is the bytes
+ * logged since the last snapshot. */
 void burst_see(struct burst *burst, uint64_t now_ms, uint64_t log_size);
-/* due_size: bytes of log that make a snapshot due. disk_free: bytes, for what may come. */
+/* Reports whether a due snapshot should wait for the burst to end. `due_size` is the snapshot
+ * threshold and `disk_free` the space left for further growth, both in bytes. */
 bool burst_is_waited_for(const struct burst *burst, uint64_t log_size, uint64_t due_size,
                          uint64_t disk_free);
 

@@ -1,5 +1,6 @@
-/* Attempts in order of sending, and a table to find them by request. There are some thousands at
- * most; requests are counted up, so that the buckets fill evenly and nothing is allocated. */
+/* Keeps the attempts in send order, with an intrusive hash table by request ID, so nothing is
+ * allocated. There are at most a few thousand attempts, and sequential IDs fill the buckets
+ * evenly. */
 #include "raft/node/forwarded.h"
 
 #include <string.h>

@@ -1,46 +1,48 @@
-/* What a follower has forwarded to leaders and does not know the fate of: pure, so that the one
- * decision that matters can be read and tested by itself.
+/* Tracks the proposals that a follower has forwarded to a leader and whose outcome is unknown. The
+ * module is pure, so that its one critical decision can be read and tested in isolation.
+ * An attempt is bound to a term: only that term's leader may append it, once, and only during that
+ * term. Terms in a log never decrease. So when a member applies an entry with a term above T, it
+ * knows the outcome of every attempt of term T: the attempt was either applied earlier or will
+ * never commit (docs/adr/0025). No clock is involved. The only exception is an attempt that may be
+ * inside an installed snapshot, whose outcome stays unknown.
  *
- * An attempt is bound to a term: the leader of that term may append it while it leads in that term,
- * once; nobody else, and never later. The terms of a log never go down. So who applies the
- * committed entries one by one knows the fate of every attempt of term T as soon as it applies an
- * entry of a higher term: either the attempt came by below, or it never will (docs/adr/0025). No
- * clock is asked. Only a snapshot hides entries: what may be inside stays unknown.
- *
- * Ownership: attempts are embedded in the caller's objects and stay where they are until they are
- * taken. Thread: core. Errors: none. */
+ * Ownership: attempts are embedded in the caller's objects, which must not move until the attempt
+ * is removed.
+ * Thread: core.
+ * Errors: none. */
 #ifndef RAFT_NODE_FORWARDED_H
 #define RAFT_NODE_FORWARDED_H
 
 #include "base/mem.h"
 #include "base/queue.h"
 
-enum { FORWARDED_BUCKETS = 4096 }; /* a power of two; attempts are numbered one by one */
+enum { FORWARDED_BUCKETS = 4096 }; /* a power of two; request IDs are sequential */
 
 struct attempt {
-    struct tt_list link;  /* in order of sending, that is of terms */
-    struct attempt *next; /* in its bucket */
-    uint64_t request;     /* never the same twice, over restarts too */
-    uint64_t term;        /* of the leader that it is meant for */
-    bool hidden;          /* its entry may be one that a snapshot jumped over */
+    struct tt_list link;  /* in send order, which is also term order */
+    struct attempt *next; /* hash chain */
+    uint64_t request;     /* unique, even across restarts */
+    uint64_t term;        /* term of the addressed leader */
+    bool hidden;          /* its entry may be covered by an installed snapshot */
 };
 
 struct forwarded {
-    struct tt_list attempts;                    /* in order of sending; terms never go down */
+    struct tt_list attempts;                    /* in send order; terms never decrease */
     struct attempt *buckets[FORWARDED_BUCKETS]; /* by request */
 };
 
 void forwarded_init(struct forwarded *forwarded);
-/* Terms never go down from one call to the next. */
+/* Adds an attempt. `term` must not decrease between calls. */
 void forwarded_add(struct forwarded *forwarded, struct attempt *attempt, uint64_t request,
                    uint64_t term);
-/* The attempt of that request, not among them any more; NULL if there is none. */
+/* Removes and returns the attempt for `request`, or returns NULL if there is none. */
 struct attempt *forwarded_take(struct forwarded *forwarded, uint64_t request);
-/* A committed entry of `term` is about to be applied here: the oldest attempt whose fate that
- * settles, not among them any more. It is lost for certain, unless it is `hidden`: then nobody
- * tells. NULL: no further one. */
+/* Removes and returns the oldest attempt with a term below `term`, or NULL if there is none. Call
+ * it before applying a committed entry of `term`. The attempt is certainly lost, unless it is
+ * `hidden`, in which case its outcome is unknown. */
 struct attempt *forwarded_settled(struct forwarded *forwarded, uint64_t term);
-/* A snapshot whose last entry is of `term` has replaced the entries up to it. */
+/* Marks the attempts up to `term` as hidden, after a snapshot whose last entry has that term was
+ * installed. */
 void forwarded_hide(struct forwarded *forwarded, uint64_t term);
 
 #endif

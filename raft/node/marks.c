@@ -1,5 +1,6 @@
-/* The file: u64 magic | cluster id | {u64 member id, ballot, index} for each place | u32 CRC-32C of
- * all before it. It has one size and is replaced as a whole. */
+/* The file has a fixed size and is replaced as a whole:
+ *   u64 magic | cluster ID | {u64 member ID, ballot, index} per slot | u32 CRC-32C of the rest
+ */
 #include "raft/node/marks.h"
 
 #include <stdio.h>
@@ -8,7 +9,7 @@
 #include "base/intmath.h"
 
 enum {
-    MARKS_ID_SIZE = 40, /* of the cluster id, padded with zeros */
+    MARKS_ID_SIZE = 40, /* cluster ID, zero-padded */
     MARKS_HEAD_SIZE = 8 + MARKS_ID_SIZE,
     MARK_SIZE = 24,
     MARKS_SIZE = MARKS_HEAD_SIZE + TT_MARKS_MAX * MARK_SIZE + 4,
@@ -25,7 +26,7 @@ const struct tt_mark *tt_marks_find(const struct tt_marks *marks, uint64_t membe
     return NULL;
 }
 
-/* A free place, or that of the oldest that has left. */
+/* Returns a free slot, or the slot of the oldest former member. */
 static struct tt_mark *make_room(struct tt_marks *marks,
                                  bool (*is_member)(const void *ctx, uint64_t member_id),
                                  const void *ctx)
@@ -38,7 +39,7 @@ static struct tt_mark *make_room(struct tt_marks *marks,
             place = other;
         }
     }
-    TT_ASSERT(place); /* there are more places than members */
+    TT_ASSERT(place); /* there are more slots than members */
     return place;
 }
 
@@ -85,7 +86,7 @@ int tt_marks_load(const struct tt_disk *disk, const char *dir, const char *clust
     memset(ret_marks, 0, sizeof *ret_marks);
     int r = tt_disk_load(disk, path, MARKS_SIZE, &bytes, &why);
     if (r == TT_ENOTFOUND) {
-        return TT_OK; /* nobody was heard yet */
+        return TT_OK; /* no watermarks yet */
     }
     if (r != TT_OK && r != TT_ETOOLARGE) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&why));

@@ -1,37 +1,39 @@
-/* High-water marks: how far each member was heard to have come.
+/* Watermarks: the furthest progress that each member has reported.
+ * A member must never forget its votes and acknowledgements, but its disk can be rolled back, for
+ * example by reverting a VM or restoring a copy of the data directory. The copy is intact, so the
+ * member cannot detect this. Its peers can, because a member's term, vote and committed log never
+ * regress (node_marks.c). They persist the watermarks in DIR/member/marks, so detection works even
+ * if all members restart together.
  *
- * A member must never forget what it voted and acknowledged. Its disk can make it: a virtual
- * machine that was set back, a copy of the data directory that was put back. The copy is intact, so
- * the member itself cannot tell; the others can, since neither its term and vote nor the committed
- * part of its log ever go back (node_marks.c). They write down how far it was, so that they know
- * even when all of them start at once. DIR/member/marks holds it.
- *
- * Ownership: plain struct. Thread: any. Errors: load: TT_ECORRUPT; else of the disk. */
+ * Ownership: plain struct.
+ * Thread: any.
+ * Errors: TT_ECORRUPT from tt_marks_load; otherwise the disk's errors. */
 #ifndef RAFT_NODE_MARKS_H
 #define RAFT_NODE_MARKS_H
 
 #include "base/mem.h"
 #include "raft/storage/disk.h"
 
-/* Members ever heard; beyond it those that have left make room. Known at one time are fewer. */
+/* Capacity, larger than any configuration. When it is reached, former members are evicted. */
 enum { TT_MARKS_MAX = 64 };
 
 struct tt_mark {
-    uint64_t member_id; /* 0: the place is free */
-    uint64_t ballot;    /* twice its term, and one more when it has voted in that */
+    uint64_t member_id; /* 0: free slot */
+    uint64_t ballot;    /* 2 * term, plus 1 if it voted in that term */
     uint64_t index;     /* committed, and durable in its log or snapshot */
 };
 struct tt_marks {
-    struct tt_mark list[TT_MARKS_MAX]; /* in no order */
+    struct tt_mark list[TT_MARKS_MAX]; /* unordered */
 };
 
-/* NULL: never heard. */
+/* Returns the watermark of a member, or NULL if none was recorded. */
 const struct tt_mark *tt_marks_find(const struct tt_marks *marks, uint64_t member_id);
-/* Only ever raises. is_member(ctx, id): what is known of that one still counts. */
+/* Raises a member's watermark; never lowers it. If the table is full, evicts an entry for which
+ * `is_member` returns false. */
 void tt_marks_raise(struct tt_marks *marks, const struct tt_mark *mark,
                     bool (*is_member)(const void *ctx, uint64_t member_id), const void *ctx);
-/* dir: the member's directory. No file, or one of another cluster id (a recovery begins ids anew):
- * no marks. */
+/* Loads the watermarks from the member directory `dir`. Yields none if the file is missing or
+ * belongs to another cluster ID (member IDs restart after a recovery). */
 int tt_marks_load(const struct tt_disk *disk, const char *dir, const char *cluster_id,
                   struct tt_marks *ret_marks, struct tt_err *err) TT_MUST_USE;
 int tt_marks_save(const struct tt_disk *disk, const char *dir, const char *cluster_id,

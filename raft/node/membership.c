@@ -1,13 +1,11 @@
-/* Configurations and the legal steps between them. Pure.
- *
- * Bytes (libraft's encoding, version 1, little-endian): version u8, count u64, then per server id
- * u64, address with its NUL, role u8; zero padding up to a multiple of 8; in the log, then, a
- * command. libraft's decoder reads past the end of what is malformed, so nothing reaches it that
- * config_parse has not accepted; what lies behind the last server it does not look at.
- *
- * Why one server and one step at a time: any majority of the old and of the new configuration then
- * share a server, so two leaders cannot be elected side by side (Raft dissertation, 4.1). Why never
- * back to spare: libraft's leader timer then stays in the past (rule 9). */
+/* Configurations and the valid steps between them. All functions are pure.
+ * The encoding is libraft's version 1, little-endian: u8 version, u64 count, then per server a u64
+ * ID, a NUL-terminated address and a u8 role. Zero padding to a multiple of 8 follows and, in the
+ * log, an optional command. libraft's decoder reads past the end of malformed input, so it receives
+ * only what config_parse has accepted. It ignores the bytes after the last server.
+ * Changing one server at a time ensures that any quorums of the old and the new configuration
+ * overlap, so two leaders cannot be elected concurrently (Raft dissertation, 4.1). Demotion to
+ * spare is forbidden because it leaves libraft's leader timer in the past (rule 9). */
 #include "raft/node/membership.h"
 
 #include <inttypes.h>
@@ -20,7 +18,7 @@
 
 enum { CONFIG_VERSION = 1, CONFIG_ID_SIZE = 8, CONFIG_ALIGN = 8 };
 
-/* tutti's order says how far a server has come; libraft's numbers are its own. */
+/* Converts a role to libraft's numbering, which unlike tutti's is not in promotion order. */
 static int role_to_raft(enum tt_member_role role)
 {
     switch (role) {
@@ -51,7 +49,8 @@ static bool role_from_raft(uint8_t raft_role, enum tt_member_role *ret)
     }
 }
 
-/* A text field: non-empty, terminated within its array, printable, without the separator. */
+/* Reports whether a text field is non-empty, terminated within its array, printable and free of
+ * '@'. */
 static bool text_valid(const char *text, size_t size)
 {
     size_t length = strnlen(text, size);
@@ -114,7 +113,7 @@ int tt_membership_encode(const struct tt_membership *membership, struct tt_bytes
     return r;
 }
 
-/* "name@host:port" into the member's fields. */
+/* Parses "name@host:port" into the member's fields. */
 static bool address_split(struct tt_str address, struct tt_member *ret)
 {
     ptrdiff_t at = tt_str_find(address, '@');
@@ -131,7 +130,7 @@ static bool address_split(struct tt_str address, struct tt_member *ret)
            text_valid(ret->peer_address, sizeof ret->peer_address);
 }
 
-/* One server off the front of *bytes. */
+/* Consumes one server from the front of *bytes. */
 static bool config_parse_member(struct tt_str *bytes, struct tt_member *ret)
 {
     if (bytes->len < CONFIG_ID_SIZE) {
@@ -152,7 +151,7 @@ static bool config_parse_member(struct tt_str *bytes, struct tt_member *ret)
     return true;
 }
 
-/* Off the front of *bytes, with its padding. */
+/* Consumes a configuration and its padding from the front of *rest. */
 static int config_parse(struct tt_str *rest, struct tt_membership *ret, struct tt_err *err)
 {
     struct tt_str bytes = *rest;
@@ -272,8 +271,8 @@ bool tt_membership_proves_removed(const struct tt_membership *committed, uint64_
     return committed->count > 0 && index > added_at && tt_membership_get(committed, id) == NULL;
 }
 
-/* What is in the log already is taken as it is: a bad address in it must not keep its server from
- * being removed. */
+/* Applies the stricter checks for a new member. Members already in the log are exempt, so that an
+ * invalid address cannot prevent their removal. */
 static int newcomer_check(const struct tt_member *member, struct tt_err *err)
 {
     char uri[sizeof((struct tt_peer_identity *)NULL)->uri];
@@ -376,7 +375,7 @@ int tt_membership_recover(const struct tt_member *survivor, uint64_t term, uint6
     if (r < 0) {
         return TT_WRAP(err, r, "recover as the sole voter");
     }
-    /* A new term: entries that the lost majority may hold at this index carry an older one. */
+    /* Use a new term, so that any entry that the lost quorum has at this index is older. */
     *ret = (struct tt_membership_recovery){
         .term = term + 1, .index = last_index + 1, .config = config};
     return 0;

@@ -1,14 +1,15 @@
-/* The servers of a cluster: configurations as bytes and as arrays, the legal changes between them,
- * and the last resort after a lost quorum. Pure functions; membership_op.h drives changes in time.
+/* Encodes cluster configurations, validates membership changes and builds the configuration for
+ * recovery after quorum loss. All functions are pure; membership_op.h executes the changes.
+ * libraft encodes a configuration as {id, address, role} per server, with "name@host:port" as the
+ * address. In the log, a command may follow the configuration and is applied with it, so that
+ * removing a member revokes its certificate in the same entry (docs/adr/0051). Each step changes
+ * one server: add as spare, spare to standby, standby to voter, or remove. Servers are never
+ * demoted (rule 9).
  *
- * A configuration is encoded by libraft ({id, address, role} each); the address holds
- * "name@host:port". In the log a command may follow it, which is applied with it: the removal of a
- * member revokes its certificate in the same entry (docs/adr/0051). At most one server changes per
- * step, by one of: add as spare, spare → standby, standby → voter, remove. Nothing is ever demoted
- * (rule 9).
- * Ownership: plain structs and arrays; encoded bytes are returned as one reference. Thread: any.
- * Errors: TT_EPROTO for bytes that are no configuration, TT_EBADREQUEST/TT_ECONFLICT/TT_ENOTFOUND
- * for a change that is not legal. */
+ * Ownership: plain structs and arrays; encoded bytes are returned with one reference.
+ * Thread: any.
+ * Errors: TT_EPROTO for a malformed configuration; TT_EBADREQUEST, TT_ECONFLICT or TT_ENOTFOUND for
+ * an invalid change. */
 #ifndef RAFT_NODE_MEMBERSHIP_H
 #define RAFT_NODE_MEMBERSHIP_H
 
@@ -18,27 +19,26 @@
 #include "store/proposer.h"
 
 enum {
-    TT_MEMBERSHIP_SIZE_MAX = 4096, /* encoded */
-    TT_MEMBER_ID_BASE = 1000,      /* ids given by a leader: this + the index of the addition */
+    TT_MEMBERSHIP_SIZE_MAX = 4096, /* encoded size, in bytes */
+    TT_MEMBER_ID_BASE = 1000,      /* a leader assigns this + the index of the adding entry */
 };
 
-/* Only id, name, peer_address and role of the members are part of it. */
+/* A configuration. Only the id, name, peer_address and role of each member are used. */
 struct tt_membership {
-    struct tt_member members[TT_MEMBERS_MAX]; /* [0, count); ids, names and peer addresses differ */
-    size_t count;                             /* of members; never above TT_MEMBERS_MAX */
+    struct tt_member members[TT_MEMBERS_MAX]; /* [0, count); IDs, names and peer addresses are unique */
+    size_t count;                             /* at most TT_MEMBERS_MAX */
 };
 
 int tt_membership_encode(const struct tt_membership *membership, struct tt_bytes **ret,
                          struct tt_err *err) TT_MUST_USE;
-/* Checks everything: libraft's own decoder trusts its input. */
+/* Decodes and fully validates a configuration, because libraft's decoder trusts its input. */
 int tt_membership_decode(struct tt_str bytes, struct tt_membership *ret,
                          struct tt_err *err) TT_MUST_USE;
-/* The payload of a RAFT_CHANGE entry: a configuration, and the command that is applied with it
- * (none: empty), which begins behind the padding. *ret_config is the former's bytes alone; may be
- * NULL. */
+/* Splits the payload of a RAFT_CHANGE entry into the configuration and the command that follows its
+ * padding (empty if there is none). `ret_config` may be NULL. */
 int tt_membership_split(struct tt_str payload, struct tt_str *ret_config,
                         struct tt_str *ret_command, struct tt_err *err) TT_MUST_USE;
-/* For libraft; the configuration is the caller's to close or to give away. */
+/* Decodes a configuration into libraft's struct, which the caller must close or pass on. */
 int tt_membership_to_raft(struct tt_str bytes, struct raft_configuration *ret,
                           struct tt_err *err) TT_MUST_USE;
 
@@ -47,29 +47,32 @@ size_t tt_membership_voter_count(const struct tt_membership *membership);
 bool tt_membership_is_voter(const struct tt_membership *membership, uint64_t id);
 bool tt_membership_sole_voter(const struct tt_membership *membership, uint64_t id);
 
-/* The member of this id was removed: the committed configuration of this index is without it and
- * came after the entry that added it, which the id tells (smaller ids are of the first
- * configuration, at index 1). Ids are never given again, so this never becomes untrue. */
+/* Reports whether the configuration committed at `index` proves that member `id` was removed: it
+ * lacks the member and is newer than the entry that added it. The ID encodes that entry's index;
+ * IDs up to TT_MEMBER_ID_BASE belong to the initial configuration at index 1. IDs are never reused,
+ * so a true result is permanent. */
 bool tt_membership_proves_removed(const struct tt_membership *committed, uint64_t index,
                                   uint64_t id);
 
-/* One legal step. `role` is the role after it; NULL-terminated reasons go to err. Who is added has
- * a name that a certificate can bear, and an address that others can reach. */
+/* tt_membership_add adds a spare, whose name must be valid in a certificate and whose address must
+ * be usable by peers. tt_membership_promote advances a member by one step, to `role`. */
 int tt_membership_add(struct tt_membership *membership, const struct tt_member *spare,
                       struct tt_err *err) TT_MUST_USE;
 int tt_membership_promote(struct tt_membership *membership, uint64_t id, enum tt_member_role role,
                           struct tt_err *err) TT_MUST_USE;
-/* reachable_voters: how many of the voters that remain are heard from; a majority must be. */
+/* Removes a member. `reachable_voters` is the number of remaining voters that are reachable; it
+ * must be a quorum if a voter is removed. */
 int tt_membership_remove(struct tt_membership *membership, uint64_t id, size_t reachable_voters,
                          struct tt_err *err) TT_MUST_USE;
 
-/* After a lost quorum, offline: what to append to the log of the one server that goes on alone.
- * `last_*` and `term` are those of its log. The others must never come back: give the cluster a new
- * id. The server then starts as the sole voter; others are added again as new members. */
+/* Offline recovery after quorum loss: the entry to append to the log of the one surviving server.
+ * tt_membership_recover takes that log's `term` and `last_index`. The server then starts as the
+ * sole voter, and others are added as new members. The old members must never return, so the caller
+ * must give the cluster a new ID. */
 struct tt_membership_recovery {
-    uint64_t term;           /* to be made durable, with a vote for the server */
-    uint64_t index;          /* of the new RAFT_CHANGE entry, whose term is `term` */
-    struct tt_bytes *config; /* its payload; one reference */
+    uint64_t term;           /* persist this term, with a vote for the survivor */
+    uint64_t index;          /* index of the new RAFT_CHANGE entry, in `term` */
+    struct tt_bytes *config; /* the entry's payload; one reference */
 };
 int tt_membership_recover(const struct tt_member *survivor, uint64_t term, uint64_t last_index,
                           struct tt_membership_recovery *ret, struct tt_err *err) TT_MUST_USE;

@@ -1,8 +1,8 @@
-/* One membership change at a time, step by step; the states and their order are in the header.
- *
- * Failure: a step that is not legal ends the op with its reason and appends nothing. Overdue before
- * anything was appended: TT_EUNAVAILABLE; after: TT_ETIMEOUT, the change may or may not happen. A
- * PROMOTE that fails while catching up leaves a standby behind, which may be promoted again. */
+/* Executes one membership change at a time; the header describes the states.
+ * Failure modes: an invalid step fails the op with its reason and appends nothing. A timeout is
+ * TT_EUNAVAILABLE before anything was appended, and TT_ETIMEOUT afterwards, when the change may or
+ * may not take effect. A PROMOTE that fails during catch-up leaves a standby, which can be promoted
+ * again. */
 #include "raft/node/membership_op.h"
 
 #include <inttypes.h>
@@ -104,7 +104,7 @@ static void end_with(struct tt_node *node, int code, const char *why)
     end(node, code, &err);
 }
 
-/* The entry of `next`: the configuration and, behind it, the stamped command that goes with it. */
+/* Builds the entry for `next`: the configuration, followed by the timestamped command, if any. */
 static int make_entry(struct tt_node *node, const struct tt_membership *next, struct tt_bytes **ret,
                       struct tt_err *err)
 {
@@ -127,7 +127,7 @@ static int make_entry(struct tt_node *node, const struct tt_membership *next, st
     return r;
 }
 
-/* Appends `next` as the new configuration. False: the op has ended. */
+/* Appends `next` as the new configuration. Returns false if the op has ended. */
 static bool append(struct tt_node *node, const struct tt_membership *next)
 {
     struct tt_bytes *bytes = NULL;
@@ -149,7 +149,7 @@ static bool append(struct tt_node *node, const struct tt_membership *next)
         return false;
     }
     if (tt_sm_state(&node->change.sm) == CHANGE_IDLE) {
-        return false; /* committed and applied on the spot, or leadership lost */
+        return false; /* committed and applied immediately, or leadership lost */
     }
     node->change.index = index;
     tt_sm_move(&node->change.sm, CHANGE_APPENDED);
@@ -161,7 +161,7 @@ static void add(struct tt_node *node)
     struct tt_membership next = node->membership;
     struct tt_member *spare = &node->change.member;
     if (spare->id == 0) {
-        spare->id = TT_MEMBER_ID_BASE + node->last_index + 1; /* never given before, never again */
+        spare->id = TT_MEMBER_ID_BASE + node->last_index + 1; /* unique for all time */
     }
     struct tt_err err;
     tt_err_init(&err);
@@ -302,8 +302,8 @@ static void remove_member(struct tt_node *node)
     if (r < 0) {
         end(node, r, &err);
     } else if (id == node->config.id) {
-        /* A leader that is no member by its own log, uncommitted, could neither lead again nor vote
-         * for one with less: somebody else has to remove it. */
+        /* A leader with its own uncommitted removal in its log could neither be re-elected nor vote
+         * for a server with a shorter log, so another leader must remove it. */
         node->change.tries = 0;
         transfer(node, 0);
     } else {
@@ -327,12 +327,12 @@ static void begin(struct tt_node *node)
         begin_transfer(node);
         break;
     case TT_CHANGE_SNAPSHOT:
-        TT_ASSERT(false); /* answered before it gets here */
+        TT_ASSERT(false); /* handled before this point */
         break;
     }
 }
 
-/* Takes the reference on command. */
+/* Starts a change. Takes the reference on `command`. */
 static void accept(struct tt_node *node, enum tt_change_kind kind, const struct tt_member *member,
                    struct tt_bytes *command, uint64_t deadline_ms)
 {
@@ -404,7 +404,7 @@ void membership_op_add(struct tt_node *node, struct tt_change_op *op)
         }
     } else if (node->lead_term == 0 && op->kind == TT_CHANGE_REMOVE &&
                op->member.id == node->config.id) {
-        /* The leader ends the connections with the entry: the answer could not come back. */
+        /* The leader disconnects the removed server, so the response could not arrive. */
         int code = TT_FAIL(&op->err, TT_ECONFLICT,
                            "a server does not hear the answer to its own removal: ask another one");
         node_out_change(node, op, code);
@@ -466,7 +466,7 @@ static void probing_turn(struct tt_node *node)
     struct membership_op *change = &node->change;
     const struct node_peer *peer = node_peer_find(node, change->member.id);
     if (peer && peer->info_ms > change->asked_ms) {
-        promote_step(node, TT_ROLE_STANDBY); /* it is there and answers as what it claims to be */
+        promote_step(node, TT_ROLE_STANDBY); /* it is reachable and has the expected identity */
     } else if ((node->now_ms - change->asked_ms) % PROBE_RETRY_MS >= PROBE_RETRY_MS / 2) {
         node_send_info(node, change->member.id, true);
     }
@@ -501,7 +501,7 @@ static void transferring_turn(struct tt_node *node)
     if (raft_transferee(&node->raft) != 0) {
         return;
     }
-    /* The core gave up after an election timeout and leads on. */
+    /* The core aborted the transfer after an election timeout and is still the leader. */
     if (change->tries < CHANGE_TRANSFER_TRIES) {
         transfer(node, change->transfer_to);
     } else {
@@ -583,11 +583,11 @@ void membership_op_leadership_lost(struct tt_node *node)
             end_with(node, TT_ENOTLEADER, "it led: leadership was handed over, ask again");
             break;
         }
-        end_with(node, 0, ""); /* who leads now is seen in the status */
+        end_with(node, 0, ""); /* the status shows the new leader */
         break;
     case CHANGE_APPENDED:
         if (change->index <= node->commit_index) {
-            end_with(node, 0, ""); /* it took effect: we are no member or no voter any more */
+            end_with(node, 0, ""); /* committed: this server is no longer a member or voter */
             break;
         }
         end_with(node, TT_ETIMEOUT, "leadership was lost before the change was committed");

@@ -1,13 +1,12 @@
-/* Lifecycle and inputs of the node.
- *
+/* The node's lifecycle and inputs.
  *            tt_node_start                 own vote durable
  *   NEW ───────────────────→ ELECTING ─────────────────────→ RUNNING ⇄ INSTALLING
  *    └──────── not the sole voter ───────────────────────────↗
  *   any live state → FAULTED (rule 10) or STOPPED
- *
- * An input does its own work at once; tt_node_turn, once per loop turn, does what can be shared by
- * a run of inputs: applies, packs and submits commands, starts read rounds, ends what is overdue,
- * and releases the outbox. Answers therefore never leave from within the submitting call. */
+ * Each input does its own work immediately. tt_node_turn runs once per loop iteration and does the
+ * work that a batch of inputs can share: it applies entries, batches and submits commands, starts
+ * read rounds, expires ops and flushes the outbox. Responses are therefore never delivered from
+ * within the submitting call. */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
@@ -64,7 +63,7 @@ bool node_live(const struct tt_node *node)
 
 uint64_t node_now(struct tt_node *node)
 {
-    /* libraft computes with differences: time must not step back. */
+    /* libraft subtracts times, so the time must never decrease. */
     node->now_ms = tt_u64_max(node->now_ms, tt_clock_ms(node->config.clock));
     return node->now_ms;
 }
@@ -116,7 +115,7 @@ struct node_peer *node_peer(struct tt_node *node, uint64_t id)
     if (peer) {
         return peer;
     }
-    /* A free slot, or that of the one who is no member and was not heard for the longest time. */
+    /* Use a free slot, or that of the non-member with the oldest last contact. */
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
         struct node_peer *slot = &node->peers[i];
         bool reusable = slot->id == 0 ||
@@ -161,7 +160,7 @@ uint64_t node_leader(struct tt_node *node)
 static void defaults(struct tt_node_config *config)
 {
     struct {
-        uint64_t *field; /* of config; 0 = not given */
+        uint64_t *field; /* in `config`; 0 = unset */
         uint64_t value;  /* the default */
     } const wide[] = {
         {&config->cache_size_max, 16 << 20},    {&config->snapshot_log_size_min, 256 << 20},
@@ -248,8 +247,9 @@ void tt_node_stop(struct tt_node *node)
     node_out_flush(node, true);
 }
 
-/* A follower that has become the only voter would lead in the term it is in; its former leader led
- * in that one too. So it takes the next term first, by the vote it would give anyone (rule 3). */
+/* Advances the term of a follower that has become the sole voter. It would otherwise lead in its
+ * current term, which its former leader also led. The term advances through a RequestVote that the
+ * node sends to itself (rule 3). */
 static void sole_voter_term(struct tt_node *node)
 {
     struct raft_message message = {
@@ -306,8 +306,8 @@ void tt_node_receive(struct tt_node *node, uint64_t peer_id, struct tt_bytes *fr
         r = TT_FAIL(&err, TT_EFORBIDDEN, "a message of type %d is not for its role",
                     (int)message->body_case);
     }
-    /* A spare has no log to lose, nor has it had a word of ours that counts: its own ends nobody.
-     */
+    /* A spare has no log to lose and has received no binding vote or acknowledgement, so its
+     * watermarks are ignored. */
     if (r == 0 && member->role != TT_ROLE_SPARE && !node_marks_admit(node, peer_id, message)) {
         r = TT_FAIL(&err, TT_ECONFLICT, "one of the two disks holds an older copy");
     }
@@ -366,7 +366,8 @@ static void info_turn(struct tt_node *node)
     }
 }
 
-/* When the next tick is due: the core's timer, work that waits for time, or the rest of a run. */
+/* Sets the timer for the next tick: the core's timeout, pending deadlines or unfinished apply
+ * work. */
 static void schedule(struct tt_node *node)
 {
     if (!node_live(node)) {
@@ -374,7 +375,7 @@ static void schedule(struct tt_node *node)
     }
     uint64_t at = node->now_ms + 1000;
     if (node_alive(node)) {
-        /* A time in the past would spin (rule 9). */
+        /* A time in the past would cause a busy loop (rule 9). */
         uint64_t left_ms =
             raft_timeout(&node->raft) - tt_u64_min(raft_timeout(&node->raft), node_core_time(node));
         at = tt_u64_min(at, node->now_ms + tt_u64_max(left_ms, 1));

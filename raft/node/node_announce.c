@@ -1,14 +1,11 @@
-/* Telling followers of a commit at once.
- *
- * The core tells followers the commit index with the next entries or the next heartbeat. On a busy
- * leader that is soon; on a quiet one a write through a follower, or a watch on it, would wait for
- * the heartbeat. So at the end of a turn the leader sends an AppendEntries without entries to every
- * follower that is known to hold the log up to the commit index and has not been told of it: its
- * previous entry is the commit index itself, so the follower's own check of the match stays the
- * judge, and a message that is lost or late does no harm.
- *
- * What a follower holds is known from its answers in the present term; an answer of an older term
- * counts for nothing. */
+/* Notifies followers of a commit immediately.
+ * The core sends the commit index with the next entries or heartbeat. That is soon on a busy
+ * leader, but on an idle one a write or watch through a follower would wait for the heartbeat. So
+ * at the end of each turn, the leader sends an empty AppendEntries to every follower that has
+ * matched the commit index but has not been sent it. The message's previous entry is the commit
+ * index itself, so the follower's own consistency check still decides, and a lost or late message
+ * is harmless.
+ * A follower's match index is taken only from its responses in the current term. */
 #include "raft/node/node_parts.h"
 
 void node_announce_sent(struct tt_node *node, uint64_t peer_id, uint64_t commit)

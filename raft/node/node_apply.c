@@ -1,11 +1,10 @@
-/* Committed entries into the state machine, in order, each once; then publish, then answers.
- *
- * Entries come from memory, after a restart from the log in runs. Nothing is applied while a
- * snapshot is being installed: the commit index already counts entries behind it (rule 5). A run is
- * bounded so that the core thread comes back to its loop.
- *
- * State hashes: after each barrier every member tells the others the hash of its state there. A
- * member whose hash a majority of the voters contradicts stops (promise 8). */
+/* Applies committed entries to the state machine, in order and exactly once, then publishes and
+ * responds.
+ * Entries come from the cache or, after a restart, from the log in runs. Nothing is applied during
+ * a snapshot install, because the commit index already covers entries after the snapshot (rule 5).
+ * Each run is bounded so that the core thread returns to its loop.
+ * After each barrier, every member broadcasts its state hash at that index. A member whose hash
+ * differs from that of a quorum of voters stops (promise 8). */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
@@ -15,7 +14,7 @@
 
 enum {
     APPLY_RUN_SIZE_MAX = 2 << 20,
-    REPLAY_RUN_SIZE_MAX = 16 << 20, /* of what was read from disk, up to 4 MiB of it */
+    REPLAY_RUN_SIZE_MAX = 16 << 20, /* for entries read from disk, at most 4 MiB per read */
 };
 
 static void apply_fault(struct tt_node *node, struct tt_err *err, int code, uint64_t index)
@@ -24,7 +23,8 @@ static void apply_fault(struct tt_node *node, struct tt_err *err, int code, uint
     node_fault(node, err);
 }
 
-/* The commands of one entry. `batch`: the proposals they came from, or NULL. */
+/* Applies the commands of one entry. `batch` holds the local proposals that produced it, or is
+ * NULL. */
 static bool apply_commands(struct tt_node *node, const struct tt_wal_entry *entry,
                            struct proposal_batch *batch)
 {
@@ -64,7 +64,8 @@ static bool apply_commands(struct tt_node *node, const struct tt_wal_entry *entr
     return true;
 }
 
-/* The configuration was told to the core when it was committed; here counts what goes with it. */
+/* Applies the command attached to a configuration entry. The core received the configuration itself
+ * at commit. */
 static bool apply_change(struct tt_node *node, const struct tt_wal_entry *entry)
 {
     const struct tt_fsm *fsm = &node->config.fsm;
@@ -134,7 +135,7 @@ static bool apply_entry(struct tt_node *node, const struct tt_wal_entry *entry)
         }
         break;
     default:
-        break; /* there are no others */
+        break; /* no other types exist */
     }
     node->applied_index = entry->index;
     node->applied_term = entry->term;
@@ -145,8 +146,8 @@ static bool apply_entry(struct tt_node *node, const struct tt_wal_entry *entry)
     return true;
 }
 
-/* The last entry that all members have, as far as the leader knows; 0: we do not lead. What was
- * committed last is asked for its term when it is announced. */
+/* Returns the last index that all members are known to have, or 0 if this server is not the leader.
+ * Excludes the last applied entry, whose term is needed to announce the commit. */
 static uint64_t settled_index(const struct tt_node *node)
 {
     uint64_t settled =
@@ -184,7 +185,7 @@ static bool may_apply(const struct tt_node *node)
            (node->apply_stop == 0 || node->applied_index < node->apply_stop);
 }
 
-/* How many voters gave this hash at this index; ourselves included. */
+/* Counts the voters, including this server, that reported `hash` at `index`. */
 static size_t hash_votes(const struct tt_node *node, uint64_t index, uint64_t hash, uint64_t own)
 {
     size_t votes = 0;
@@ -217,8 +218,8 @@ static void hash_contradicted(struct tt_node *node, uint64_t index)
     node_fault(node, &err);
 }
 
-/* Our hash at this index against those of the others, whichever came first: a member that lags
- * behind has theirs before its own. */
+/* Compares the local hash at `index` with the peers' hashes. Either may arrive first: a lagging
+ * member receives the peers' hashes before it computes its own. */
 static void hash_judge(struct tt_node *node, uint64_t index)
 {
     size_t at = 0;
@@ -272,11 +273,11 @@ void node_apply(struct tt_node *node)
 void node_apply_read_done(struct tt_node *node, const struct tt_wal_entry *entries, size_t count)
 {
     uint64_t hashed = node->own_hash_index[0];
-    node->apply_size = 0; /* what is left beyond the bound is read once more */
+    node->apply_size = 0; /* entries beyond the limit are read again */
     for (size_t i = 0; i < count && may_apply(node) && node->apply_size < REPLAY_RUN_SIZE_MAX;
          i++) {
         if (entries[i].index != node->applied_index + 1) {
-            continue; /* applied from memory meanwhile */
+            continue; /* already applied from the cache */
         }
         if (!apply_entry(node, &entries[i])) {
             return;
@@ -304,6 +305,6 @@ void node_hash_turn(struct tt_node *node)
     node->hash_due_ms = node->now_ms + node->config.hash_interval_ms;
     struct tt_bytes *payload = tt_bytes_new(zero, sizeof zero);
     uint64_t index;
-    (void)node_submit(node, RAFT_BARRIER, payload, &index); /* refused: tried again when due */
+    (void)node_submit(node, RAFT_BARRIER, payload, &index); /* if rejected, retried at the next interval */
     tt_bytes_unref(payload);
 }

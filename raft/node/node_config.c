@@ -1,8 +1,7 @@
-/* The configurations in the node's log: the newest one counts, the committed ones are told to the
- * core (rule 9), the uncommitted ones can be rolled back by a truncation.
- *
- * Why before anything else is fed: the core forgets a committed configuration when a newer one
- * arrives before it has been told that the older one is committed. */
+/* Tracks the configurations in the node's log. The newest one is active, committed ones are
+ * reported to the core (rule 9), and a truncation can roll back uncommitted ones.
+ * A commit must be reported before any other input, because the core loses a committed
+ * configuration if a newer one arrives before it has learned of that commit. */
 #include "raft/node/node_parts.h"
 
 static struct tt_str view(const struct tt_bytes *bytes)
@@ -10,7 +9,7 @@ static struct tt_str view(const struct tt_bytes *bytes)
     return tt_str((const char *)bytes->ptr, bytes->size);
 }
 
-/* `membership` follows the newest configuration there is. */
+/* Sets `membership` to the newest configuration. */
 static void refresh(struct tt_node *node)
 {
     const struct node_config_entry *newest =
@@ -19,12 +18,13 @@ static void refresh(struct tt_node *node)
     node->membership.count = 0;
     if (newest->bytes) {
         int r = tt_membership_decode(view(newest->bytes), &node->membership, NULL);
-        TT_ASSERT(r == 0); /* checked when it was received or loaded */
+        TT_ASSERT(r == 0); /* validated when received or loaded */
     }
     node_members_changed(node);
 }
 
-/* Whom it leaves out is not heard from now on. */
+/* Publishes the committed configuration. Frames from servers that it excludes are dropped from now
+ * on. */
 static void note_committed(struct tt_node *node)
 {
     const struct node_config_entry *committed = &node->config_committed;
@@ -52,8 +52,9 @@ void node_config_push(struct tt_node *node, uint64_t index, struct tt_bytes *pay
     struct tt_str config = {NULL, 0};
     struct tt_str command;
     int r = tt_membership_split(view(payload), &config, &command, NULL);
-    TT_ASSERT(r == 0); /* as above */
-    /* At most one is uncommitted at a time, so few are not known to be committed. */
+    TT_ASSERT(r == 0); /* validated when received or loaded */
+    /* At most one configuration is uncommitted at a time, so the oldest in a full array is
+     * committed. */
     if (node->config_count == NODE_CONFIGS_MAX) {
         tt_bytes_unref(node->config_committed.bytes);
         node->config_committed = node->configs[0];

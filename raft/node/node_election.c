@@ -1,32 +1,30 @@
-/* An election without waiting for the timer: when the leader's process is known to be gone, and
- * when a server has just started and hears of no leader (then most likely all of them have).
- *
- * A killed process refuses connections within milliseconds, while the election timer runs for half
- * a second to a whole one, and the slower of two decides (rule 11): a follower refuses pre-votes
- * until its own timer has fired. libraft's core cannot be told that a leader is gone, but its time
- * is ours to give: here it steps forward to the core's own timeout. Correctness never depends on
- * time, and pre-vote keeps a server that is wrong about the leader from disturbing the others.
- *
- *   leader's address refuses → wait (turns by rank) → timer fired → candidate → leads, follows, or
- *   again after a random while; after EARLY_TRIES the ordinary timer takes over.
- *
- * Turns: two candidates at the same moment split the votes and lose a whole timeout. The voters
- * take turns by their place among the voters that are left, EARLY_TURN_MS apart, which is longer
- * than a vote takes; the first to have asked for votes in vain is a candidate by then and votes. */
+/* Starts an election before the timeout: when the leader's process is known to have exited, or when
+ * a server has just started and finds no leader (most likely because all servers restarted).
+ * A killed process refuses connections within milliseconds, but the election timeout is 0.5 to 1 s,
+ * and the slower of two followers decides, because a follower rejects pre-votes until its own timer
+ * has fired (rule 11). libraft's core has no input for a lost leader, so this module advances the
+ * core's clock to its timeout. Safety never depends on time, and pre-vote keeps a mistaken server
+ * from disrupting the others.
+ *   leader refuses connections → wait (by rank) → fire the timer → candidate
+ *   → leader, follower, or retry after a random delay
+ * After EARLY_TRIES attempts, the normal timer takes over.
+ * Simultaneous candidates would split the vote and lose a full timeout. The remaining voters
+ * therefore start in rank order, EARLY_TURN_MS apart, which is longer than a vote takes. An earlier
+ * voter whose attempt failed is a candidate by then and grants its vote. */
 #include "raft/node/node_parts.h"
 
 #include "base/log.h"
 
 enum {
-    EARLY_START_MS = 100, /* after a start: connections and the heartbeat of one who leads */
-    EARLY_DOUBT_MS = 10,  /* beyond a heartbeat */
+    EARLY_START_MS = 100, /* after a start: time to connect and receive a heartbeat */
+    EARLY_DOUBT_MS = 10,  /* added to the heartbeat interval */
     EARLY_TURN_MS = 60,
     EARLY_JITTER_MS = 15,
     EARLY_TRIES = 3,
     EARLY_RETRY_MS = 120
 };
 
-/* How many voters other than the leader have their turn before us. */
+/* Returns the number of voters, excluding the leader, that rank before this server. */
 static uint64_t turn_of(const struct tt_node *node, uint64_t leader_id)
 {
     uint64_t before = 0;
@@ -38,7 +36,7 @@ static uint64_t turn_of(const struct tt_node *node, uint64_t leader_id)
     return before;
 }
 
-/* leader_id: the server that is waited for in vain; 0: none is known. */
+/* Schedules an early election. `leader_id` is the unresponsive leader, or 0 if none is known. */
 static void begin(struct tt_node *node, uint64_t leader_id, uint64_t delay_ms)
 {
     node->early.leader_id = leader_id;
@@ -65,11 +63,12 @@ void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id)
         return;
     }
     TT_LOG(TT_LOG_INFO, "raft", "the leader's process is gone", TT_F_U64("peer", peer_id));
-    /* One that is alive after all has its next heartbeat to be heard by. */
+    /* Give a leader that is still alive time to send its next heartbeat. */
     begin(node, peer_id, node->config.heartbeat_ms + EARLY_DOUBT_MS);
 }
 
-/* Somebody leads, or we have voted for another one, or the leader is heard again. */
+/* Reports whether the early election is unnecessary: a leader exists, this server has voted for
+ * another, or the old leader has responded. */
 static bool settled(struct tt_node *node)
 {
     uint64_t leader_id = node->early.leader_id;

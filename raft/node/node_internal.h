@@ -1,24 +1,25 @@
-/* The node's state, shared by its source files (through node_parts.h); nobody else includes it.
- *
+/* The node's state. Private to the node's source files, which include it through node_parts.h.
  *   node.c          lifecycle, inputs, the turn
- *   node_step.c     raft_step and what its update demands (rules 2, 3, 4, 6, 10)
- *   node_start.c    from the disk's contents to a running core (rules 3, 7)
- *   node_log.c      log requests and what their completions are worth (rule 2)
+ *   node_step.c     raft_step and the handling of its updates (rules 2, 3, 4, 6, 10)
+ *   node_start.c    starts the core from the state on disk (rules 3, 7)
+ *   node_log.c      log requests and their completions (rule 2)
  *   node_config.c   configurations in the log (rule 9)
- *   node_members.c  who is heard, and what for
- *   node_status.c   what others may see
- *   node_send.c     raft messages out, entries for followers, the outbox (rule 6)
- *   node_space.c    what a disk with little room stops (rule 8)
- *   node_marks.c    members whose disk was put back to an older state
- *   node_announce.c telling followers of a commit at once
- *   node_election.c an election at once when the leader's process is gone
- *   node_recv.c     frames in (rule 1)
- *   node_apply.c    committed entries into the state machine, state hashes (rules 5, 7)
- *   node_snapshot.c taking and installing (rules 5, 7, 9)
- *   node_stream.c   a snapshot on its way between two servers (rule 5)
- *   proposals.c, read_index.c, membership_op.c   what clients ask for
+ *   node_members.c  which peers may send which messages
+ *   node_status.c   status and statistics
+ *   node_send.c     outgoing messages, entries for followers, the outbox (rule 6)
+ *   node_space.c    low disk space (rule 8)
+ *   node_marks.c    detects members whose disk was rolled back
+ *   node_announce.c notifies followers of a commit immediately
+ *   node_election.c early election when the leader's process has exited
+ *   node_recv.c     incoming frames (rule 1)
+ *   node_apply.c    applies committed entries; state hashes (rules 5, 7)
+ *   node_snapshot.c takes and installs snapshots (rules 5, 7, 9)
+ *   node_stream.c   snapshot transfer between two servers (rule 5)
+ *   proposals.c, read_index.c, membership_op.c   client requests
  *
- * Ownership, thread, errors: as node.h. */
+ * Ownership: as in node.h.
+ * Thread: as in node.h.
+ * Errors: as in node.h. */
 #ifndef RAFT_NODE_NODE_INTERNAL_H
 #define RAFT_NODE_NODE_INTERNAL_H
 
@@ -40,10 +41,10 @@
 
 enum {
     NODE_PEERS_MAX = 2 * TT_MEMBERS_MAX,
-    NODE_CONFIGS_MAX = 8, /* configurations in the log that are not known to be committed */
+    NODE_CONFIGS_MAX = 8, /* logged configurations not known to be committed */
     NODE_FEED_MAX = PEER_ENTRIES_MAX,
     NODE_HASHES_MAX = 4,
-    NODE_TRAILING_MAX = 4096, /* entries kept behind a snapshot; a power of two */
+    NODE_TRAILING_MAX = 4096, /* maximum trailing entries; a power of two */
     NODE_TICK_MS = 50,        /* deadlines, retries */
     NODE_INFO_INTERVAL_MS = 2000,
     NODE_READ_SIZE_MAX = 4 << 20,
@@ -53,198 +54,197 @@ enum {
 
 enum node_state {
     NODE_NEW,        /* before tt_node_start */
-    NODE_ELECTING,   /* a sole voter makes its next term and its vote durable (rule 3) */
-    NODE_RUNNING,    /* the core is driven */
-    NODE_INSTALLING, /* the core is driven, but its log and state are being replaced (rule 5) */
-    NODE_FAULTED,    /* rule 10: nothing is done any more */
+    NODE_ELECTING,   /* a sole voter persists its next term and vote (rule 3) */
+    NODE_RUNNING,    /* the core is running */
+    NODE_INSTALLING, /* the core runs while its log and state are replaced (rule 5) */
+    NODE_FAULTED,    /* after a fatal error (rule 10); inputs are ignored */
     NODE_STOPPED,
 };
 
-/* A snapshot on its way to a follower. One per peer, the file is pinned by its index. */
+/* A snapshot transfer to a follower. There is one per peer, and its index pins the file. */
 enum node_stream_state { STREAM_IDLE, STREAM_OFFERED, STREAM_READING, STREAM_WAITING, STREAM_DONE };
 struct node_stream {
-    enum node_stream_state state;      /* STREAM_IDLE: the rest means nothing */
+    enum node_stream_state state;      /* if STREAM_IDLE, the other members are unused */
     struct tt_node_snapshot *snapshot; /* owned; NULL when idle */
-    uint64_t offset;                   /* of the piece being read or acknowledged next */
-    uint64_t active_ms;                /* when the peer was last heard about it */
-    uint64_t sent_ms;                  /* when the last frame left, for retries */
-    uint32_t begun;                    /* how often it was read from the start */
+    uint64_t offset;                   /* offset of the next chunk to read or be acknowledged */
+    uint64_t active_ms;                /* time of the peer's last response */
+    uint64_t sent_ms;                  /* time of the last frame sent, for retries */
+    uint32_t begun;                    /* how often the transfer started from offset 0 */
 };
 
 struct node_peer {
-    uint64_t id;              /* 0: the slot is free */
-    bool disk_low;            /* as it says itself */
-    uint64_t matched;         /* it holds our log up to here, by its answers in matched_term */
-    uint64_t matched_term;    /* of matched and commit_sent: they count in no other term */
-    uint64_t commit_sent;     /* the newest commit index it was told in matched_term */
-    bool reading;             /* a log read for it is out */
-    uint64_t heard_ms;        /* its last frame; 0 = never */
-    uint64_t info_ms;         /* its last MemberInfo; 0 = never */
-    uint64_t info_last_index; /* last index of the peer's log then */
-    uint32_t feature_level;   /* newest that its program understood then; 0 = not known */
-    uint64_t known_index;     /* of the newest committed configuration that it knew then */
-    char api_address[TT_ADDRESS_SIZE]; /* host:port, as told then; "" = not known */
-    struct node_stream stream;         /* our snapshot on its way to it */
-    uint64_t hash_index;               /* its newest state hash */
-    uint64_t hash;                     /* of its state at hash_index */
+    uint64_t id;              /* 0: free slot */
+    bool disk_low;            /* as reported by the peer */
+    uint64_t matched;         /* match index, from its responses in matched_term */
+    uint64_t matched_term;    /* the term in which matched and commit_sent are valid */
+    uint64_t commit_sent;     /* highest commit index sent in matched_term */
+    bool reading;             /* a log read for this peer is in flight */
+    uint64_t heard_ms;        /* time of its last frame; 0 = never */
+    uint64_t info_ms;         /* time of its last MemberInfo; 0 = never */
+    uint64_t info_last_index; /* from MemberInfo: its last log index */
+    uint32_t feature_level;   /* from MemberInfo: highest supported level; 0 = unknown */
+    uint64_t known_index;     /* from MemberInfo: index of its newest committed configuration */
+    char api_address[TT_ADDRESS_SIZE]; /* from MemberInfo: host:port; "" = unknown */
+    struct node_stream stream;         /* snapshot transfer to this peer */
+    uint64_t hash_index;               /* index of its newest state hash */
+    uint64_t hash;                     /* its state hash at hash_index */
 };
 
-/* A log request of ours, until done. */
+/* A log request in flight. */
 struct node_write {
-    struct tt_wal_req req; /* the log queue's until done */
+    struct tt_wal_req req; /* used by the log queue until done */
     struct tt_list link;   /* node.writes */
-    struct tt_node *node;  /* NULL: the node is gone, just free it */
+    struct tt_node *node;  /* NULL: the node was freed, so only free the request */
     uint64_t first;        /* APPEND: first index */
-    uint64_t valid_last;   /* APPEND: last index that is still what this write put there (rule 2) */
-    uint64_t peer_id;      /* READ: 0 = to apply */
-    uint64_t prev_term;    /* READ for a peer: of the entry before */
-    uint64_t want;         /* READ: entries wanted */
+    uint64_t valid_last;   /* APPEND: last index not truncated since this write (rule 2) */
+    uint64_t peer_id;      /* READ: destination peer; 0 = for apply */
+    uint64_t prev_term;    /* READ for a peer: term of the preceding entry */
+    uint64_t want;         /* READ: number of entries requested */
     struct tt_wal_snapshot snapshot; /* SNAPSHOT, INSTALL: what req.snapshot points to */
     struct tt_err err;               /* what req.err points to */
-    struct tt_wal_entry entries[];   /* APPEND: refs; READ: room */
+    struct tt_wal_entry entries[];   /* APPEND: references; READ: output buffer */
 };
 
-/* What must not leave before the term and vote it relies on are durable (rule 6). */
+/* An output that is held until the term and vote that it depends on are durable (rule 6). */
 enum node_out_kind { OUT_FRAME, OUT_PROPOSE, OUT_READ, OUT_CHANGE };
 struct node_out {
     struct tt_list link;     /* node.outbox */
-    enum node_out_kind kind; /* which of frame and op is set */
-    uint64_t hold;           /* leaves when node.hold_done has reached it */
-    uint64_t peer_id;        /* OUT_FRAME: to whom */
-    bool bulk;               /* OUT_FRAME: a snapshot piece */
+    enum node_out_kind kind; /* selects the frame members or a member of `op` */
+    uint64_t hold;           /* released when node.hold_done reaches this value */
+    uint64_t peer_id;        /* OUT_FRAME: destination */
+    bool bulk;               /* OUT_FRAME: a snapshot chunk */
     union {
-        struct tt_propose_op *propose; /* OUT_PROPOSE: the caller's, code set */
-        struct tt_read_op *read;       /* OUT_READ: likewise */
-        struct tt_change_op *change;   /* OUT_CHANGE: likewise */
-    } op;                              /* whose answer it is */
-    size_t part_count;                 /* OUT_FRAME: of parts; else 0 */
-    struct tt_bytes *parts[];          /* of the frame: references */
+        struct tt_propose_op *propose; /* OUT_PROPOSE */
+        struct tt_read_op *read;       /* OUT_READ */
+        struct tt_change_op *change;   /* OUT_CHANGE */
+    } op;                              /* the caller's op, with its code set */
+    size_t part_count;                 /* 0 unless OUT_FRAME */
+    struct tt_bytes *parts[];          /* references to the frame's parts */
 };
 
-/* The election that a refused connection brings forward. */
+/* An early election, triggered by a refused connection. */
 struct node_early_election {
-    uint64_t at_ms;     /* the core's timer is to fire then; 0 = as usual */
-    uint64_t leader_id; /* who is gone */
-    uint64_t since_ms;  /* when that was seen */
-    unsigned tries;     /* left */
+    uint64_t at_ms;     /* when to fire the core's timer; 0 = none scheduled */
+    uint64_t leader_id; /* the lost leader */
+    uint64_t since_ms;  /* when the loss was detected */
+    unsigned tries;     /* attempts remaining */
 };
 
 struct node_config_entry {
-    uint64_t index;         /* of the entry; 0: of the start */
+    uint64_t index;         /* entry index; 0: no configuration yet */
     struct tt_bytes *bytes; /* a reference */
 };
 
 struct tt_node {
-    struct tt_node_config config;      /* strings replaced by the copies below */
-    char name[TT_NAME_SIZE];           /* of this server */
-    char api_address[TT_ADDRESS_SIZE]; /* host:port that clients reach */
-    char cluster_id[40];               /* what `cluster` is the hash of */
+    struct tt_node_config config;      /* its strings point to the copies below */
+    char name[TT_NAME_SIZE];
+    char api_address[TT_ADDRESS_SIZE]; /* host:port for clients */
+    char cluster_id[40];
     uint64_t cluster;                  /* hash of cluster_id */
     struct tt_sm sm;                   /* enum node_state */
     struct raft raft;                  /* libraft's core; valid when raft_open */
-    bool raft_open;                    /* raft is initialised */
-    uint64_t now_ms;                   /* of the current input; never backwards */
-    uint64_t core_ahead_ms; /* libraft's time is ahead by this, for early elections; only grows */
-    struct node_early_election early; /* an election before the core's own timer */
-    struct tt_rng rng;                /* for jitter and the first request id; seeded by config */
-    uint64_t next_request;            /* ids of what is asked of other servers */
-    struct tt_node_stats stats;       /* since the start */
+    bool raft_open;
+    uint64_t now_ms;                   /* time of the current input; never decreases */
+    uint64_t core_ahead_ms; /* offset of libraft's clock, for early elections; only grows */
+    struct node_early_election early;
+    struct tt_rng rng;                /* jitter and the first request ID; seeded from config */
+    uint64_t next_request;            /* last ID used for a request to a peer */
+    struct tt_node_stats stats;
 #ifdef TT_SIM
-    struct tt_node_faults faults; /* all false unless the simulator sets one */
+    struct tt_node_faults faults; /* all false unless the simulator injects one */
 #endif
 
     /* The log. */
     struct tt_wal_cache *cache;
-    uint64_t epoch;                     /* raised at truncation and install */
-    uint64_t last_index;                /* of the log in memory */
-    uint64_t first_index;               /* of the log on disk, for reads */
+    uint64_t epoch;                     /* incremented on truncation and install */
+    uint64_t last_index;                /* last index of the in-memory log */
+    uint64_t first_index;               /* first index of the log on disk, for reads */
     struct tt_list writes;              /* node_write, in order of submission */
     uint64_t log_bytes;                 /* since the last snapshot */
-    struct burst burst;                 /* of log_bytes */
-    struct tt_node_disk start;          /* while NODE_ELECTING: entries are copied */
-    struct tt_wal_entry *start_entries; /* owned: start.entries while NODE_ELECTING, or NULL */
+    struct burst burst;                 /* growth of log_bytes */
+    struct tt_node_disk start;          /* used during NODE_ELECTING; entries are copied */
+    struct tt_wal_entry *start_entries; /* owned storage of start.entries, or NULL */
 
     /* Rule 6. */
-    uint64_t hold_seq;     /* of the newest hard state submitted */
-    uint64_t hold_done;    /* of the newest hard state durable */
+    uint64_t hold_seq;     /* sequence of the last hard state submitted */
+    uint64_t hold_done;    /* sequence of the last durable hard state */
     uint64_t hard_term;    /* as last submitted */
-    uint64_t hard_vote;    /* as last submitted; 0 = nobody */
-    struct tt_list outbox; /* node_out, oldest first; `hold` never goes down */
+    uint64_t hard_vote;    /* as last submitted; 0 = no vote */
+    struct tt_list outbox; /* node_out, oldest first; `hold` never decreases */
 
-    /* Feeding the core: the entries of the step under way, and their payloads. */
+    /* The entries passed to the core in the current step, and their payloads. */
     struct raft_entry feed[NODE_FEED_MAX];
     struct tt_bytes *feed_payload[NODE_FEED_MAX]; /* borrowed during the step */
-    void *feed_token; /* the "batch" of entries being received: the core's to free or ours */
+    void *feed_token; /* the "batch" of received entries; freed by the core or the node */
 
     /* Commit and apply. */
-    uint64_t commit_index;          /* highest seen; libraft's own may step back */
+    uint64_t commit_index;          /* highest seen; libraft's own may decrease */
     uint64_t applied_index;         /* in the state machine; at most commit_index */
-    uint64_t applied_term;          /* of the entry at applied_index */
+    uint64_t applied_term;          /* term of the entry at applied_index */
     uint64_t published_index;       /* visible to readers; at most applied_index */
-    uint64_t apply_size;            /* bytes that the present run wrote, or was told to */
-    bool apply_more, apply_reading; /* a run was cut short; a log read for apply is out */
-    uint64_t apply_stop;            /* a snapshot waits for applied = this; 0 = none */
+    uint64_t apply_size;            /* bytes processed by the current apply run */
+    bool apply_more, apply_reading; /* the run hit its limit; a log read for apply is in flight */
+    uint64_t apply_stop;            /* apply pauses here for a snapshot; 0 = no pause */
 
-    /* Configuration: the newest in the log, and those not known to be committed. */
+    /* Configurations: the newest in the log, and those not known to be committed. */
     struct tt_membership membership;
-    uint64_t config_index; /* of `membership` */
-    /* the newest known to be committed; bytes NULL: none */
+    uint64_t config_index; /* index of `membership` */
+    /* newest known to be committed; bytes is NULL if none */
     struct node_config_entry config_committed;
-    struct node_config_entry configs[NODE_CONFIGS_MAX]; /* [0, config_count), index rising */
-    size_t config_count;                                /* not known to be committed */
-    uint64_t removed_index; /* of a committed configuration without this server; 0: a member */
+    struct node_config_entry configs[NODE_CONFIGS_MAX]; /* [0, config_count), by ascending index */
+    size_t config_count;                                /* configurations not known to be committed */
+    uint64_t removed_index; /* committed configuration that removed this server, or 0 */
 
-    /* Whom to hear beside those of our own log: node_members.c. */
+    /* Peers to accept in addition to those in the local log; see node_members.c. */
     struct tt_membership
-        known;            /* newest committed configuration: of our log, or told by a member */
-    uint64_t known_index; /* of it; 0 = none */
+        known;            /* newest committed configuration, local or reported by a member */
+    uint64_t known_index; /* 0 = none */
     struct tt_membership
-        introduced;            /* what --join was answered with; counts while `known` is older */
-    uint64_t introduced_index; /* of it; 0 = none */
+        introduced;            /* from the --join response; used while `known` is older */
+    uint64_t introduced_index; /* 0 = none */
 
     /* Leadership. */
-    bool was_leader;        /* as of the last settle */
-    uint64_t lead_term;     /* our term as leader; 0 = not leader */
-    uint64_t barrier_index; /* our own barrier of this term; 0 = not appended yet */
+    bool was_leader;        /* as of the last node_settle_leadership */
+    uint64_t lead_term;     /* term as leader; 0 = not the leader */
+    uint64_t barrier_index; /* this term's barrier; 0 = not appended yet */
     bool ready;             /* barrier applied */
-    uint64_t sole_term;     /* term taken by voting for ourselves as the only voter (rule 3) */
-    uint64_t led_by;        /* who leads for certain, by its own entries, in led_term */
-    uint64_t led_term;      /* 0 = nobody yet */
+    uint64_t sole_term;     /* term entered by self-vote as the sole voter (rule 3) */
+    uint64_t led_by;        /* leader of led_term, confirmed by its AppendEntries */
+    uint64_t led_term;      /* 0 = none yet */
 
-    struct tt_marks marks; /* how far the others were heard to be */
-    uint64_t own_stored;   /* index: the end of our log on the disk, as told to others */
-    uint64_t own_kept;     /* index: what of that is committed, as told; only rises */
-    struct node_peer peers[NODE_PEERS_MAX]; /* in no order; a slot of no member is used again */
-    uint64_t disk_free;                     /* bytes; UINT64_MAX until told */
+    struct tt_marks marks; /* the peers' watermarks */
+    uint64_t own_stored;   /* last durable index, as reported to peers */
+    uint64_t own_kept;     /* last durable and committed index, as reported; only grows */
+    struct node_peer peers[NODE_PEERS_MAX]; /* unordered; slots of non-members are reused */
+    uint64_t disk_free;                     /* bytes; UINT64_MAX until first reported */
 
-    struct proposals proposals;  /* writes that are not answered */
-    struct read_index reads;     /* linearizable reads that are not answered */
-    struct membership_op change; /* the one change of members or leader under way */
+    struct proposals proposals;  /* pending writes */
+    struct read_index reads;     /* pending linearizable reads */
+    struct membership_op change; /* the membership change or transfer in progress */
 
-    /* Snapshots: our newest, one being taken, one being received and installed. */
+    /* Snapshots: the newest local one, one being taken, and one being received and installed. */
     struct tt_node_snapshot *snapshot;        /* owned; index 0 = none */
-    uint64_t snapshot_logged;                 /* index of the one the log durably names */
+    uint64_t snapshot_logged;                 /* index of the snapshot durably recorded in the log */
     struct tt_node_snapshot *taking;          /* owned; NULL = none */
     struct tt_node_snapshot *staging;         /* owned; being received */
-    uint64_t staging_peer;                    /* who sends it */
-    uint64_t staging_term;                    /* newest term that the peer sent it in */
-    uint64_t staging_offset;                  /* expected next */
-    uint64_t staged_size;                     /* bytes on the disk that the next one replaces */
-    uint64_t refused_index;                   /* of the last that had no room here */
-    bool stage_busy;                          /* a stage call is out */
-    struct raft_snapshot_metadata installing; /* of the core, while NODE_INSTALLING */
-    unsigned install_parts;           /* what the install still waits for: state machine, log */
-    bool snapshot_renew;              /* our file seems to be damaged: take another one */
-    uint64_t snapshot_retry_ms;       /* none by itself before: one failed or was renewed */
-    struct tt_change_op *snapshot_op; /* asked for by hand; NULL = none */
-    uint32_t trailing_size[NODE_TRAILING_MAX]; /* bytes of the entry at index modulo that; 0 = not
-                                                  known, it was there before the start */
+    uint64_t staging_peer;                    /* the sender */
+    uint64_t staging_term;                    /* latest term in which the peer sent it */
+    uint64_t staging_offset;                  /* next expected offset */
+    uint64_t staged_size;                     /* staged bytes on disk, which the next transfer replaces */
+    uint64_t refused_index;                   /* last snapshot rejected for lack of disk space */
+    bool stage_busy;                          /* a stage call is in flight */
+    struct raft_snapshot_metadata installing; /* the core's metadata, during NODE_INSTALLING */
+    unsigned install_parts;           /* unfinished halves of the install: state machine, log */
+    bool snapshot_renew;              /* the local file appears corrupt: take a new snapshot */
+    uint64_t snapshot_retry_ms;       /* no automatic snapshot before this; set on failure or renewal */
+    struct tt_change_op *snapshot_op; /* manual snapshot request; NULL = none */
+    uint32_t trailing_size[NODE_TRAILING_MAX]; /* entry sizes by index modulo the length; 0 = unknown (logged before the start) */
 
     /* State hashes. */
     uint64_t hash_due_ms;
     uint64_t own_hash_index[NODE_HASHES_MAX]; /* newest first; 0 = none */
-    uint64_t own_hash[NODE_HASHES_MAX];       /* [i] is our state hash at own_hash_index[i] */
-    uint64_t info_due_ms;                     /* when MemberInfo goes to all members again */
+    uint64_t own_hash[NODE_HASHES_MAX];       /* [i] is the local state hash at own_hash_index[i] */
+    uint64_t info_due_ms;                     /* time of the next MemberInfo broadcast */
 };
 
 #endif

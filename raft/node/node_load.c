@@ -1,4 +1,4 @@
-/* The log's contents as an array of (index, term, type), with the payloads of configurations. */
+/* Loads the log as an array of (index, term, type), with payloads only for configurations. */
 #include "raft/node/node_load.h"
 
 #include <inttypes.h>
@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 
-/* The payload of one configuration; its reference goes to *entry. */
+/* Reads one configuration entry into *entry, which receives the payload's reference. */
 static int read_config(struct tt_wal *wal, struct tt_wal_entry *entry, struct tt_err *err)
 {
     struct tt_wal_plan plan;
@@ -54,7 +54,7 @@ int tt_node_load(struct tt_wal *wal, const struct tt_node_snapshot *snapshot,
         .entry_count = count,
     };
     if (r == 0 && ret->term == 0 && count > 0) {
-        ret->term = entries[0].term; /* bootstrapped and never started: no hard state yet */
+        ret->term = entries[0].term; /* bootstrapped but never started: no hard state yet */
     }
     if (r < 0) {
         tt_node_load_fini(ret);

@@ -1,16 +1,18 @@
-/* From an opened log and the newest snapshot to what tt_node_start wants.
+/* Builds the input of tt_node_start from an open log and the newest snapshot. Only configuration
+ * entries are read from disk; the log has everything else in memory.
  *
- * Only configurations are read from the log; everything else is known to it without I/O.
- * Ownership: *ret owns its entries until tt_node_load_fini. Thread: start-up; blocks on the disk.
- * Errors: the log's. */
+ * Ownership: *ret owns its entries until tt_node_load_fini.
+ * Thread: startup; blocks on the disk.
+ * Errors: those of the log. */
 #ifndef RAFT_NODE_NODE_LOAD_H
 #define RAFT_NODE_NODE_LOAD_H
 
 #include "raft/node/node.h"
 
-/* snapshot: index 0 = none; copied. */
+/* Loads the hard state and the entries of `wal`. Copies `snapshot`, whose index is 0 if there is
+ * none. */
 int tt_node_load(struct tt_wal *wal, const struct tt_node_snapshot *snapshot,
                  struct tt_node_disk *ret, struct tt_err *err) TT_MUST_USE;
-void tt_node_load_fini(struct tt_node_disk *disk); /* zeroed is fine */
+void tt_node_load_fini(struct tt_node_disk *disk); /* accepts a zeroed struct */
 
 #endif

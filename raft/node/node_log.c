@@ -1,14 +1,12 @@
-/* The node's side of the log: requests with their completions, and the configurations in it.
- *
- * Happy path: the core hands entries out → cached, and appended with one request → the request
- * completes → PERSISTED_ENTRIES tells the core.
- *
- * Rule 2: a completion says nothing about terms. Each append remembers up to which index the log
- * still holds what it wrote (valid_last): a truncation lowers that of everything in flight, an
- * install sets it to nothing. Requests complete in order, so reporting valid_last when it is above
- * what the core knows is exact. The epoch travels along and must agree.
- *
- * Failure: a request that failed is fatal (rule 10). */
+/* The node's log requests and their completions.
+ * Happy path: the core outputs entries, which are cached and appended with one request. When the
+ * request completes, PERSISTED_ENTRIES notifies the core.
+ * Rule 2: a completion carries no term. Each append therefore tracks the last index at which the
+ * log still holds what it wrote (valid_last). A truncation lowers that index for every append in
+ * flight, and an install clears it. Requests complete in order, so it is exact to report valid_last
+ * whenever it exceeds the core's stored index. Each request also carries the epoch, which must
+ * match.
+ * Failure modes: a failed request is fatal (rule 10). */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
@@ -61,7 +59,7 @@ static void read_done(struct tt_node *node, struct node_write *write)
         if (req->result == 0 && req->epoch == node->epoch) {
             node_apply_read_done(node, write->entries, req->read_count);
         }
-        return; /* otherwise the next turn asks again */
+        return; /* on failure, the next turn retries */
     }
     struct node_peer *peer = node_peer_find(node, write->peer_id);
     if (peer) {
@@ -69,7 +67,7 @@ static void read_done(struct tt_node *node, struct node_write *write)
     }
     if (req->result != 0 || node->lead_term == 0 || req->term != node->lead_term ||
         req->read_count == 0) {
-        return; /* as if the message had been lost */
+        return; /* equivalent to a lost message */
     }
     const struct tt_wal_entry *entries[NODE_FEED_MAX];
     size_t count = tt_size_min(req->read_count, tt_size_min(write->want, NODE_FEED_MAX));
@@ -151,7 +149,7 @@ void node_log_hard_state(struct tt_node *node, uint64_t term, uint64_t vote)
     write_submit(node, write);
 }
 
-/* The log's end moves back to before `from`: nothing in flight may be reported beyond it. */
+/* Records a truncation at `from`, so that no append in flight is reported at or beyond it. */
 void node_log_truncated(struct tt_node *node, uint64_t from)
 {
     node->epoch++;
@@ -163,7 +161,8 @@ void node_log_truncated(struct tt_node *node, uint64_t from)
     }
 }
 
-/* The payload of an entry of the update: ours when it was fed, else the core's barrier. */
+/* Returns a reference to the payload of an entry in an update: the node's own if the entry was fed,
+ * otherwise a copy of the core's barrier. */
 static struct tt_bytes *entry_payload(struct tt_node *node, const struct raft_entry *entry)
 {
     uintptr_t position = (uintptr_t)entry - (uintptr_t)node->feed;
@@ -176,8 +175,8 @@ static struct tt_bytes *entry_payload(struct tt_node *node, const struct raft_en
     return payload;
 }
 
-/* What is committed is never replaced; the core checks it against its own index, which may be
- * behind ours. A leader that wants it all the same is broken, or we are. */
+/* Fails fatally if an append would replace a committed entry, which indicates a bug in the leader
+ * or in this server. The core's own check uses its commit index, which may be behind the node's. */
 static bool check_committed(struct tt_node *node, uint64_t first)
 {
     if (first > node->commit_index || first > node->last_index) {
@@ -195,7 +194,7 @@ static bool check_committed(struct tt_node *node, uint64_t first)
 static void token_free(struct tt_node *node)
 {
     if (node->feed_token) {
-        raft_free(node->feed_token); /* ours again, because the core kept the entries */
+        raft_free(node->feed_token); /* the core kept the entries, so the node frees the token */
         node->feed_token = NULL;
     }
 }

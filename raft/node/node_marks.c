@@ -1,18 +1,15 @@
-/* Members that have forgotten (marks.h).
- *
- * Every frame says how far its sender is: its ballot (term and vote), the end of what is durable of
- * its log, and how much of that is committed; and how far it has heard the receiver to be. None of
- * these is ever more than what the sender will still have after a crash: frames wait for the hard
- * state (rule 6), and committed entries are never truncated. So two things cannot be, unless a disk
- * was put back to an older state:
- *
- *   a sender whose ballot or log ends below its own mark → the frame is dropped: its vote may be a
- *     second one, its acknowledgement worth nothing. A frame that others have overtaken looks the
- *     same, and may be lost as well. Pieces of snapshots travel beside the others and are let in.
- *   a peer who has heard more of us than we have → this server ends itself, with what to do.
- *
- * The second also finds a machine that was set back together with its memory. What a member did in
- * the last moments before only those know who heard it then: see docs/ops/recovery.md. */
+/* Detects members whose disk was rolled back (marks.h).
+ * Every frame carries the sender's ballot (term and vote), its last durable index and the committed
+ * part of that, plus its watermark for the receiver. All of these survive a crash, because frames
+ * wait for the hard state (rule 6) and committed entries are never truncated. Two cases therefore
+ * indicate a rollback:
+ * - The sender's ballot or log is below its own watermark. The frame is dropped, because its vote
+ *   may be a second one and its acknowledgement is unreliable. A reordered frame looks identical
+ *   and is safe to drop. Snapshot chunks use a separate channel and are exempt.
+ * - A peer's watermark for this server is ahead of the local state. This server stops and reports
+ *   the remedy. This also detects a machine that was reverted together with its memory.
+ * Only peers that received a member's last frames know of its last actions; see
+ * docs/ops/recovery.md. */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
@@ -22,7 +19,8 @@ static uint64_t ballot(const struct tt_node *node)
     return 2 * node->hard_term + (node->hard_vote != 0);
 }
 
-/* While a snapshot is being installed the core has no log; the disk still has the old one. */
+/* Updates the indexes reported to peers. Keeps the old values during a snapshot install, when the
+ * core has no log but the disk still has the old one. */
 static void look(struct tt_node *node)
 {
     if (tt_sm_state(&node->sm) == NODE_RUNNING) {
@@ -57,7 +55,8 @@ static void end_forgetful(struct tt_node *node, uint64_t peer_id, const Tt__Peer
     node_fault(node, &err);
 }
 
-/* Less than was heard before. Pieces of snapshots travel beside the other frames. */
+/* Reports whether the frame is below the sender's watermark. Snapshot chunks use a separate channel
+ * and are exempt. */
 static bool is_behind(const struct tt_mark *mark, const Tt__Peer__Message *message)
 {
     return mark && message->body_case != TT__PEER__MESSAGE__BODY_SNAPSHOT_PIECE &&

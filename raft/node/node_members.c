@@ -1,18 +1,17 @@
-/* Who is heard, and what for. A certificate says who somebody is, not that he belongs here: every
- * frame is judged by what is known of the members when it arrives (docs/adr/0050).
- *
- * Known are the members of
- *   - the newest committed configuration: that of our own log, or a newer one that a member tells
- *     (MemberInfo). So somebody who was away hears those who came meanwhile, whose entries he
- * cannot have: a member that he knows vouches for them;
- *   - the newest configuration of our log behind that, committed or not;
- *   - while we know neither so new: the configuration that --join was answered with (introduce).
- *
- * Roles: who leads or asks for votes is a voter by its own log. Ours may not have the promotion
- * yet, and with two voters it may be our vote that is missing: so a standby is heard like a voter,
- * and only its own votes do not count. A spare has no log and only hands on what its clients ask.
- *
- * Failure: what is not heard is dropped and counted, as if it had been lost. */
+/* Decides which peers may send which messages. A certificate proves identity, not membership, so
+ * every frame is checked against the members known when it arrives (docs/adr/0050).
+ * The known members are those of:
+ * - the newest committed configuration, from the local log or reported by a member (MemberInfo). A
+ *   server that was offline thus accepts members that joined in the meantime, because a member that
+ *   it knows vouches for them;
+ * - the newest configuration in the local log, committed or not, if it is newer than that;
+ * - the configuration from the --join response (tt_node_introduce), until a committed one at least
+ *   as new is known.
+ * A leader or candidate is a voter according to its own log. The local log may lack that promotion,
+ * and with two voters the local vote may be the one needed. A standby is therefore treated like a
+ * voter, except that its votes do not count. A spare has no log and may only forward its clients'
+ * requests.
+ * Failure modes: a rejected frame is dropped and counted, as if it had been lost. */
 #include "raft/node/node_parts.h"
 
 #include "base/log.h"
@@ -20,7 +19,7 @@
 enum { SOURCES_MAX = 3 };
 _Static_assert(SOURCES_MAX *TT_MEMBERS_MAX < TT_MARKS_MAX, "a mark for each, and for who comes");
 
-/* The configurations that count now, the committed one first. */
+/* Collects the configurations that currently apply, the committed one first. */
 static size_t sources(const struct tt_node *node, const struct tt_membership *out[SOURCES_MAX])
 {
     size_t count = 0;
@@ -34,8 +33,8 @@ static size_t sources(const struct tt_node *node, const struct tt_membership *ou
     return count;
 }
 
-/* By the highest role that any of them gives: nobody is ever demoted. An addition that was rolled
- * back may have left its id to another server: then the committed one counts. */
+/* Returns the member with the highest role in any source, because members are never demoted. If a
+ * rolled-back addition left its ID to another server, the committed configuration wins. */
 const struct tt_member *node_member(const struct tt_node *node, uint64_t id)
 {
     const struct tt_membership *from[SOURCES_MAX];
@@ -70,7 +69,8 @@ bool node_may_say(const struct tt_node *node, uint64_t id, const Tt__Peer__Messa
     case TT__PEER__MESSAGE__BODY_MEMBER_INFO:
         return true;
     case TT__PEER__MESSAGE__BODY_REQUEST_VOTE_RESULT:
-        /* Counted by our own configuration; and whoever has no vote must not end our term. */
+        /* Votes count by the local configuration, and a non-voter must not end this server's
+         * term. */
         return tt_membership_is_voter(&node->membership, id);
     default:
         return member->role != TT_ROLE_SPARE;

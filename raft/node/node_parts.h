@@ -1,6 +1,8 @@
-/* What the node's source files ask of each other; nobody else includes it.
+/* Private functions shared by the node's source files.
  *
- * Ownership, thread, errors: as node.h. */
+ * Ownership: as in node.h.
+ * Thread: as in node.h.
+ * Errors: as in node.h. */
 #ifndef RAFT_NODE_NODE_PARTS_H
 #define RAFT_NODE_NODE_PARTS_H
 
@@ -8,21 +10,22 @@
 
 /* node.c */
 bool node_alive(const struct tt_node *node); /* running or installing */
-bool node_live(const struct tt_node *node);  /* or electing */
+bool node_live(const struct tt_node *node);  /* running, installing or electing */
 uint64_t node_now(struct tt_node *node);
 void node_fault(struct tt_node *node, const struct tt_err *err);
-struct node_peer *node_peer(struct tt_node *node, uint64_t id); /* makes one; NULL when full */
+struct node_peer *node_peer(struct tt_node *node, uint64_t id); /* finds or creates; NULL if full */
 struct node_peer *node_peer_find(struct tt_node *node, uint64_t id);
 bool node_peer_recent(const struct tt_node *node, uint64_t id);
-uint64_t node_leader(struct tt_node *node);          /* 0 = not known */
+uint64_t node_leader(struct tt_node *node);          /* 0 = unknown */
 uint64_t node_core_time(const struct tt_node *node); /* ms, as libraft sees it */
-/* node_election.c: true when the core's timer is to fire now. */
+/* node_election.c. Returns true if the core's timer must fire now. */
 bool node_early_election_tick(struct tt_node *node);
-void node_early_election_start(struct tt_node *node); /* the core has just been opened */
+void node_early_election_start(struct tt_node *node); /* call after opening the core */
 /* node_start.c */
 void node_open_core(struct tt_node *node); /* RAFT_START */
 void node_start_fini(struct tt_node *node);
-/* node_step.c. Only SUBMIT and TRANSFER may be refused; a false otherwise means faulted. */
+/* node_step.c. The core may reject only SUBMIT and TRANSFER; for other events, false means that the
+ * node has faulted. */
 bool node_step(struct tt_node *node, struct raft_event *event, int *ret_refusal);
 bool node_submit(struct tt_node *node, enum raft_entry_type type, struct tt_bytes *payload,
                  uint64_t *ret_index);
@@ -41,24 +44,26 @@ void node_log_fini(struct tt_node *node);
 void node_config_push(struct tt_node *node, uint64_t index, struct tt_bytes *payload);
 void node_config_truncate(struct tt_node *node, uint64_t from_index);
 void node_config_set(struct tt_node *node, uint64_t index, struct tt_bytes *bytes);
-/* Those up to `index` are committed: feeds RAFT_CONFIGURATION. */
+/* Marks the configurations up to `index` as committed and feeds RAFT_CONFIGURATION to the core. */
 void node_config_commit(struct tt_node *node, uint64_t index);
 void node_config_fini(struct tt_node *node);
 /* node_members.c */
-const struct tt_member *node_member(const struct tt_node *node, uint64_t id); /* NULL: is none */
-/* Judged now, by what its sender is. */
+const struct tt_member *node_member(const struct tt_node *node, uint64_t id); /* NULL: not a member */
+/* Reports whether the sender's current role permits this message. */
 bool node_may_say(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message);
-void node_members_changed(struct tt_node *node); /* tells the transport */
-/* This configuration is committed. False: a newer one is known, or it is none. */
+void node_members_changed(struct tt_node *node); /* notifies the transport */
+/* Records a committed configuration. Returns false if it is invalid or a newer one is known. */
 bool node_members_committed(struct tt_node *node, uint64_t index, struct tt_str config);
 void node_members_told(struct tt_node *node, struct node_peer *peer,
                        const Tt__Peer__MemberInfo *info);
-/* Puts into `info` what the peer does not know yet; what that points to is returned, or NULL. */
+/* Adds the newest committed configuration to `info` if the peer lacks it. Returns the bytes that
+ * `info` then points to, which the caller releases, or NULL. */
 struct tt_bytes *node_members_tell(struct tt_node *node, uint64_t peer_id,
                                    Tt__Peer__MemberInfo *info);
 /* node_send.c */
 void node_send(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
-/* With the attachment that the message names the sizes of. Refs the pieces. */
+/* Sends a message with an attachment, whose sizes the message lists. Takes references on the
+ * payloads. */
 void node_send_with(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message,
                     struct tt_bytes *const *pieces, size_t count);
 void node_send_raft(struct tt_node *node, const struct raft_message *message);
@@ -70,14 +75,15 @@ void node_out_change(struct tt_node *node, struct tt_change_op *op, int code);
 void node_out_flush(struct tt_node *node, bool all);
 void node_out_drop(struct tt_node *node);
 /* node_space.c */
-bool node_space_short(const struct tt_node *node); /* growth is refused */
-bool node_space_full(const struct tt_node *node);  /* not even the leader's entries are taken */
+bool node_space_short(const struct tt_node *node); /* growth is rejected */
+bool node_space_full(const struct tt_node *node);  /* even the leader's entries are rejected */
 int node_space_check(const struct tt_node *node, struct tt_str command); /* 0 or TT_ENOSPACE */
-/* For what is still to come of a snapshot of this size. */
+/* Reports whether the disk has space for the rest of a snapshot of `file_size` bytes. */
 bool node_space_snapshot(const struct tt_node *node, uint64_t file_size);
 /* node_marks.c */
 void node_marks_tell(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
-/* False: the frame is not to be heard; maybe this server has ended itself. */
+/* Checks a frame against the watermarks. Returns false if it must be dropped; the node may also
+ * have faulted. */
 bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message);
 /* node_announce.c */
 void node_announce_sent(struct tt_node *node, uint64_t peer_id, uint64_t commit);
@@ -99,10 +105,10 @@ void node_snapshot_turn(struct tt_node *node);
 bool node_snapshot_busy(const struct tt_node *node);
 uint64_t node_snapshot_due_size(const struct tt_node *node); /* bytes of log */
 void node_snapshot_update(struct tt_node *node, const struct raft_update *update);
-void node_snapshot_logged(struct tt_node *node); /* the install is in the log */
+void node_snapshot_logged(struct tt_node *node); /* the log has recorded the install */
 void node_snapshot_fini(struct tt_node *node);
-void node_snapshot_staged(struct tt_node *node);                 /* whole and durable: feed it */
-void node_snapshot_send(struct tt_node *node, uint64_t peer_id); /* the core wants it */
+void node_snapshot_staged(struct tt_node *node);                 /* complete and durable: feed it to the core */
+void node_snapshot_send(struct tt_node *node, uint64_t peer_id); /* requested by the core */
 void node_snapshot_receive(struct tt_node *node, struct node_peer *peer,
                            const Tt__Peer__Message *message, struct peer_attachment *attachment);
 void node_stream_turn(struct tt_node *node);

@@ -1,19 +1,16 @@
-/* Frames in: raft messages are fed to the core, the rest goes to its module.
- *
- * Rule 1: an AppendEntries is fed in parts, each RAFT_CHANGE at the front of one; a part that was
- * not accepted ends the message. Payloads are our own references, into the frame that they came in;
- * the core gets a one-byte token as "batch", which it frees unless it keeps the entries.
- *
- * What is applied here is committed, so every leader has it: an AppendEntries that reaches below it
- * is shortened to begin there. The core takes entries that it has compacted for ones it never had,
- * and would append them at the end of its log (run: a late rejection made a leader start over at
- * 1).
- *
- * Kept from the core: vote results unless we are a candidate (it reads the candidate's state before
- * it looks), TimeoutNow for a sole voter (it would lead in the same term, rule 3). */
+/* Handles incoming frames: Raft messages are fed to the core, and others go to their modules.
+ * Rule 1: an AppendEntries is fed in parts, with each RAFT_CHANGE at the start of a part. A
+ * rejected part ends the message. The node keeps the payloads as references into the frame; the
+ * core gets a one-byte token as the "batch", which it frees unless it keeps the entries.
+ * Applied entries are committed, so every leader has them, and an AppendEntries that starts below
+ * the applied index is trimmed. Otherwise the core would treat compacted entries as new and append
+ * them to the end of its log (observed when a late rejection made a leader restart at index 1).
+ * Two messages are withheld from the core: vote results unless this server is a candidate (the core
+ * reads the candidate state before checking), and TimeoutNow for a sole voter (it would lead in the
+ * same term; rule 3). */
 #include "raft/node/node_parts.h"
 
-/* libraft wants an address; ours are in the configuration. */
+/* libraft requires an address; the real ones are in the configuration. */
 static const char *const ADDRESS = "-";
 
 static bool feed_message(struct tt_node *node, struct raft_message *message)
@@ -24,7 +21,7 @@ static bool feed_message(struct tt_node *node, struct raft_message *message)
     return node_step(node, &event, NULL);
 }
 
-/* Entries [from, to) of the wire message as one message to the core. */
+/* Feeds entries [from, to) of the wire message to the core as one message. */
 static bool feed_part(struct tt_node *node, uint64_t peer_id, const Tt__Peer__AppendEntries *wire,
                       struct peer_attachment *attachment, size_t from, size_t to)
 {
@@ -52,7 +49,7 @@ static bool feed_part(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Ap
             .batch = node->feed_token};
     }
     bool fed = feed_message(node, &message);
-    node->feed_token = NULL; /* freed by node_append, or else by the core */
+    node->feed_token = NULL; /* freed by node_append or by the core */
     for (size_t i = from; i < to; i++) {
         tt_bytes_unref(node->feed_payload[i - from]);
         node->feed_payload[i - from] = NULL;
@@ -60,7 +57,7 @@ static bool feed_part(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Ap
     return fed && node->last_index >= wire->prev_log_index + to;
 }
 
-/* Term of an entry of the core's log, or of its snapshot; 0 = it has none there. */
+/* Returns the term at `index` in the core's log or snapshot, or 0 if there is none. */
 static uint64_t term_at(const struct raft_trail *trail, uint64_t index)
 {
     for (unsigned i = trail->front; index > trail->offset && i != trail->back;
@@ -72,10 +69,10 @@ static uint64_t term_at(const struct raft_trail *trail, uint64_t index)
     return index == trail->snapshot.index ? trail->snapshot.term : 0;
 }
 
-/* Before a configuration is fed: where our log is the leader's up to it, an earlier configuration
- * in it is committed, whatever the commit index says; nobody may append one before. The core has
- * room for one that is not: told too late, it falls back to the one before both when the newer one
- * is truncated (run). */
+/* Commits earlier configurations before a new one is fed. If the local log matches the leader's up
+ * to the new one, any earlier configuration is committed regardless of the commit index, because a
+ * leader may not append a new one before that. The core tracks only one uncommitted configuration;
+ * if notified too late, it was observed to revert past both when the newer one is truncated. */
 static void settle_configs(struct tt_node *node, const Tt__Peer__AppendEntries *wire, size_t from)
 {
     uint64_t prev_index = wire->prev_log_index + from;
@@ -87,8 +84,8 @@ static void settle_configs(struct tt_node *node, const Tt__Peer__AppendEntries *
     }
 }
 
-/* The entries from `from` on have no room here: the leader is heard all the same. What it has
- * committed counts only as far as our log is known to be its own. */
+/* Feeds only a heartbeat, because the disk has no space for the entries at `from` and beyond. Caps
+ * the leader's commit index at the point where the logs are known to match. */
 static void feed_heartbeat(struct tt_node *node, uint64_t peer_id,
                            const Tt__Peer__AppendEntries *wire, size_t from)
 {
@@ -102,7 +99,7 @@ static void feed_heartbeat(struct tt_node *node, uint64_t peer_id,
     (void)feed_message(node, &message);
 }
 
-/* All of the message lies within what is applied: say so. */
+/* Acknowledges a message whose entries have all been applied already. */
 static void feed_known(struct tt_node *node, uint64_t peer_id, const Tt__Peer__AppendEntries *wire)
 {
     struct raft_message message = {.type = RAFT_APPEND_ENTRIES, .server_id = peer_id};
@@ -148,8 +145,8 @@ static void receive_append_entries(struct tt_node *node, uint64_t peer_id,
     } while (from < wire->n_entries);
 }
 
-/* The core's own word for the leader may be older than its term: a vote for a newer one does not
- * make it forget. Whoever sent entries of the current term leads in it. */
+/* Records the sender of entries in the current term as its confirmed leader. The core's own leader
+ * field may be stale, because voting in a newer term does not clear it. */
 static void note_leader(struct tt_node *node, uint64_t peer_id, uint64_t term)
 {
     if (node_leader(node) == peer_id && raft_current_term(&node->raft) == term) {
@@ -172,7 +169,7 @@ static void receive_append_entries_result(struct tt_node *node, struct node_peer
     (void)feed_message(node, &message);
 }
 
-/* Our place in the core's configuration while we are a standby there; NULL otherwise. */
+/* Returns this server's entry in the core's configuration if it is a standby, otherwise NULL. */
 static struct raft_server *standby_self(struct tt_node *node)
 {
     struct raft_configuration *configuration = &node->raft.configuration;
@@ -185,18 +182,18 @@ static struct raft_server *standby_self(struct tt_node *node)
     return NULL;
 }
 
-/* A standby's core never forgets a leader, as its timer starts no election. Whoever asks for votes
- * does not lead; and one that was not heard for so long does not either. */
+/* Reports whether the known leader is now a candidate or has been unreachable. A standby's core
+ * never forgets a leader, because its timer starts no elections. */
 static bool leader_gone(struct tt_node *node, uint64_t candidate_id)
 {
     uint64_t leader = node_leader(node);
     return leader == candidate_id || !node_peer_recent(node, leader);
 }
 
-/* A candidate may know that we are a voter before we do: its log has the promotion, ours not yet.
- * By the algorithm a server votes whatever its own configuration says (dissertation, 4.1); the core
- * refuses, and a sole voter that fell while promoting its first companion could never lead again.
- * So the core sees itself as a voter during this one step. */
+/* Handles a RequestVote. The candidate's log may contain this server's promotion before the local
+ * log does. In Raft a server votes regardless of its own configuration (dissertation, 4.1), but the
+ * core does not, so a sole voter that crashed while promoting a second voter could never be
+ * re-elected. The core is therefore shown a voter role for this one step. */
 static void receive_request_vote(struct tt_node *node, uint64_t peer_id,
                                  const Tt__Peer__RequestVote *wire)
 {
@@ -231,7 +228,7 @@ static void receive_request_vote_result(struct tt_node *node, uint64_t peer_id,
     message.request_vote_result.vote_granted = wire->vote_granted;
     message.request_vote_result.pre_vote = wire->pre_vote;
     if (NODE_FAULT(node, space_by_core)) {
-        message.request_vote_result.features = 1; /* as if all disks were like ours */
+        message.request_vote_result.features = 1; /* as if all disks matched the local one */
         message.request_vote_result.capacity =
             (unsigned short)tt_u64_min(node->disk_free >> 20, UINT16_MAX);
     }
@@ -251,7 +248,7 @@ static void receive_timeout_now(struct tt_node *node, uint64_t peer_id,
     (void)feed_message(node, &message);
 }
 
-/* Messages of the core. False when it is none. */
+/* Handles a message for the core. Returns false for any other message. */
 static bool receive_raft(struct tt_node *node, struct node_peer *peer,
                          const Tt__Peer__Message *message, struct peer_attachment *attachment)
 {

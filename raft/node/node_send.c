@@ -1,11 +1,10 @@
-/* What leaves the node: raft messages as frames, entries for followers, answers; all of it through
- * one queue held behind the term and vote it relies on (rule 6).
- *
- * Entries come from memory; for a follower that lags behind it they are read from the log in the
- * background, one read per peer, and the message leaves when they are there (until then further
- * ones for that peer are as good as lost: raft repeats). Frames are cut at about 1 MiB and before
- * each RAFT_CHANGE (rules 1, 10). Payloads go along as references: the log, the memory of it and
- * the frames for all followers share one copy (docs/adr/0026). */
+/* The node's outputs: Raft messages, entries for followers and responses. All pass through one
+ * queue, which is held until the term and vote that they depend on are durable (rule 6).
+ * Entries come from the cache. For a follower that lags behind the cache they are read from the log
+ * in the background, one read per peer; further messages for that peer are dropped until the read
+ * completes, and Raft resends them. Frames are split at about 1 MiB and before each RAFT_CHANGE
+ * (rules 1, 10). Payloads are passed by reference, so the log, the cache and all followers' frames
+ * share one copy (docs/adr/0026). */
 #include "raft/node/node_parts.h"
 
 static void out_push(struct tt_node *node, struct node_out *out)
@@ -90,8 +89,8 @@ static void out_release(struct tt_node *node, struct node_out *out)
     out_free(out);
 }
 
-/* With `all`, answers leave whatever they wait for (the node has stopped or failed); frames do not.
- */
+/* With `all` (the node has stopped or faulted), releases responses without waiting and drops
+ * frames. */
 void node_out_flush(struct tt_node *node, bool all)
 {
     while (!tt_list_empty(&node->outbox)) {
@@ -116,7 +115,7 @@ void node_out_drop(struct tt_node *node)
     }
 }
 
-/* One frame with entries[0, count). */
+/* Sends one frame with entries[0, count). */
 static void send_append(struct tt_node *node, uint64_t peer_id, const Tt__Peer__AppendEntries *head,
                         const struct tt_wal_entry *const *entries, size_t count)
 {
@@ -204,9 +203,9 @@ static void send_request_vote(struct tt_node *node, const struct raft_message *r
     node_send(node, raft->server_id, &message);
 }
 
-/* A refused pre-vote carries our term when that is the reason: the core echoes the candidate's,
- * which then never learns that it is behind. A long log at a low term and a short one at a high
- * term would refuse each other for ever. */
+/* Sends a vote result. A rejected pre-vote carries the local term if that is higher, because the
+ * core echoes the candidate's term and the candidate would never learn that it is behind. A long
+ * log with a low term and a short log with a high term would then reject each other forever. */
 static void send_request_vote_result(struct tt_node *node, const struct raft_message *raft)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -250,7 +249,7 @@ static void send_timeout_now(struct tt_node *node, const struct raft_message *ra
 void node_send_raft(struct tt_node *node, const struct raft_message *raft)
 {
     if (raft->server_id == node->config.id) {
-        return; /* the answer to our own vote as the sole voter */
+        return; /* the response to a sole voter's self-vote */
     }
     switch (raft->type) {
     case RAFT_APPEND_ENTRIES:

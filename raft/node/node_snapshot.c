@@ -1,14 +1,14 @@
-/* Taking snapshots of our own, and installing a leader's once it lies here whole and durable.
- *
- * Taking: due by log bytes (at least the minimum, and half the last snapshot) or by hand; waits
- * until what is applied is durable in our log too (rule 7: applying pauses there), and for the end
- * of a membership change (rule 9). The state machine pins, a background worker writes, then the
- * core forgets the entries and the log may drop them.
- *
- * Installing (rule 5): INSTALL_SNAPSHOT is fed only when the file is staged. The core drops its
- * entries; so do we. State machine and log are replaced side by side; when both are,
- * PERSISTED_SNAPSHOT. Until then commit indexes are noted, nothing is applied. A failure cannot be
- * undone in the core: it is fatal, and the restart begins from the disk. */
+/* Takes local snapshots, and installs a leader's snapshot once it is completely and durably staged.
+ * Taking: a snapshot is due manually or by log size (at least the configured minimum and half the
+ * last snapshot's size). It waits until the applied entries are durable in the local log (apply
+ * pauses for this; rule 7) and until any membership change has finished (rule 9). The state machine
+ * pins a version and a background worker writes it; the core then compacts its entries and the log
+ * may drop them.
+ * Installing (rule 5): INSTALL_SNAPSHOT is fed only after the file is staged. The core and the node
+ * drop their entries. The state machine and the log are replaced concurrently, and
+ * PERSISTED_SNAPSHOT follows when both are done. Until then, commit indexes are recorded but
+ * nothing is applied. The core cannot undo an install, so a failure is fatal and the restart
+ * recovers from disk. */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
@@ -59,7 +59,8 @@ static bool due(const struct tt_node *node)
     uint64_t due_size = node_snapshot_due_size(node);
     bool waits = burst_is_waited_for(&node->burst, node->log_bytes, due_size, node->disk_free);
     bool by_itself = node->snapshot_renew || (node->log_bytes >= due_size && !waits);
-    /* One at a time: the file that the log names is never among those that may go. */
+    /* Wait until the log records the previous snapshot, so that retention never deletes the
+     * recorded file. */
     bool settled = node->snapshot_logged == node->snapshot->index;
     bool wanted = node->snapshot_op || (by_itself && node->now_ms >= node->snapshot_retry_ms);
     return wanted && settled && node->applied_index > node->snapshot->index;
@@ -71,11 +72,11 @@ static void take(struct tt_node *node)
                     node->config_committed.index > node->applied_index;
     if (changing && !NODE_FAULT(node, snapshot_in_change)) {
         node->apply_stop = 0;
-        return; /* a membership change is under way */
+        return; /* a membership change is in progress */
     }
     if (node->applied_index > node->raft.last_stored && !NODE_FAULT(node, snapshot_unstored)) {
         node->apply_stop = node->applied_index;
-        return; /* its entries are not durable here yet */
+        return; /* the entries are not locally durable yet */
     }
     node->apply_stop = 0;
     TT_ASSERT(node->published_index == node->applied_index);
@@ -90,7 +91,8 @@ static void take(struct tt_node *node)
     node->config.snapshots.take(node->config.snapshots.ctx, meta);
 }
 
-/* A new snapshot needs a new entry behind the old one. */
+/* Appends a barrier if the snapshot must be renewed, because a new snapshot needs a higher
+ * index. */
 static void renew_turn(struct tt_node *node)
 {
     bool idle = node->ready && node->applied_index == node->last_index &&
@@ -101,7 +103,7 @@ static void renew_turn(struct tt_node *node)
     static const uint8_t zero[8];
     struct tt_bytes *payload = tt_bytes_new(zero, sizeof zero);
     uint64_t index;
-    (void)node_submit(node, RAFT_BARRIER, payload, &index); /* refused: in the next turn */
+    (void)node_submit(node, RAFT_BARRIER, payload, &index); /* if rejected, retried in the next turn */
     tt_bytes_unref(payload);
 }
 
@@ -114,14 +116,15 @@ void node_snapshot_turn(struct tt_node *node)
     } else {
         node->apply_stop = 0;
         if (node->snapshot_op && !node->taking && !due(node)) {
-            node_out_change(node, TT_TAKE(node->snapshot_op), 0); /* nothing new to put into one */
+            node_out_change(node, TT_TAKE(node->snapshot_op), 0); /* nothing new since the last snapshot */
         }
     }
     node_stream_turn(node);
 }
 
-/* Entries to keep behind the snapshot at `index`, for followers that lag a little: a number of
- * them, and no more than so many bytes, or large entries would fill the disk. At least one. */
+/* Returns how many trailing entries to keep before the snapshot at `index`, for slightly lagging
+ * followers. The result is at least one and is limited by count and by size, so that large entries
+ * cannot fill the disk. */
 static uint32_t trailing_count(const struct tt_node *node, uint64_t index)
 {
     uint64_t size = 0;
@@ -152,9 +155,9 @@ static void taken(struct tt_node *node, const struct tt_node_snapshot *meta)
     if (node->snapshot_renew) {
         node->snapshot_renew = false;
         node->snapshot_retry_ms =
-            node->now_ms + SNAPSHOT_RETRY_MS; /* it may not have been the file */
+            node->now_ms + SNAPSHOT_RETRY_MS; /* the file may not have been the cause */
         for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
-            node_stream_reset(&node->peers[i]); /* the core asks again, for this one */
+            node_stream_reset(&node->peers[i]); /* the core will request the new snapshot */
         }
     }
     *node->snapshot = *meta;
@@ -184,7 +187,7 @@ void tt_node_snapshot_taken(struct tt_node *node, const struct tt_node_snapshot 
     }
 }
 
-/* The staged file is whole: let the core decide whether it needs it. */
+/* Feeds the completely staged snapshot to the core, which decides whether to install it. */
 void node_snapshot_staged(struct tt_node *node)
 {
     const struct tt_node_snapshot *meta = node->staging;
@@ -197,7 +200,7 @@ void node_snapshot_staged(struct tt_node *node)
     args->conf_index = meta->config_index;
     int r = tt_membership_to_raft(config_view(meta), &args->conf, NULL);
     TT_ASSERT(r == 0);
-    args->data.len = 1; /* the core passes it through unread; the file is named by `staging` */
+    args->data.len = 1; /* the core passes the data through unread; `staging` names the file */
     args->data.base = raft_malloc(args->data.len);
     TT_ASSERT(args->data.base);
     struct raft_event event = {.type = RAFT_RECEIVE};
@@ -243,7 +246,7 @@ static void installed(struct tt_node *node)
     struct raft_event event = {.type = RAFT_PERSISTED_SNAPSHOT};
     event.persisted_snapshot.metadata = node->installing;
     event.persisted_snapshot.last = true;
-    raft_configuration_init(&node->installing.configuration); /* the core's now */
+    raft_configuration_init(&node->installing.configuration); /* now owned by the core */
     uint64_t size = node->staging->file_size;
     uint64_t peer_id = node->staging_peer;
     staging_drop(node);
@@ -293,7 +296,7 @@ void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offs
     }
     node->stage_busy = false;
     if (code == TT_EBUSY) {
-        return; /* nothing was tried: it goes on from there with the next offer */
+        return; /* not attempted; the next offer resumes at this offset */
     }
     bool whole = code == 0 && offset == node->staging->file_size;
     node->staged_size = code == 0 && !whole ? offset : 0;
@@ -308,5 +311,5 @@ void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offs
         node_snapshot_staged(node);
     } else if (node_space_snapshot(node, node->staging->file_size)) {
         node_stream_want(node, node->staging_peer, index, offset, false);
-    } /* else it is offered again */
+    } /* otherwise the leader offers it again */
 }

@@ -1,16 +1,14 @@
-/* What a disk with little room may and may not stop (rule 8).
- *
- *   free space              of the leader                       of a follower
- *   below the growth mark   refuses growth; another one leads   says so with each answer
- *   below the second mark   refuses everything                  likewise
- *   below half of that                                          takes no entries, but follows on
- *
- * Snapshots are received only while they leave the second mark free: the leader offers them again.
- *
- * So one full disk stops nobody: the leader hands over to a voter with room, and a follower that
- * takes no entries still votes and answers reads, and is fed again when there is room. Only when
- * most voters are short is growth refused by all. What is left below the marks is for the log's own
- * needs and for deletes. */
+/* Behaviour on low disk space (rule 8).
+ *   free space below        leader                         follower
+ *   disk_free_growth_min    rejects growth, steps down     reports it in each response
+ *   disk_free_any_min       rejects all writes             reports it in each response
+ *   disk_free_any_min / 2                                  also accepts no entries
+ * A snapshot is received only if it leaves disk_free_any_min free; otherwise the leader offers it
+ * again.
+ * One full disk therefore does not stop the cluster. The leader transfers leadership to a voter
+ * with space. A follower that accepts no entries still votes and serves reads, and catches up when
+ * space is available. Growth is rejected cluster-wide only when most voters are low on space. The
+ * reserve is for the log's own needs and for deletes. */
 #include "raft/node/node_parts.h"
 
 bool node_space_short(const struct tt_node *node)
@@ -23,7 +21,7 @@ bool node_space_full(const struct tt_node *node)
     return node->disk_free < node->config.disk_free_any_min / 2;
 }
 
-/* Most of the voters could not hold what a growing command brings. */
+/* Reports whether at least half of the voters are low on disk space. */
 static bool voters_short(const struct tt_node *node)
 {
     size_t count = 0;
@@ -34,7 +32,7 @@ static bool voters_short(const struct tt_node *node)
     return count > 0 && 2 * count >= tt_membership_voter_count(&node->membership);
 }
 
-/* What lies here of it, or of the one before, is not needed twice. */
+/* Bytes already staged, for this snapshot or the previous one, count as available. */
 bool node_space_snapshot(const struct tt_node *node, uint64_t file_size)
 {
     uint64_t room = node->disk_free + tt_u64_min(node->staged_size, UINT64_MAX - node->disk_free);
@@ -42,7 +40,7 @@ bool node_space_snapshot(const struct tt_node *node, uint64_t file_size)
     return room >= reserve && room - reserve >= file_size;
 }
 
-/* The command is looked at only when space is short. */
+/* The command is inspected only when space is low. */
 int node_space_check(const struct tt_node *node, struct tt_str command)
 {
     const struct tt_fsm *fsm = &node->config.fsm;

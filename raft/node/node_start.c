@@ -1,14 +1,13 @@
-/* From what the disk holds to a running core.
- *
- * Checks that log and snapshot belong together (rule 7): a log that ends before the snapshot or
- * disagrees with it is dropped, on disk too; a gap between them is corruption. A sole voter first
- * makes its next term and a vote for itself durable (rule 3); everybody else starts at once. */
+/* Starts the core from the state on disk.
+ * The log and the snapshot must be consistent (rule 7). A log that ends before the snapshot or
+ * conflicts with it is dropped, also on disk; a gap between them is corruption. A sole voter first
+ * persists its next term and a vote for itself (rule 3). All other servers start immediately. */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
 
-/* A stream that broke off is not told to the core, which asks again after this; what it asks for
- * while one runs is dropped (rule 5). */
+/* The core is not notified of a failed transfer and requests the snapshot again after this
+ * interval. Requests during a running transfer are dropped (rule 5). */
 enum { SNAPSHOT_ASK_MS = 2000 };
 
 static const struct tt_wal_entry *entry_at(const struct tt_node_disk *disk, uint64_t index)
@@ -64,7 +63,7 @@ static int check(const struct tt_node_disk *disk, struct tt_err *err)
     return 0;
 }
 
-/* True when the snapshot replaces the whole log. */
+/* Reports whether the snapshot supersedes the whole log. */
 static bool log_superseded(const struct tt_node_disk *disk)
 {
     if (disk->snapshot.index == 0) {
@@ -91,7 +90,7 @@ static void load_config(struct tt_node *node)
             continue;
         }
         if (entry->index == 1) {
-            node_config_set(node, 1, entry->payload); /* committed by being everybody's first */
+            node_config_set(node, 1, entry->payload); /* committed, because every member starts with it */
         } else {
             node_config_push(node, entry->index, entry->payload);
         }
@@ -137,7 +136,7 @@ void node_open_core(struct tt_node *node)
         node_fault(node, &err);
         return;
     }
-    node->raft.tracer = NULL; /* its buffer is shared by all nodes of a process */
+    node->raft.tracer = NULL; /* its buffer is shared by all nodes in the process */
     raft_seed(&node->raft, (unsigned)node->config.seed);
     raft_set_election_timeout(&node->raft, node->config.election_timeout_ms);
     raft_set_heartbeat_timeout(&node->raft, node->config.heartbeat_ms);
@@ -157,7 +156,7 @@ void node_open_core(struct tt_node *node)
         int r = tt_membership_to_raft(
             tt_str((const char *)disk->snapshot.config, disk->snapshot.config_size),
             &metadata.configuration, NULL);
-        TT_ASSERT(r == 0); /* load_config has decoded it */
+        TT_ASSERT(r == 0); /* load_config has validated it */
         event.start.metadata = &metadata;
     }
     struct raft_entry *entries = core_entries(disk);

@@ -1,4 +1,4 @@
-/* What others may see of the node: a view for its owner, the status of the cluster, counters. */
+/* Read-only views of the node: its state for the owner, the cluster status and the counters. */
 #include "raft/node/node_parts.h"
 
 #include <stdio.h>
@@ -82,7 +82,7 @@ static void fill_member(const struct tt_node *node, struct tt_member *member)
     }
 }
 
-/* revision, state_hash of the store and feature_level are the owner's to fill in. */
+/* The owner fills in the store's revision and feature level. */
 void tt_node_status(const struct tt_node *node, struct tt_cluster_status *ret)
 {
     memset(ret, 0, sizeof *ret);

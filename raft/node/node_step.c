@@ -1,13 +1,11 @@
-/* One step of libraft's core and everything its update demands.
- *
- * Order within an update: term and vote first (rule 6), then entries, then messages, then the
- * commit index: what leaves the node is queued behind the hard state by construction. The update's
- * arrays die at the next step, so all of them are consumed before anything else is fed.
- *
- * Leadership: the core's state is compared with ours after each update. Gained: our own barrier,
- * unless the core appended one (rule 4). Lost: whatever depended on it is told.
- *
- * Failure: a result other than a refused SUBMIT or TRANSFER is fatal (rule 10). */
+/* Runs one step of libraft's core and handles the resulting update.
+ * An update is handled in this order: term and vote (rule 6), entries, messages, commit index.
+ * Every output is therefore queued behind the hard state. The update's arrays are invalid after the
+ * next step, so they are consumed before anything else is fed.
+ * After each update, the core's leadership state is compared with the node's. A new leader appends
+ * its own barrier unless the core has appended one (rule 4). A former leader notifies everything
+ * that depended on its leadership.
+ * Failure modes: any error other than a rejected SUBMIT or TRANSFER is fatal (rule 10). */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
@@ -17,8 +15,8 @@
 static void on_commit(struct tt_node *node)
 {
     uint64_t commit = raft_commit_index(&node->raft);
-    /* libraft's own index steps back when an old message arrives late; what is committed stays so.
-     */
+    /* libraft's commit index decreases when an old message arrives late, but a commit is
+     * permanent. */
     if (commit > node->commit_index) {
         node->commit_index = commit;
     }
@@ -35,7 +33,7 @@ static void on_update(struct tt_node *node, const struct raft_update *update)
     if (update->flags & (RAFT_UPDATE_ENTRIES)) {
         node_append(node, update);
         if (!node_alive(node)) {
-            return; /* it found the log broken */
+            return; /* the append detected a corrupt log */
         }
     }
     if (update->flags & (RAFT_UPDATE_SNAPSHOT)) {
@@ -59,7 +57,7 @@ bool node_step(struct tt_node *node, struct raft_event *event, int *ret_refusal)
     struct raft_update update;
     memset(&update, 0, sizeof update);
     event->time = node_core_time(node);
-    /* Rule 8: the core's threshold stays off. */
+    /* Rule 8: the core's capacity threshold stays disabled. */
     event->capacity = NODE_FAULT(node, space_by_core)
                           ? (unsigned short)tt_u64_min(node->disk_free >> 20, UINT16_MAX)
                           : 0;
@@ -85,9 +83,9 @@ void node_hard_state(struct tt_node *node, uint64_t term, uint64_t vote)
 {
     TT_ASSERT(term >= node->hard_term);
     if (term == node->hard_term && vote == node->hard_vote) {
-        return; /* submitted already, and what follows waits for that */
+        return; /* already submitted; later outputs wait for that write */
     }
-    /* One vote per term, for ever. */
+    /* A server votes at most once per term. */
     TT_ASSERT(term > node->hard_term || node->hard_vote == 0);
     node->hard_term = term;
     node->hard_vote = vote;
@@ -104,7 +102,7 @@ bool node_submit(struct tt_node *node, enum raft_entry_type type, struct tt_byte
     entry->type = type;
     entry->buf.base = (void *)(uintptr_t)payload->ptr;
     entry->buf.len = payload->size;
-    entry->batch = entry->buf.base; /* only looked at: SUBMIT keeps nothing of ours */
+    entry->batch = entry->buf.base; /* only inspected: SUBMIT retains nothing */
     node->feed_payload[0] = payload;
     uint64_t index = node->last_index + 1;
     struct raft_event event = {.type = RAFT_SUBMIT};
@@ -133,7 +131,7 @@ static void gained(struct tt_node *node, uint64_t term)
     }
     const struct tt_wal_entry *last = tt_wal_cache_get(node->cache, node->last_index);
     if (last && last->term == term && last->type == RAFT_BARRIER) {
-        node->barrier_index = last->index; /* the core's own */
+        node->barrier_index = last->index; /* appended by the core */
         return;
     }
     static const uint8_t zero[8];

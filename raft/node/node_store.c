@@ -1,14 +1,14 @@
-/* Commands of proto/store.proto into store.
- *
- * `grows` is asked only when space is short, so it may decode. What cannot be decoded counts as
- * growing: stamping refuses it anyway. */
+/* Applies the commands of proto/store.proto to the store.
+ * `grows` is called only when disk space is low, so it can afford to decode. An undecodable command
+ * counts as growing; timestamping rejects it anyway. */
 #include "raft/node/node_store.h"
 
 #include "proto/store.pb-c.h"
 #include "raft/node/packing.h"
 #include "raft/node/proposals.h"
 
-/* Renewing a lease replaces a few bytes by as many, and without it nodes would count as lost. */
+/* A lease renewal does not change the value's size, and nodes would be considered lost without
+ * it. */
 #define LEASES_PREFIX "o/coordination.k8s.io/leases/"
 
 _Static_assert(PROPOSALS_COMMANDS_PER_ENTRY_MAX <= 1 << TT_NODE_STORE_POSITION_BITS,
@@ -70,7 +70,7 @@ struct tt_bytes *tt_node_store_entry(struct tt_str command)
     const struct packed_command packed = {.command = command};
     uint8_t *data;
     struct tt_bytes *payload = tt_bytes_new_uninit(packing_size(&packed), &data);
-    (void)packing_put(data, &packed); /* where the command lies does not matter here */
+    (void)packing_put(data, &packed); /* the command's position is not needed */
     return payload;
 }
 

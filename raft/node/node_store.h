@@ -1,10 +1,12 @@
-/* The store (store) as the node's state machine.
+/* Adapts the store to the node's state machine interface.
+ * The store needs a strictly increasing number per command, but an entry holds several commands. A
+ * command's number therefore combines the entry's index with its position in the entry
+ * (tt_node_store_sequence). tt_version_index returns such a number.
  *
- * The store wants a strictly rising number per command; an entry holds several. So a command's
- * number is its entry's index and its position in it: tt_node_store_sequence. What tt_version_index
- * returns is such a number.
- * Ownership: keeps the adapter, which borrows the store; swap `store` after an install. Thread: the
- * store's writer, that is core. Errors: the store's. */
+ * Ownership: the tt_fsm borrows the adapter, which borrows the store; replace `store` after an
+ * install.
+ * Thread: core, which is the store's writer.
+ * Errors: those of the store. */
 #ifndef RAFT_NODE_NODE_STORE_H
 #define RAFT_NODE_NODE_STORE_H
 
@@ -13,11 +15,11 @@
 enum { TT_NODE_STORE_POSITION_BITS = 12 };
 
 struct tt_node_store {
-    struct tt_store *store; /* the one that commands are applied to now */
+    struct tt_store *store; /* the store that commands are currently applied to */
 };
 struct tt_fsm tt_node_store_fsm(struct tt_node_store *adapter);
 
-/* The payload of a log entry that holds this one command. Borrows it. */
+/* Builds the payload of a log entry that holds only `command`, which is copied. */
 struct tt_bytes *tt_node_store_entry(struct tt_str command);
 
 static inline uint64_t tt_node_store_sequence(uint64_t index, uint32_t position)

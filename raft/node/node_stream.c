@@ -1,21 +1,19 @@
-/* A snapshot on its way between two servers, outside the core (rule 5).
- *
- *   leader                                   follower
- *   offer {snapshot} ────────────────────→   keeps it as `staging`
- *          ←──────────────────────────────   want {offset}
- *   reads the piece, piece {offset, data} →  stages it
- *          ←──────────────────────────────   want {offset + size} … want {done}
- *
- * One stream per peer; what the core asks for again meanwhile is dropped. The follower drives:
- * every frame may be lost, the leader offers again what was not answered for a second and gives up
- * after ten; the core then asks again. A file that cannot be read, here or there, may have rotted
- * on our disk: then a new snapshot is taken in its place. While the follower installs it answers
- * offers with want {size}. */
+/* Transfers a snapshot between two servers, outside the core (rule 5).
+ *   leader                                     follower
+ *   offer {snapshot} ──────────────────────→   records it as `staging`
+ *          ←────────────────────────────────   want {offset}
+ *   reads a chunk, piece {offset, data} ───→   stages it
+ *          ←────────────────────────────────   want {offset + size} ... want {done}
+ * There is one transfer per peer; repeated requests from the core are dropped while it runs. The
+ * follower drives the transfer. Any frame may be lost, so the leader repeats the offer after one
+ * second without a response and aborts after ten, and the core then requests it again. If either
+ * side cannot read the file, it may be corrupt on the leader's disk, so the leader takes a new
+ * snapshot. During the install, the follower responds to offers with want {size}. */
 #include "raft/node/node_parts.h"
 
 #include "base/log.h"
 
-/* Who asks for the beginning more often got something that it cannot read. */
+/* A follower that restarts the transfer more often than this cannot read the file. */
 enum { BEGUN_MAX = 3 };
 
 void node_stream_reset(struct node_peer *peer)
@@ -78,7 +76,7 @@ static void receive_want(struct tt_node *node, struct node_peer *peer,
         node->stats.snapshot_sent_count++;
         node_stream_reset(peer);
     } else if (want->offset >= stream->snapshot->file_size) {
-        stream->state = STREAM_DONE; /* all of it is there, it installs */
+        stream->state = STREAM_DONE; /* fully transferred; the follower is installing */
     } else if (stream->state != STREAM_READING) {
         read_piece(node, peer, want->offset);
     }
@@ -93,7 +91,7 @@ void tt_node_snapshot_piece(struct tt_node *node, uint64_t peer_id, uint64_t ind
                     peer->stream.snapshot->index == index && peer->stream.offset == offset;
     if (expected && (!piece || node->lead_term == 0)) {
         node->snapshot_renew = node->snapshot_renew || (!piece && index == node->snapshot->index);
-        node_stream_reset(peer); /* gone or unreadable: the core asks again, for a newer one */
+        node_stream_reset(peer); /* missing or unreadable: the core will request a newer one */
     } else if (expected) {
         Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
         Tt__Peer__SnapshotPiece wire = TT__PEER__SNAPSHOT_PIECE__INIT;
@@ -122,7 +120,7 @@ static void stream_turn(struct tt_node *node, struct node_peer *peer)
     }
     switch (stream->state) {
     case STREAM_OFFERED:
-    case STREAM_WAITING: /* the answer says how far it is: from the start, if it started anew */
+    case STREAM_WAITING: /* the response carries the follower's offset, 0 if it restarted */
     case STREAM_DONE:
         offer(node, peer);
         break;
@@ -161,7 +159,8 @@ static bool is_same_snapshot(const struct tt_node_snapshot *a, const struct tt_n
            a->file_size == b->file_size && memcmp(a->sha256, b->sha256, sizeof a->sha256) == 0;
 }
 
-/* The leader goes on offering it: said once. */
+/* Rejects an offer for lack of disk space. Logs once per snapshot, because the leader keeps
+ * offering it. */
 static void refuse(struct tt_node *node, const struct tt_node_snapshot *offered)
 {
     if (node->refused_index != offered->index) {
@@ -228,7 +227,7 @@ static void receive_piece(struct tt_node *node, struct node_peer *peer,
     }
     if (wire->size == 0 || wire->size > staging->file_size - wire->offset) {
         tt_free(TT_TAKE(node->staging));
-        return; /* not what was offered: from the start with the next offer */
+        return; /* does not match the offer: restart with the next one */
     }
     node->staging_term = tt_u64_max(node->staging_term, wire->term);
     node->stage_busy = true;

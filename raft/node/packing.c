@@ -1,7 +1,6 @@
-/* Commands in the payload of an entry: written once by the leader, read by everybody who applies.
- *
- * What cannot be read is damage that the log's checksums did not see, or another version: the
- * caller stops the member. */
+/* The leader packs commands into an entry once, and every member unpacks them to apply. A malformed
+ * payload indicates another version, or corruption that the log's checksums missed; the caller
+ * stops the member. */
 #include "raft/node/packing.h"
 
 #include "base/intmath.h"

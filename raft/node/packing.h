@@ -1,11 +1,12 @@
-/* How the commands of one entry lie in its payload.
+/* The layout of the commands in an entry's payload, with all integers little-endian:
+ *   {size u32, command}                                      proposed on the leader
+ *   {size u32 | 1 << 31, member u64, request u64, command}   forwarded by `member`
+ * The member and request IDs let a follower recognise the commands that it forwarded
+ * (raft/node/forwarded.h).
  *
- *   {size u32, command}                                  proposed at the leader itself
- *   {size u32 | 1 << 31, member u64, request u64, command}   forwarded by that member
- *
- * All numbers are little-endian. Member and request tell a follower which of the commands that it
- * applies it has forwarded itself (raft/node/forwarded.h).
- * Ownership: views into the payload. Thread: any. Errors: TT_ECORRUPT for a bad packing. */
+ * Ownership: views into the payload.
+ * Thread: any.
+ * Errors: TT_ECORRUPT for a malformed payload. */
 #ifndef RAFT_NODE_PACKING_H
 #define RAFT_NODE_PACKING_H
 
@@ -13,15 +14,16 @@
 
 struct packed_command {
     struct tt_str command; /* view into the payload; not empty */
-    uint64_t member;       /* that forwarded it; 0 = nobody did */
-    uint64_t request;      /* that member's */
+    uint64_t member;       /* forwarding member; 0 = not forwarded */
+    uint64_t request;      /* that member's request ID */
 };
 
-size_t packing_size(const struct packed_command *packed); /* bytes it takes */
-/* Writes it at `to`, where its size must have room. Returns where the command's own bytes begin;
- * they reach to the end. */
+size_t packing_size(const struct packed_command *packed); /* encoded size, in bytes */
+/* Writes `packed` at `to`, which must have space for packing_size bytes. Returns a pointer to the
+ * command's own bytes, which come last. */
 uint8_t *packing_put(uint8_t *to, const struct packed_command *packed);
-/* Takes one command off the front of *rest: 1; 0 at the end. */
+/* Consumes one command from the front of *rest. Returns 1 on success, 0 at the end, or
+ * TT_ECORRUPT. */
 int packing_next(struct tt_str *rest, struct packed_command *ret) TT_MUST_USE;
 
 #endif

@@ -1,20 +1,17 @@
-/* The way of a command into the log and of its outcome back.
- *
- *   queue → batch (appended here) → finished → answered
- *   queue → forwarded → applied here → finished → answered
- *                     → answered by the leader → applied here → answered
- *
- * Adaptive batching: while two batches are in flight everything queues; when one commits, all that
- * has queued leaves as the next. No timers.
- *
- * Fates. Queued and overdue: TT_EUNAVAILABLE, nothing was proposed. Appended here: known once that
- * index is applied here, or an entry of a higher term. Forwarded: known once its entry is applied
- * here, or one of a higher term (raft/node/forwarded.h). What is lost goes back to the queue and from
- * there to whoever leads now. A truncation proves nothing: another server may still carry the entry
- * and win.
- *
- * The leader answers a follower only where that one may not find out by itself: what was refused,
- * and what it does not hold in its log yet, as a snapshot might jump over it there. */
+/* The states of a command on its way into the log:
+ *   queue → batch (appended locally) → finished → completed
+ *   queue → forwarded → applied locally → finished → completed
+ *                     → replied to by the leader → applied locally → completed
+ * Batching is adaptive and uses no timers: while two batches are in flight all commands queue, and
+ * when one commits the whole queue becomes the next batch.
+ * A command that expires in the queue was never proposed and gets TT_EUNAVAILABLE. The outcome of
+ * an appended or forwarded command is known once its entry's index, or any entry of a higher term,
+ * is applied locally (raft/node/forwarded.h). A lost command returns to the queue and goes to the
+ * current leader. A truncation proves nothing, because another server may still have the entry and
+ * win an election.
+ * The leader replies to a follower only if the follower might not learn the outcome itself: if the
+ * command was rejected, or if the entry is not yet in the follower's log, where a snapshot could
+ * skip it. */
 #include "raft/node/proposals.h"
 
 #include "base/log.h"
@@ -60,7 +57,7 @@ static void free_list(struct tt_list *list)
     }
 }
 
-/* Whatever was forwarded, one by one. */
+/* Removes and returns the oldest forwarded proposal, or NULL. */
 static struct proposal *forwarded_any(struct proposals *proposals)
 {
     struct attempt *attempt = forwarded_settled(&proposals->forwarded, UINT64_MAX);
@@ -107,7 +104,8 @@ static void send_reply(struct tt_node *node, const struct proposal *proposal, in
     node_send(node, proposal->peer_id, &message);
 }
 
-/* Whoever holds the entry will apply it: no snapshot can jump over it there. */
+/* Reports whether the forwarding peer has the entry. If so, it will apply it; no snapshot can skip
+ * it. */
 static bool peer_holds(struct tt_node *node, const struct proposal *proposal)
 {
     const struct node_peer *peer = node_peer_find(node, proposal->peer_id);
@@ -115,7 +113,8 @@ static bool peer_holds(struct tt_node *node, const struct proposal *proposal)
            peer->matched >= proposal->index;
 }
 
-/* Tells whoever asked; nobody is left to be told after this. */
+/* Sends the result to the requester, local or remote, and detaches the requester from the
+ * proposal. */
 static void tell(struct tt_node *node, struct proposal *proposal, int code)
 {
     if (proposal->op) {
@@ -131,7 +130,7 @@ static void tell(struct tt_node *node, struct proposal *proposal, int code)
     }
 }
 
-/* Unlinked and gone after this. */
+/* Responds to and frees a proposal, which must be unlinked. */
 static void answer(struct tt_node *node, struct proposal *proposal, int code)
 {
     command_release(&node->proposals, proposal);
@@ -183,7 +182,8 @@ void proposals_add(struct tt_node *node, struct tt_propose_op *op)
     enqueue(node, proposal);
 }
 
-/* Nothing else may be appended that a peer has forwarded. */
+/* Reports whether this server is the leader of `term`. A forwarded command may be appended only
+ * then. */
 static bool meant_for_us(const struct tt_node *node, uint64_t term)
 {
     return node->lead_term != 0 && (term == node->lead_term || NODE_FAULT(node, forward_any_term));
@@ -197,8 +197,8 @@ static void forward_refuse(struct tt_node *node, uint64_t peer_id, const Tt__Pee
     }
 }
 
-/* What a member claims of its clients is believed: it let them in. But it hands in transactions
- * only, and none that would stop whoever applies it. 0: it is one of these. */
+/* Validates a forwarded command and returns 0 if it is acceptable. The peer is trusted to have
+ * authenticated its clients, but may forward only transactions that every member can apply. */
 static int check_command(struct tt_node *node, const struct proposal *proposal)
 {
     const struct tt_fsm *fsm = &node->config.fsm;
@@ -212,8 +212,9 @@ static int check_command(struct tt_node *node, const struct proposal *proposal)
     return code;
 }
 
-/* What may be written depends on what is committed: a leader that has just started does not know
- * that before it is ready, and appends nothing until then. */
+/* Validates the forwarded commands that arrived before the leader was ready. Validity depends on
+ * the committed state, which a new leader does not know until then, so it appends nothing in the
+ * meantime. */
 static void check_queue(struct tt_node *node)
 {
     struct tt_list *queue = &node->proposals.queue;
@@ -229,8 +230,8 @@ static void check_queue(struct tt_node *node)
     }
 }
 
-/* The commands stay in the frame that they came in: they leave in order, so that it is gone soon
- * after most of them, and what a frame carries was bounded by its sender's turn. */
+/* The commands keep referencing their frame. They are consumed in order, so the frame is freed soon
+ * after most of them, and its size is bounded by the sender's turn. */
 void proposals_forward_received(struct tt_node *node, uint64_t peer_id,
                                 const Tt__Peer__Forward *forward,
                                 struct peer_attachment *attachment)
@@ -286,7 +287,7 @@ static void expire_forwarded(struct tt_node *node)
     }
 }
 
-/* Those of peers look after their deadlines themselves. */
+/* Times out local proposals in appended batches. Peers track their own deadlines. */
 static void expire_batches(struct tt_node *node)
 {
     struct tt_list *batches = &node->proposals.batches;
@@ -294,7 +295,7 @@ static void expire_batches(struct tt_node *node)
         struct tt_list *commands = &batch_of(link)->commands;
         for (struct tt_list *c = commands->next; c != commands; c = c->next) {
             if (proposal_of(c)->op && proposal_of(c)->deadline_ms <= node->now_ms) {
-                tell(node, proposal_of(c), TT_ETIMEOUT); /* keeps its place in the entry */
+                tell(node, proposal_of(c), TT_ETIMEOUT); /* keeps its position in the entry */
             }
         }
     }
@@ -307,7 +308,7 @@ static struct packed_command packed_of(const struct proposal *proposal)
                                    .request = proposal->request};
 }
 
-/* 0: it may be appended now. */
+/* Returns 0 if the proposal may be appended now, otherwise the error code. */
 static int check(const struct tt_node *node, const struct proposal *proposal)
 {
     bool is_free = proposal->op != NULL && proposal->term == 0;
@@ -315,7 +316,7 @@ static int check(const struct tt_node *node, const struct proposal *proposal)
     return allowed ? node_space_check(node, tt_bytes_view(proposal->command)) : TT_ENOTLEADER;
 }
 
-/* What has queued, up to one entry. Returns the size of its payload. */
+/* Moves queued proposals into `batch`, up to one entry. Returns the payload size. */
 static size_t fill(struct tt_node *node, struct proposal_batch *batch)
 {
     struct proposals *proposals = &node->proposals;
@@ -340,8 +341,8 @@ static size_t fill(struct tt_node *node, struct proposal_batch *batch)
     return size;
 }
 
-/* The payload of the batch, each command stamped in its place there: the command itself may be
- * shared. Returns how many it holds. */
+/* Builds the batch's payload and returns the number of commands in it. Timestamps the copies in the
+ * payload, because the original commands may be shared. */
 static size_t pack(struct tt_node *node, struct proposal_batch *batch, size_t size)
 {
     const struct tt_fsm *fsm = &node->config.fsm;
@@ -360,7 +361,7 @@ static size_t pack(struct tt_node *node, struct proposal_batch *batch, size_t si
         int code = fsm->stamp(fsm->ctx, command, proposal->size, wall_ms, &err);
         if (code != 0) {
             tt_list_remove(&proposal->link);
-            answer(node, proposal, code); /* and the next one in its place */
+            answer(node, proposal, code); /* the next command overwrites its bytes */
             continue;
         }
         to = command + proposal->size;
@@ -371,13 +372,13 @@ static size_t pack(struct tt_node *node, struct proposal_batch *batch, size_t si
     return count;
 }
 
-/* Puts an entry's commands back in front: the core did not take it. */
+/* Returns the commands of a batch that the core rejected to the front of the queue. */
 static void requeue(struct proposals *proposals, struct proposal_batch *batch)
 {
     while (!tt_list_empty(&batch->commands)) {
         struct tt_list *last = batch->commands.prev;
         tt_list_remove(last);
-        tt_list_push_back(proposals->queue.next, last); /* before the first */
+        tt_list_push_back(proposals->queue.next, last); /* inserts before the first element */
     }
 }
 
@@ -423,12 +424,12 @@ static void batch_free(struct tt_node *node, struct proposal_batch *batch)
     tt_free(batch);
 }
 
-/* It was proposed, and is lost for certain: once more, before `next` in the queue. */
+/* Requeues a proposal that is certainly lost, before `next`. */
 static void propose_again(struct tt_node *node, struct proposal *proposal, struct tt_list *next)
 {
     proposal->index = 0;
     if (!proposal->op) {
-        answer(node, proposal, TT_ENOTLEADER); /* the peer's to decide, if it waits still */
+        answer(node, proposal, TT_ENOTLEADER); /* the peer retries if it is still waiting */
     } else if (proposal->deadline_ms <= node->now_ms) {
         answer(node, proposal, TT_EUNAVAILABLE);
     } else {
@@ -436,7 +437,7 @@ static void propose_again(struct tt_node *node, struct proposal *proposal, struc
     }
 }
 
-/* Its commands back to the front of the queue: the payload has kept their bytes, and stays until
+/* Returns a lost batch's commands to the front of the queue. They reference the old payload until
  * they are packed again. */
 static void batch_again(struct tt_node *node, struct proposal_batch *batch)
 {
@@ -447,7 +448,7 @@ static void batch_again(struct tt_node *node, struct proposal_batch *batch)
     while ((link = tt_list_pop_front(&batch->commands)) != NULL) {
         struct proposal *proposal = proposal_of(link);
         int r = packing_next(&rest, &packed);
-        TT_ASSERT(r == 1); /* it was packed here */
+        TT_ASSERT(r == 1); /* packed locally */
         if (proposal->op) {
             size_t at = (size_t)((const uint8_t *)packed.command.ptr - batch->payload->ptr);
             proposal->command = tt_bytes_slice(batch->payload, at, packed.command.len);
@@ -458,8 +459,8 @@ static void batch_again(struct tt_node *node, struct proposal_batch *batch)
     batch_free(node, batch);
 }
 
-/* An entry of `term` is about to be applied: what was forwarded to an earlier leader and did not
- * come by is lost, but for what may lie in a snapshot. */
+/* Resolves the commands forwarded in terms before `term`, whose entry is about to be applied. Those
+ * not yet applied are lost, unless a snapshot may contain them. */
 static void settle_forwarded(struct tt_node *node, uint64_t term)
 {
     struct proposals *proposals = &node->proposals;
@@ -475,7 +476,7 @@ static void settle_forwarded(struct tt_node *node, uint64_t term)
     }
 }
 
-/* One frame with as many from the front of the queue as fit. */
+/* Forwards one frame with as many commands from the front of the queue as fit. */
 static void forward_some(struct tt_node *node)
 {
     struct tt_list *queue = &node->proposals.queue;
@@ -517,7 +518,8 @@ static void forward_some(struct tt_node *node)
     }
 }
 
-/* A leader that refused once because of its term will not lead in it again. */
+/* Reports whether there is a confirmed leader to forward to. A leader that returned TT_ENOTLEADER
+ * never leads in that term again. */
 static bool may_forward(struct tt_node *node)
 {
     return node->lead_term == 0 && node->led_by != 0 && node_leader(node) == node->led_by &&
@@ -542,7 +544,7 @@ void proposals_turn(struct tt_node *node)
         forward_some(node);
     }
     if (proposals->count > 0 && node->now_ms >= proposals->expire_ms) {
-        proposals->expire_ms = node->now_ms + PROPOSALS_EXPIRE_MS; /* they may be thousands */
+        proposals->expire_ms = node->now_ms + PROPOSALS_EXPIRE_MS; /* there may be thousands to scan */
         expire(node, &proposals->queue, TT_EUNAVAILABLE);
         expire_forwarded(node);
         expire(node, &proposals->answered, TT_ETIMEOUT);
@@ -584,7 +586,7 @@ void proposals_forwarded_applied(struct tt_node *node, uint64_t request, uint64_
                                   ? NULL
                                   : forwarded_take(&proposals->forwarded, request);
     if (!attempt) {
-        return; /* overdue, answered by the leader, or of an earlier start */
+        return; /* expired, already replied to, or from before a restart */
     }
     struct proposal *proposal = proposal_of_attempt(attempt);
     proposal->index = index;
@@ -605,7 +607,7 @@ struct proposal_batch *proposals_batch_at(struct tt_node *node, uint64_t index, 
         if (batch->index == index && same_term) {
             found = batch;
         } else if (batch->index <= index || batch->term < term) {
-            batch_again(node, batch); /* others are committed in its place, or before it */
+            batch_again(node, batch); /* other entries were committed at or before its index */
         }
     }
     settle_forwarded(node, term);
@@ -645,11 +647,11 @@ void proposals_installed(struct tt_node *node, uint64_t index, uint64_t term)
         next = link->next;
         struct proposal_batch *batch = batch_of(link);
         if (batch->index <= index) {
-            answer_all(node, &batch->commands, TT_ETIMEOUT); /* hidden in the snapshot */
+            answer_all(node, &batch->commands, TT_ETIMEOUT); /* possibly inside the snapshot */
             batch_free(node, batch);
         }
     }
-    /* The leader of that term may still tell of its own, those of earlier ones do not. */
+    /* The leader of that term may still reply for its commands; earlier leaders will not. */
     forwarded_hide(&node->proposals.forwarded, term);
     settle_forwarded(node, term);
     proposals_published(node);

@@ -1,12 +1,15 @@
-/* Commands from clients on their way into the log: queued, packed into entries while the previous
- * batch is in flight, forwarded when another server leads, and answered once their fate is known.
+/* Moves client commands into the log. They are queued, batched into entries while the previous
+ * batch is in flight, forwarded if another server is the leader, and completed once their outcome
+ * is known.
+ * A batch in flight is identified by (index, term), and a forwarded command by the request ID in
+ * its entry (raft/node/packing.h). The outcome is known when local apply reaches or passes the
+ * command: it has either succeeded, or can never commit and is proposed again. If the deadline
+ * passes first, or a snapshot hides the entries, the outcome is unknown (TT_ETIMEOUT).
+ * raft/node/forwarded.h and docs/adr/0025 explain why this is safe.
  *
- * An in-flight batch is known by (index, term), a forwarded command by its request, which its entry
- * carries (raft/node/packing.h). Either fate is known as soon as the entries applied here have come to
- * it or have passed it: then it has succeeded, or it can never commit and is proposed again. Until
- * then, at the deadline, and where a snapshot hides the entries, the outcome is unknown
- * (TT_ETIMEOUT). Why that is safe: raft/node/forwarded.h, docs/adr/0025.
- * Ownership: embedded in the node; ops are the callers'. Thread: core. Errors: in op->code. */
+ * Ownership: embedded in the node; callers own the ops.
+ * Thread: core.
+ * Errors: in op->code. */
 #ifndef RAFT_NODE_PROPOSALS_H
 #define RAFT_NODE_PROPOSALS_H
 
@@ -20,42 +23,42 @@ struct tt_node;
 enum {
     PROPOSALS_COMMANDS_PER_ENTRY_MAX = 4096,
     PROPOSALS_DEADLINE_MS_DEFAULT = 10000,
-    PROPOSALS_EXPIRE_MS = 10, /* between two looks for overdue ones */
+    PROPOSALS_EXPIRE_MS = 10, /* interval between deadline checks */
 };
 
 struct proposal {
-    struct tt_list link;      /* in one list of proposals, or of its batch; not while forwarded */
-    struct attempt attempt;   /* while it is forwarded, in place of the link */
-    struct tt_propose_op *op; /* NULL: a peer forwarded it */
-    uint64_t peer_id;         /* that peer */
-    uint64_t request;         /* its request */
-    uint64_t term;            /* to be appended in this one only; 0: in any (never of a peer's) */
-    struct tt_bytes *command; /* a reference until packed here, or answered; may be a slice */
-    size_t size;              /* of command, for the bound */
-    uint64_t deadline_ms;     /* monotonic; then unknown if it left the queue, else not done */
-    uint64_t index; /* of its entry; forwarded and answered: answer once this is applied here */
-    int code;       /* answered, finished: what the op will get */
-    struct tt_apply_result result; /* of applying it; failed_compare is -1 before */
+    struct tt_list link;      /* in a list of `proposals` or in its batch; unused while forwarded */
+    struct attempt attempt;   /* used instead of `link` while forwarded */
+    struct tt_propose_op *op; /* NULL: forwarded by a peer */
+    uint64_t peer_id;         /* the forwarding peer */
+    uint64_t request;         /* the peer's request ID */
+    uint64_t term;            /* append only in this term; 0: any (never for a peer's) */
+    struct tt_bytes *command; /* a reference, held until packed or completed; may be a slice */
+    size_t size;              /* command size, counted against the limit */
+    uint64_t deadline_ms;     /* monotonic; after it, the outcome is unknown unless still queued */
+    uint64_t index; /* entry index; after a leader's reply, wait until it is applied */
+    int code;       /* result for the op, once replied or finished */
+    struct tt_apply_result result; /* apply result; failed_compare is -1 until then */
 };
 struct proposal_batch {
     struct tt_list link;      /* proposals.batches */
-    uint64_t index;           /* of the entry */
-    uint64_t term;            /* of the entry: ours, as leader then */
-    struct tt_bytes *payload; /* a reference: the commands, should they be lost */
+    uint64_t index;           /* entry index */
+    uint64_t term;            /* entry term, in which this server was the leader */
+    struct tt_bytes *payload; /* a reference; keeps the commands for a retry */
     struct tt_list commands;  /* in entry order */
 };
 struct proposals {
     struct tt_list queue;       /* neither appended nor forwarded */
-    struct tt_list batches;     /* appended here, by index */
-    struct tt_list answered;    /* answered by the leader, not applied here yet */
-    struct tt_list finished;    /* fate known, to be answered after the next publish */
-    size_t count;               /* of all lists */
-    size_t bytes;               /* of their commands */
-    size_t in_flight;           /* batches of this leadership not yet committed */
-    bool is_unchecked;          /* the queue may have commands of peers that were not looked at */
-    uint64_t expire_ms;         /* monotonic time of the next look for overdue ones */
-    uint64_t refused_term;      /* its leader leads no more: nothing is forwarded to it */
-    struct forwarded forwarded; /* sent to the leader, fate not known yet */
+    struct tt_list batches;     /* appended locally, by index */
+    struct tt_list answered;    /* the leader has replied; not applied locally yet */
+    struct tt_list finished;    /* outcome known; completed after the next publish */
+    size_t count;               /* total over all lists */
+    size_t bytes;               /* total size of their commands */
+    size_t in_flight;           /* uncommitted batches of the current term */
+    bool is_unchecked;          /* the queue may hold unvalidated commands from peers */
+    uint64_t expire_ms;         /* monotonic time of the next deadline check */
+    uint64_t refused_term;      /* this term's leader has stepped down: do not forward to it */
+    struct forwarded forwarded; /* sent to the leader; outcome not known yet */
 };
 
 void proposals_init(struct proposals *proposals);
@@ -66,17 +69,17 @@ void proposals_forward_received(struct tt_node *node, uint64_t peer_id,
                                 const Tt__Peer__Forward *forward,
                                 struct peer_attachment *attachment);
 void proposals_reply_received(struct tt_node *node, const Tt__Peer__ForwardReply *reply);
-/* Submits or forwards what may go, ends what is overdue. */
+/* Submits or forwards the queued commands that can proceed, and expires overdue ones. */
 void proposals_turn(struct tt_node *node);
-/* The entry at (index, term) is about to be applied: its batch, or NULL. What can never commit any
- * more is proposed again. */
+/* Returns the local batch for the entry at (index, term), or NULL. Call it before applying the
+ * entry. Requeues the commands that can no longer commit. */
 struct proposal_batch *proposals_batch_at(struct tt_node *node, uint64_t index, uint64_t term);
 void proposals_batch_done(struct tt_node *node, struct proposal_batch *batch);
-/* A command that was forwarded from here has been applied, in the entry at `index`. */
+/* Records that a command forwarded by this server was applied in the entry at `index`. */
 void proposals_forwarded_applied(struct tt_node *node, uint64_t request, uint64_t index,
                                  const struct tt_apply_result *result);
-void proposals_published(struct tt_node *node); /* applied_index is visible to readers */
-/* A snapshot jumped over entries; its last one was at (index, term). */
+void proposals_published(struct tt_node *node); /* call once applied_index is visible to readers */
+/* Handles an installed snapshot, whose last entry is (index, term). */
 void proposals_installed(struct tt_node *node, uint64_t index, uint64_t term);
 void proposals_leadership_lost(struct tt_node *node);
 void proposals_stop(struct tt_node *node);

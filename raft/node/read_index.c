@@ -1,8 +1,7 @@
-/* Rounds of the leader and questions of a follower; see read_index.h for why they are safe.
- *
- * A round is counted in one configuration: when that changes it starts over. Probes and questions
- * that go unanswered are repeated; a read that is overdue ends with TT_EUNAVAILABLE (nothing was
- * done, so it may be repeated by whoever asked). */
+/* The leader's rounds and a follower's requests; read_index.h explains why they are safe.
+ * A round counts its quorum in one configuration and restarts if that changes. Probes and requests
+ * without a response are repeated. An expired read fails with TT_EUNAVAILABLE, and the caller may
+ * retry it. */
 #include "raft/node/node_parts.h"
 
 static struct read_wait *wait_of(struct tt_list *link)
@@ -50,7 +49,7 @@ static void send_reply(struct tt_node *node, const struct read_wait *wait, int c
     node_send(node, wait->peer_id, &message);
 }
 
-/* `wait` is unlinked and gone after this. */
+/* Completes and frees `wait`, which must be unlinked. */
 static void finish(struct tt_node *node, struct read_wait *wait, int code)
 {
     node->reads.count--;
@@ -80,7 +79,7 @@ void read_index_add(struct tt_node *node, struct tt_read_op *op)
     tt_list_push_back(&node->reads.joining, &wait->link);
 }
 
-/* These voters and we: a majority of the latest configuration. */
+/* Reports whether `ids` and this server form a quorum of the latest configuration. */
 static bool is_majority(const struct tt_node *node, const uint64_t *ids, size_t count)
 {
     size_t votes = tt_membership_is_voter(&node->membership, node->config.id);
@@ -156,10 +155,10 @@ static void round_turn(struct tt_node *node)
 {
     struct read_index *reads = &node->reads;
     if (!node->ready) {
-        return; /* what is committed is not known before our own barrier is */
+        return; /* the commit index is unknown until the barrier is applied */
     }
     if (!tt_list_empty(&reads->round) && reads->round_config != node->config_index) {
-        move_all(&reads->joining, &reads->round); /* keeps the order of arrival */
+        move_all(&reads->joining, &reads->round); /* preserves arrival order */
         move_all(&reads->round, &reads->joining);
     }
     if (tt_list_empty(&reads->round) && !tt_list_empty(&reads->joining)) {
@@ -181,7 +180,8 @@ static void round_turn(struct tt_node *node)
 
 void read_index_probe(struct tt_node *node, uint64_t peer_id, const Tt__Peer__ReadProbe *probe)
 {
-    /* From the core itself, never from a copy: a vote for another term has moved it already. */
+    /* Read the term from the core, not from a copy: a vote in a newer term has already advanced
+     * it. */
     uint64_t term = raft_current_term(&node->raft);
     bool left = NODE_FAULT(node, probe_ignores_term) && probe->term < term;
     if (probe->term != term && !left) {
@@ -213,7 +213,7 @@ void read_index_ack(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Read
     }
 }
 
-/* Follower: one question at a time; asked again when unanswered or when the leader has changed. */
+/* Sends a follower's request, one at a time. Repeats it after a timeout or a leader change. */
 static void question_turn(struct tt_node *node)
 {
     struct read_index *reads = &node->reads;
@@ -250,7 +250,7 @@ void read_index_answer(struct tt_node *node, const Tt__Peer__ReadIndexReply *rep
         return;
     }
     if (reply->code != 0) {
-        return; /* not the leader (yet): asked again after the retry time */
+        return; /* not (yet) the leader: repeated after the timeout */
     }
     reads->request = 0;
     struct tt_list *link;
@@ -264,7 +264,7 @@ void read_index_answer(struct tt_node *node, const Tt__Peer__ReadIndexReply *rep
 void read_index_published(struct tt_node *node)
 {
     if (tt_sm_state(&node->sm) == NODE_INSTALLING) {
-        return; /* what was published is gone, the snapshot is not there yet */
+        return; /* the store is cleared and the snapshot is not restored yet */
     }
     struct tt_list *applying = &node->reads.applying;
     for (struct tt_list *link = applying->next, *next; link != applying; link = next) {

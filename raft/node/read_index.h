@@ -1,17 +1,18 @@
-/* Linearizable reads without a lease.
+/* Linearizable reads by ReadIndex, without a lease.
+ * A leader in term T whose barrier is applied records its commit index C and probes the voters to
+ * confirm that they are still in T. Once a quorum has confirmed, the read is served when C is
+ * applied locally. Reads that arrive during a round join the next one. A follower requests C from
+ * the leader, with one request in flight at a time.
+ *   joining → round → applying → completed          (leader)
+ *   joining → requested → applying → completed      (follower)
+ * A request carries its sender's term. A request in term T is equivalent to a probe reply sent
+ * after its reads arrived, so no round is needed if the leader and the requester form a quorum.
+ * This is safe because electing a newer leader before the read would have moved a voter of that
+ * quorum above T.
  *
- * Leader at term T whose own barrier is applied: note the commit index C, ask the voters whether
- * they are still at T; with a majority a read is served once C is applied here. Reads that arrive
- * during a round join the next one. A follower asks the leader for C, one question at a time.
- *
- *   joining → round → applying → answered          (leader)
- *   joining → asked → applying → answered          (follower)
- *
- * A question carries its sender's term. At T it is as good as an answer to a probe that was sent
- * after the asking reads arrived: where leader and asker are a majority, no round is needed.
- *
- * Why it is safe: a leader elected before the read would have moved a voter of that majority above
- * T. Ownership: embedded in the node. Thread: core. Errors: in op->code. */
+ * Ownership: embedded in the node.
+ * Thread: core.
+ * Errors: in op->code. */
 #ifndef RAFT_NODE_READ_INDEX_H
 #define RAFT_NODE_READ_INDEX_H
 
@@ -24,26 +25,26 @@ enum { READ_DEADLINE_MS_DEFAULT = 10000, READ_RETRY_MS = 100 };
 
 struct read_wait {
     struct tt_list link;   /* in one of read_index's lists */
-    struct tt_read_op *op; /* NULL: a follower asks */
-    uint64_t peer_id;      /* that follower */
-    uint64_t request;      /* the follower's, for the reply */
-    uint64_t deadline_ms;  /* monotonic; then it ends with TT_EUNAVAILABLE */
-    uint64_t index;        /* to be applied */
+    struct tt_read_op *op; /* NULL: requested by a follower */
+    uint64_t peer_id;      /* the requesting follower */
+    uint64_t request;      /* the follower's request ID, for the reply */
+    uint64_t deadline_ms;  /* monotonic; then it fails with TT_EUNAVAILABLE */
+    uint64_t index;        /* read index that must be applied first */
 };
 struct read_index {
-    struct tt_list joining;        /* for the next round or question */
-    struct tt_list round;          /* of the round that is out (leader) */
-    struct tt_list asked;          /* of the question that is out (follower) */
-    struct tt_list applying;       /* index known */
-    size_t count;                  /* of all lists */
-    uint64_t round_number;         /* of the newest round */
-    uint64_t round_index;          /* C */
-    uint64_t round_config;         /* index of the configuration it is counted in */
-    uint64_t acks[TT_MEMBERS_MAX]; /* who has confirmed the newest round, [0, ack_count) */
-    size_t ack_count;              /* voters and others */
-    uint64_t sent_ms;              /* of the newest probe or question */
-    uint64_t request;              /* of the question that is out; 0 = none */
-    uint64_t asked_leader;         /* whom the question that is out went to */
+    struct tt_list joining;        /* waiting for the next round or request */
+    struct tt_list round;          /* in the current round (leader) */
+    struct tt_list asked;          /* in the request in flight (follower) */
+    struct tt_list applying;       /* read index known; waiting for apply */
+    size_t count;                  /* total over all lists */
+    uint64_t round_number;         /* number of the newest round */
+    uint64_t round_index;          /* commit index at the start of the round */
+    uint64_t round_config;         /* index of the configuration that counts its quorum */
+    uint64_t acks[TT_MEMBERS_MAX]; /* members that confirmed the newest round; [0, ack_count) */
+    size_t ack_count;              /* includes non-voters */
+    uint64_t sent_ms;              /* time of the last probe or request */
+    uint64_t request;              /* ID of the request in flight; 0 = none */
+    uint64_t asked_leader;         /* destination of the request in flight */
 };
 
 void read_index_init(struct read_index *reads);

@@ -1,9 +1,7 @@
-/* The data directory.
- *
- * Happy path of a new member: build member.tmp with its log, snapshots and identity, sync each,
- * then rename it to member and sync the parent: the rename is the moment the member exists. Failure
- * modes: a crash before it leaves member.tmp, which the next open removes; a crash after it leaves
- * a complete member. A lock that another process holds refuses to open. */
+/* Happy path for a new member: build member.tmp with its log, snapshot directory and identity, sync
+ * each, rename it to member and sync the parent. The rename is the commit point.
+ * Failure modes: a crash before the rename leaves member.tmp, which the next open removes; a crash
+ * after it leaves a complete member. Opening fails if another process holds the lock. */
 #include "raft/storage/datadir.h"
 
 #include <errno.h>
@@ -19,17 +17,17 @@
 
 enum {
     DATADIR_IDENTITY_SIZE = 8 + 8 + TT_DATADIR_UUID_SIZE + TT_DATADIR_NAME_SIZE + 8 + 4,
-    DATADIR_IDENTITY_SIZE_1 = DATADIR_IDENTITY_SIZE - 8, /* before there were incarnations */
+    DATADIR_IDENTITY_SIZE_1 = DATADIR_IDENTITY_SIZE - 8, /* version 1, without the incarnation */
     DATADIR_REASON_SIZE_MAX = 4096,
-    DATADIR_DEPTH_MAX = 4, /* of directories that are removed */
+    DATADIR_DEPTH_MAX = 4, /* for recursive removal */
     DATADIR_QUARANTINE_MAX = 1000,
 };
 #define DATADIR_MAGIC_1 UINT64_C(0x312d6d656d747574) /* "tutmem-1" */
 #define DATADIR_MAGIC   UINT64_C(0x322d6d656d747574) /* "tutmem-2" */
 
 struct tt_datadir {
-    const struct tt_disk *disk; /* kept */
-    char *dir;                  /* owned, as all paths below */
+    const struct tt_disk *disk; /* borrowed */
+    char *dir;                  /* owned, like all paths below */
     char *member;               /* DIR/member */
     char *temporary;            /* DIR/member.tmp */
     char *log;                  /* DIR/member/log */
@@ -41,7 +39,7 @@ struct tt_datadir {
 
 struct names {
     char **list;  /* owned */
-    size_t count; /* of list */
+    size_t count;
 };
 
 static void names_add(void *arg, const char *name)
@@ -69,7 +67,7 @@ static bool names_have(const struct names *names, const char *name)
     return false;
 }
 
-/* A file or a directory of known, shallow depth. */
+/* Removes a file, or a directory tree of at most `depth` levels. */
 static int remove_tree(const struct tt_disk *disk, const char *path, int depth, struct tt_err *err)
 {
     struct names names = {0};
@@ -110,7 +108,7 @@ static int ensure_dir(const struct tt_disk *disk, const char *path, struct tt_er
     if (r != 0 && r != TT_EEXISTS) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&ignored));
     }
-    /* Also when it is there: the process that made it may have died before it synced. */
+    /* Sync even if it existed: the process that created it may have died before syncing. */
     const char *slash = strrchr(path, '/');
     TT_AUTO_FREE char *parent = slash ? tt_xstrndup(path, (size_t)(slash - path)) : tt_xstrdup(".");
     return tt_disk_sync_dir(disk, *parent ? parent : "/", err);
@@ -161,7 +159,7 @@ void tt_datadir_free(struct tt_datadir *datadir)
         return;
     }
     if (datadir->lock_fd >= 0) {
-        (void)close(datadir->lock_fd); /* gives the lock back */
+        (void)close(datadir->lock_fd); /* releases the lock */
     }
     tt_free(datadir->dir);
     tt_free(datadir->member);
@@ -251,8 +249,8 @@ int tt_datadir_set_identity(struct tt_datadir *datadir, const struct tt_datadir_
 
 /* ---- bootstrap and quarantine ---- */
 
-/* A member that lost its memory must never come back under its old id: it would vote again in terms
- * it has voted in, and without entries it has acknowledged. An unreadable identity may be any. */
+/* Rejects the ID of a quarantined member. A member that has lost its state would vote twice in a
+ * term, and without entries that it has acknowledged. An unreadable identity matches any ID. */
 static int check_not_quarantined(const struct tt_datadir *datadir,
                                  const struct tt_datadir_identity *identity, struct tt_err *err)
 {
@@ -380,7 +378,7 @@ int tt_datadir_quarantine(struct tt_datadir *datadir, const char *reason, char *
         r = tt_disk_sync_dir(datadir->disk, datadir->dir, err);
     }
     if (r == 0) {
-        /* After the rename: what counts is that the member is out of the way. */
+        /* Written after the rename, because moving the member aside matters more. */
         r = tt_disk_replace(datadir->disk, path, "reason",
                             tt_str_head(tt_str_c(reason), DATADIR_REASON_SIZE_MAX), err);
     }

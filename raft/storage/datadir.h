@@ -1,20 +1,21 @@
-/* The data directory of one raft member: identity, lock, log and snapshots, and how it comes into
- * being at once or not at all.
- *
- *   DIR/lock            held (flock) while a process uses the directory
- *   DIR/member/identity cluster id, member id, name, incarnation
- *   DIR/member/peers    peer_book.h
- *   DIR/member/marks    marks.h
- *   DIR/member/log/     log.h
+/* The data directory of one Raft member: identity, lock, log and snapshots. A member is created
+ * atomically.
+ *   DIR/lock               held (flock) while a process uses the directory
+ *   DIR/member/identity    cluster ID, member ID, name, incarnation
+ *   DIR/member/peers       peer_directory.h
+ *   DIR/member/marks       marks.h
+ *   DIR/member/log/        log.h
  *   DIR/member/snapshots/  snapshot_file.h
- *   DIR/quarantine-N/   a member directory that was found corrupt, kept for its owner to look at
+ *   DIR/quarantine-N/      a corrupt member directory, kept for inspection
+ * Bootstrap builds and syncs DIR/member.tmp and then renames it, so `member` is always complete.
+ * Quarantine moves `member` aside, and the server must rejoin with a new member ID. Bootstrap
+ * rejects the ID of a quarantined member (TT_ECONFLICT), because a member that has lost its state
+ * must not vote.
  *
- * Bootstrap builds DIR/member.tmp, syncs it, and renames it: a directory with `member` is complete.
- * Quarantine renames `member` aside; the server then joins again as a new member id: bootstrap
- * refuses the id of a quarantined member (TT_ECONFLICT), as one without its memory must not vote.
- *
- * Ownership: owns the lock. Thread: start-up, before threads. Errors: TT_EBUSY: another process
- * holds it; TT_ENOTFOUND: there is no member yet; TT_EEXISTS: there is one already; TT_ECORRUPT. */
+ * Ownership: owns the lock.
+ * Thread: startup, before other threads exist.
+ * Errors: TT_EBUSY if another process holds the lock; TT_ENOTFOUND if there is no member yet;
+ * TT_EEXISTS if there already is one; TT_ECORRUPT. */
 #ifndef RAFT_STORAGE_DATADIR_H
 #define RAFT_STORAGE_DATADIR_H
 
@@ -23,45 +24,44 @@
 enum { TT_DATADIR_NAME_SIZE = 256, TT_DATADIR_UUID_SIZE = 37 };
 
 struct tt_datadir_identity {
-    char cluster_id[TT_DATADIR_UUID_SIZE]; /* a new one after recovery from quorum loss */
+    char cluster_id[TT_DATADIR_UUID_SIZE]; /* changes after recovery from quorum loss */
     uint64_t member_id;                    /* never 0, never reused */
-    char name[TT_DATADIR_NAME_SIZE];       /* of the server */
-    uint64_t incarnation; /* of this directory, random: peers know the member by it (peer_book.h).
-                             Bootstrap draws one for 0; a directory of an older build reads as 0 */
+    char name[TT_DATADIR_NAME_SIZE];       /* server name */
+    uint64_t incarnation; /* Random ID of this directory, by which peers recognise the member (peer_directory.h). Bootstrap generates one if it is 0; a directory from an older build reads as 0. */
 };
 
 struct tt_datadir;
-/* Takes the lock (a simulated disk has none to take: pass lock = false) and removes what an
- * interrupted bootstrap left. Makes DIR itself when it is absent. */
+/* Opens the directory, creating it if needed, takes the lock and removes the leftovers of an
+ * interrupted bootstrap. Pass lock = false for a simulated disk. */
 int tt_datadir_open(const struct tt_disk *disk, const char *dir, bool lock, struct tt_datadir **ret,
                     struct tt_err *err) TT_MUST_USE;
-void tt_datadir_free(struct tt_datadir *datadir); /* gives the lock back; NULL is fine */
+void tt_datadir_free(struct tt_datadir *datadir); /* releases the lock; accepts NULL */
 TT_DEFINE_AUTO(tt_datadir)
 bool tt_datadir_has_member(const struct tt_datadir *datadir);
-/* A new member, with the first entries of its log (none for a server that joins). segment_size: 0 =
- * default. */
+/* A new member and the initial entries of its log (none for a joining server). */
 struct tt_datadir_bootstrap {
-    struct tt_datadir_identity identity; /* incarnation 0: draw one */
+    struct tt_datadir_identity identity; /* incarnation 0: generate one */
     const struct tt_wal_entry *entries;  /* borrowed */
-    size_t count;                        /* of entries */
-    uint64_t segment_size;               /* of the log; 0 = default */
-    uint64_t log_id;                     /* of the log; 0 = a random one */
+    size_t count;
+    uint64_t segment_size;               /* log segment size; 0 = default */
+    uint64_t log_id;                     /* 0 = random */
 };
 int tt_datadir_bootstrap(struct tt_datadir *datadir, const struct tt_datadir_bootstrap *bootstrap,
                          struct tt_err *err) TT_MUST_USE;
 int tt_datadir_identity(const struct tt_datadir *datadir, struct tt_datadir_identity *ret,
                         struct tt_err *err) TT_MUST_USE;
-/* Replaces the identity of the member that is there: recovery gives the cluster a new id. */
+/* Replaces the identity of the existing member. Recovery uses it to assign a new cluster ID. */
 int tt_datadir_set_identity(struct tt_datadir *datadir, const struct tt_datadir_identity *identity,
                             struct tt_err *err) TT_MUST_USE;
 const char *tt_datadir_member_dir(const struct tt_datadir *datadir);   /* borrowed */
 const char *tt_datadir_log_dir(const struct tt_datadir *datadir);      /* borrowed */
 const char *tt_datadir_snapshot_dir(const struct tt_datadir *datadir); /* borrowed */
-/* Renames `member` aside with `reason` in a file of it. ret_path (may be NULL): where it is now;
- * free with tt_free. Nothing of the log or the snapshots may be open. */
+/* Moves `member` into quarantine and writes `reason` to a file in it. If `ret_path` is not NULL, it
+ * receives the new path, which the caller frees with tt_free. No log or snapshot file may be
+ * open. */
 int tt_datadir_quarantine(struct tt_datadir *datadir, const char *reason, char **ret_path,
                           struct tt_err *err) TT_MUST_USE;
-/* For the proposer's reserve (rule 8): what may still be allocated below the directory. */
+/* Returns the free space of the directory's file system, for the disk reserve (rule 8). */
 int tt_datadir_free_space(const struct tt_datadir *datadir, uint64_t *ret_bytes,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -1,12 +1,10 @@
-/* The system's disk, and what is common to all disks.
- *
- * Happy path: thin wrappers that turn errno into the error type with the path. Short reads and
- * writes and EINTR are handled here, so that the layers above see all or an error. fdatasync is
- * enough for file contents: it also flushes the size where that changed. Writes around the page
- * cache go through a second descriptor of the same file, because not every write is aligned; the
- * kernel keeps both views coherent. Failure modes: the first
- * failing system call ends an operation; nothing is retried after a failed sync, because the kernel
- * drops the dirty pages and a second call would lie. */
+/* The real disk, and helpers common to all disks.
+ * Happy path: thin wrappers convert errno to an error that names the path. They handle short reads,
+ * short writes and EINTR, so callers see either complete success or an error. fdatasync suffices
+ * for file contents because it also flushes a changed size. Direct writes use a second descriptor
+ * for the same file, because not every write is aligned; the kernel keeps both coherent.
+ * Failure modes: the first failing system call ends the operation. A failed sync is never retried,
+ * because the kernel drops the dirty pages and a second call would falsely succeed. */
 #include "raft/storage/disk.h"
 
 #include <dirent.h>
@@ -25,7 +23,7 @@
 enum { DISK_ZERO_SIZE = 64 << 10 };
 
 struct system_file {
-    struct tt_disk_file file; /* first */
+    struct tt_disk_file file; /* must be first */
     int fd;                   /* owned */
     int direct_fd;            /* the same file with O_DIRECT, or -1; owned */
     char *path;               /* for messages; owned */
@@ -48,7 +46,7 @@ static void system_close(struct tt_disk_file *file)
 {
     struct system_file *self = system_of(file);
     direct_end(self);
-    (void)close(self->fd); /* data that matter were synced */
+    (void)close(self->fd); /* important data was already synced */
     tt_free(self->path);
     tt_free(self);
 }
@@ -96,7 +94,7 @@ static int system_write(struct tt_disk_file *file, uint64_t offset, const void *
             continue;
         }
         if (n < 0 && errno == EINVAL && direct) {
-            direct_end(self); /* a device of larger sectors */
+            direct_end(self); /* the device has larger sectors */
             continue;
         }
         if (n <= 0) {
@@ -107,7 +105,7 @@ static int system_write(struct tt_disk_file *file, uint64_t offset, const void *
     return TT_OK;
 }
 
-/* A file system that cannot says so by an error of open. */
+/* The open fails if the file system does not support O_DIRECT, which leaves writes buffered. */
 static void system_direct(struct tt_disk_file *file)
 {
     struct system_file *self = system_of(file);
@@ -246,7 +244,7 @@ static int system_list(void *ctx, const char *path, void (*each)(void *arg, cons
             each(arg, entry->d_name);
         }
     }
-    (void)closedir(dir); /* only reading */
+    (void)closedir(dir); /* read-only, so errors do not matter */
     return r;
 }
 

@@ -1,23 +1,23 @@
-/* The memory disk: files as two copies of their bytes, names as two tables and a queue between.
- *
- * Happy path: operations change the seen state; sync copies a file's seen bytes to its durable
- * ones; sync_dir replays queued name changes onto the durable table. Failure modes: the ordered
- * failure, after which the disk is dead; crash then decides what survived and makes the two states
- * one. */
+/* Each file has a visible and a durable copy of its bytes. Names are in a visible and a durable
+ * table, with a queue of pending changes between them.
+ * Happy path: operations change the visible state. sync copies a file's visible bytes to its
+ * durable bytes, and sync_dir replays queued name changes onto the durable table.
+ * Failure modes: after the injected failure the disk is dead. A crash then decides what survives
+ * and makes both states equal. */
 #include "raft/storage/disk_memory.h"
 
 #include "base/intmath.h"
 
-/* A file's bytes; reachable from names, queued changes and open handles. */
+/* A file's bytes, referenced by names, queued changes and open handles. */
 struct inode {
-    uint32_t refs;       /* of names, changes and handles; freed at 0 */
-    bool directory;      /* it has no bytes; what is in it shows by the paths */
+    uint32_t refs;       /* freed at 0 */
+    bool directory;      /* has no bytes; its contents are derived from the paths */
     uint8_t *seen;       /* owned */
-    size_t seen_size;    /* bytes; what a read gets */
+    size_t seen_size;    /* size that reads see */
     uint8_t *durable;    /* owned */
-    size_t durable_size; /* bytes; what a crash leaves */
-    size_t dirty_from;   /* seen and durable bytes differ at most from here … */
-    size_t dirty_to;     /* … to here, and in their sizes */
+    size_t durable_size; /* size that survives a crash */
+    size_t dirty_from;   /* start of the range in which the two copies may differ */
+    size_t dirty_to;     /* end of that range; the sizes may differ too */
 };
 
 struct name {
@@ -27,34 +27,34 @@ struct name {
 
 struct table {
     struct name *names; /* owned */
-    size_t count;       /* of names, in no order */
+    size_t count;       /* unordered */
 };
 
 enum change_kind { CHANGE_LINK, CHANGE_UNLINK, CHANGE_RENAME };
 
 struct change {
-    enum change_kind kind; /* says which members are set */
+    enum change_kind kind; /* selects the members that are set */
     char *path;            /* owned */
     char *to;              /* RENAME; owned */
     struct inode *inode;   /* LINK: a reference */
 };
 
 struct tt_disk_memory {
-    struct tt_disk disk;    /* what callers hold; its ctx is us */
-    struct table seen;      /* what an open finds */
-    struct table durable;   /* what a crash leaves */
-    struct change *changes; /* of names, not durable yet, in order; owned */
-    size_t change_count;    /* of changes */
-    uint64_t op_count;      /* operations so far that can be made to fail */
+    struct tt_disk disk;    /* public interface; its ctx points to this struct */
+    struct table seen;      /* names that open finds */
+    struct table durable;   /* names that survive a crash */
+    struct change *changes; /* name changes that are not durable yet, in order; owned */
+    size_t change_count;
+    uint64_t op_count;      /* mutating operations so far */
     uint64_t fail_at;       /* op_count at which to fail; 0 = never */
-    int fail_code;          /* of the ordered failure; 0 = TT_EIO */
-    bool dead;              /* failed as ordered: nothing works until the crash */
-    uint64_t free_space;    /* bytes, as told to it */
+    int fail_code;          /* code of the injected failure; 0 = TT_EIO */
+    bool dead;              /* the failure was injected; everything fails until the crash */
+    uint64_t free_space;    /* bytes, as configured */
 };
 
 struct memory_file {
-    struct tt_disk_file file;      /* first */
-    struct tt_disk_memory *memory; /* kept */
+    struct tt_disk_file file;      /* must be first */
+    struct tt_disk_memory *memory; /* borrowed */
     struct inode *inode;           /* a reference */
 };
 
@@ -145,7 +145,7 @@ static bool path_below(const char *path, const char *dir)
     return strncmp(path, dir, size) == 0 && path[size] == '/';
 }
 
-/* Also renames what lies below a directory. */
+/* Renames a path and, for a directory, everything below it. */
 static void table_rename(struct table *table, const char *from, const char *to)
 {
     if (!table_find(table, from)) {
@@ -186,7 +186,7 @@ static void change_apply(struct table *table, const struct change *change)
     }
 }
 
-/* The oldest `count` changes become durable (apply) or all of them are forgotten. */
+/* Removes the oldest `count` changes from the queue, making them durable if `apply` is set. */
 static void changes_drop(struct tt_disk_memory *memory, size_t count, bool apply)
 {
     for (size_t i = 0; i < count; i++) {
@@ -220,7 +220,8 @@ static void change_add(struct tt_disk_memory *memory, enum change_kind kind, con
 
 /* ---- operations ---- */
 
-/* True when this operation is the one that fails, or comes after it. *ret_now: it is the one. */
+/* Reports whether this operation must fail. Sets *ret_now if it is the injected failure itself, not
+ * a later operation. */
 static bool op_fails(struct tt_disk_memory *memory, bool *ret_now)
 {
     *ret_now = false;
@@ -295,7 +296,7 @@ static int memory_sync(struct tt_disk_file *file, struct tt_err *err)
     return TT_OK;
 }
 
-/* Nothing becomes durable by it, but the device may fail. */
+/* Makes nothing durable, but can fail. */
 static int memory_drain(struct tt_disk_file *file, uint64_t offset, uint64_t size,
                         struct tt_err *err)
 {
@@ -460,7 +461,7 @@ static int memory_free_space(void *ctx, const char *path, uint64_t *ret_bytes, s
     return TT_OK;
 }
 
-/* ---- the outside ---- */
+/* ---- public API ---- */
 
 struct tt_disk_memory *tt_disk_memory_new(void)
 {
@@ -513,7 +514,7 @@ void tt_disk_memory_set_free_space(struct tt_disk_memory *memory, uint64_t bytes
 
 static void inode_crash(struct inode *inode, struct tt_rng *rng)
 {
-    /* All, nothing or half of the sectors: the extremes are as likely as the mixture. */
+    /* Keep none, half or all of the sectors, each with equal probability. */
     static const double chances[] = {0.0, 0.5, 1.0};
     double keep = chances[tt_rng_below(rng, 3)];
     size_t size = tt_rng_chance(rng, 0.5) ? inode->seen_size : inode->durable_size;

@@ -1,12 +1,12 @@
-/* A disk in memory that crashes like a real one, for simulation, sweeps and fuzzing.
+/* An in-memory disk with realistic crash behaviour, for simulation, fault sweeps and fuzzing.
+ * It tracks durable and merely written state separately. A crash keeps a random subset of the
+ * unsynced 512-byte sectors, either the old or the new size of each file, and a random prefix of
+ * the unsynced directory changes. File systems journal those changes in order, so sync_dir makes
+ * all of them durable up to the last one in that directory.
  *
- * It keeps what is durable apart from what was only written: a crash keeps a random subset of the
- * unsynced 512-byte sectors, either the old or the new size of a file, and a random prefix of the
- * names that were not synced (file systems journal names in order; sync_dir makes durable all names
- * up to the last change in that directory).
- *
- * Ownership: owns everything; opened files end with close or with the disk. Thread: one.
- * Errors: as ordered by fail_at; TT_ENOTFOUND, TT_EEXISTS. */
+ * Ownership: owns everything; open files must be closed before the disk is freed.
+ * Thread: one.
+ * Errors: as injected by tt_disk_memory_fail_at; TT_ENOTFOUND, TT_EEXISTS. */
 #ifndef RAFT_STORAGE_DISK_MEMORY_H
 #define RAFT_STORAGE_DISK_MEMORY_H
 
@@ -20,26 +20,29 @@ void tt_disk_memory_free(struct tt_disk_memory *memory); /* no file may be open 
 TT_DEFINE_AUTO(tt_disk_memory)
 const struct tt_disk *tt_disk_memory_disk(struct tt_disk_memory *memory);
 
-/* Operations that change something (write, sync, create, rename, unlink, mkdir, sync_dir). */
+/* Returns the number of mutating operations so far (write, sync, create, rename, unlink, mkdir,
+ * sync_dir). */
 uint64_t tt_disk_memory_op_count(const struct tt_disk_memory *memory);
-/* The nth (1-based) such operation from now on fails with `code`: it may or may not have happened.
- * From then on every operation fails, until crash. 0 = never. */
+/* Makes the `nth` mutating operation from now (1-based; 0 = never) fail with `code`; it may or may
+ * not take effect. All later operations fail until tt_disk_memory_crash. */
 void tt_disk_memory_fail_at(struct tt_disk_memory *memory, uint64_t nth, int code);
-/* The machine loses power and comes back. Files that were open may only be closed. */
+/* Simulates a power loss and restart. Files that were open may only be closed afterwards. */
 void tt_disk_memory_crash(struct tt_disk_memory *memory, struct tt_rng *rng);
 void tt_disk_memory_set_free_space(struct tt_disk_memory *memory, uint64_t bytes);
 
-/* For tests that damage files. Copies everything as it is seen now, all of it durable. */
+/* Copies the currently visible state into a new disk, where all of it is durable. For tests that
+ * corrupt files. */
 struct tt_disk_memory *tt_disk_memory_clone(const struct tt_disk_memory *memory);
-/* Borrowed until the file changes size; NULL when there is none. */
+/* Returns a file's bytes, borrowed until its size changes, or NULL if there is no such file. */
 uint8_t *tt_disk_memory_bytes(struct tt_disk_memory *memory, const char *path, size_t *ret_size);
-/* Bits that turned over by themselves: those of `mask`, in what is seen and in what is durable. */
+/* Simulates bit rot: flips the bits of `mask` at `offset`, in both the visible and the durable
+ * bytes. */
 void tt_disk_memory_rot(struct tt_disk_memory *memory, const char *path, size_t offset,
                         uint8_t mask);
-/* Makes or replaces a file, durable at once. */
+/* Creates or replaces a file, which is durable immediately. */
 void tt_disk_memory_put(struct tt_disk_memory *memory, const char *path, const void *bytes,
                         size_t size);
-/* Full paths of all files, in order of creation; NULL behind the last. Borrowed. */
+/* Returns the borrowed full path of file `i` in creation order, or NULL after the last file. */
 const char *tt_disk_memory_path(const struct tt_disk_memory *memory, size_t i);
 
 #endif

@@ -1,18 +1,17 @@
-/* Snapshot files.
- *
- *   header   magic (8) version (4) configuration size (4) index term configuration-index revision
- *            (8 each) feature level (4) CRC32C of all before and of the configuration (4)
+/* The snapshot file format:
+ *   header   magic (8), version (4), configuration size (4), index, term, configuration
+ *            index and revision (8 each), feature level (4), CRC32C of the preceding
+ *            fields and the configuration (4)
  *   configuration
- *   chunk…   compressed size (4) size (4) CRC32C of the compressed bytes (4), the bytes (zstd)
+ *   chunks   compressed size (4), size (4), CRC32C of the compressed bytes (4), zstd bytes
  *   end      twelve zero bytes
- *   trailer  SHA-256 of everything before (32)
- *
- * Happy path: append fills a chunk, compresses and writes it; commit writes the end and the
- * trailer, syncs, renames and syncs the directory. Failure modes: an interrupted writer leaves a
- * .tmp, an interrupted receiver a .part, neither of which is ever listed. A damaged byte is found
- * by the chunk's CRC or at the latest by the hash. Whole blocks of a megabyte are written around
- * the page cache, and what still got there is drained, so that the log's own syncs never wait
- * behind a long queue of dirty pages.
+ *   trailer  SHA-256 of everything before it (32)
+ * Happy path: append fills, compresses and writes chunks. Commit writes the end marker and the
+ * trailer, syncs, renames and syncs the directory. Writes are 1 MiB blocks that bypass the page
+ * cache, and any cached pages are drained, so the log's syncs never wait behind a long queue of
+ * dirty pages.
+ * Failure modes: an interrupted writer leaves a .tmp file and an interrupted receiver a .part file;
+ * neither is listed. A corrupt byte is detected by the chunk's CRC or, at the latest, by the hash.
  */
 #include "raft/storage/snapshot_file.h"
 
@@ -120,23 +119,23 @@ void snapshot_hash_end(EVP_MD_CTX *hash, uint8_t out[TT_SNAPSHOT_HASH_SIZE])
 /* ---- writer ---- */
 
 struct tt_snapshot_file_writer {
-    const struct tt_disk *disk; /* kept */
+    const struct tt_disk *disk; /* borrowed */
     char *dir;                  /* owned */
     char *temporary;            /* path while writing; owned */
-    char *path;                 /* final; owned */
+    char *path;                 /* final path; owned */
     struct tt_disk_file *file;  /* owned; NULL after commit */
     uint64_t offset;            /* bytes written; a multiple of SNAPSHOT_BLOCK until the end */
-    uint8_t *block;             /* SNAPSHOT_BLOCK bytes behind them being filled; owned */
-    size_t block_size;          /* bytes in it */
-    uint64_t index;             /* of the last entry in it; names the file */
-    uint64_t term;              /* of that entry */
-    EVP_MD_CTX *hash;           /* of all written; owned */
+    uint8_t *block;             /* output buffer of SNAPSHOT_BLOCK bytes; owned */
+    size_t block_size;          /* bytes used in `block` */
+    uint64_t index;             /* last included index; part of the file name */
+    uint64_t term;              /* last included term */
+    EVP_MD_CTX *hash;           /* over everything written; owned */
     ZSTD_CCtx *zstd;            /* owned */
-    uint8_t *chunk;             /* TT_SNAPSHOT_CHUNK_SIZE bytes being filled; owned */
-    size_t chunk_size;          /* bytes in it */
+    uint8_t *chunk;             /* input buffer of TT_SNAPSHOT_CHUNK_SIZE bytes; owned */
+    size_t chunk_size;          /* bytes used in `chunk` */
     uint8_t *out;               /* chunk header and compressed bytes; owned */
-    size_t out_capacity;        /* bytes; fits the worst compression */
-    bool committed;             /* renamed and durable: free leaves the file */
+    size_t out_capacity;        /* fits the worst-case compressed size */
+    bool committed;             /* renamed; free keeps the file */
 };
 
 static int writer_write(struct tt_snapshot_file_writer *writer, struct tt_err *err)
@@ -294,7 +293,7 @@ void tt_snapshot_file_writer_free(struct tt_snapshot_file_writer *writer)
     tt_disk_close(writer->file);
     if (writer->file && !writer->committed) {
         int r = tt_disk_unlink(writer->disk, writer->temporary, NULL);
-        (void)r; /* what stays is removed at the next start */
+        (void)r; /* leftovers are removed at the next start */
     }
     EVP_MD_CTX_free(writer->hash);
     (void)ZSTD_freeCCtx(writer->zstd); /* always 0 */
@@ -310,16 +309,16 @@ void tt_snapshot_file_writer_free(struct tt_snapshot_file_writer *writer)
 /* ---- receiver ---- */
 
 struct tt_snapshot_file_receiver {
-    const struct tt_disk *disk;       /* kept */
+    const struct tt_disk *disk;       /* borrowed */
     char *dir;                        /* owned */
     char *temporary;                  /* owned */
     char *path;                       /* owned */
     struct tt_disk_file *file;        /* owned */
-    struct tt_snapshot_handle handle; /* what was promised: size and hash are checked at commit */
+    struct tt_snapshot_handle handle; /* as offered; size and hash are checked at commit */
     uint64_t offset;                  /* bytes received */
-    uint64_t drained;                 /* of them */
-    EVP_MD_CTX *hash;                 /* of the bytes before the trailer; owned */
-    bool committed;                   /* verified, renamed and durable: free leaves the file */
+    uint64_t drained;                 /* bytes drained */
+    EVP_MD_CTX *hash;                 /* over the bytes before the trailer; owned */
+    bool committed;                   /* verified and renamed; free keeps the file */
 };
 
 int tt_snapshot_file_receive(const struct tt_disk *disk, const char *dir,
@@ -425,7 +424,7 @@ void tt_snapshot_file_receiver_free(struct tt_snapshot_file_receiver *receiver)
     tt_disk_close(receiver->file);
     if (receiver->file && !receiver->committed) {
         int r = tt_disk_unlink(receiver->disk, receiver->temporary, NULL);
-        (void)r; /* what stays is removed at the next start */
+        (void)r; /* leftovers are removed at the next start */
     }
     EVP_MD_CTX_free(receiver->hash);
     tt_free(receiver->dir);

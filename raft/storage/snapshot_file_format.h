@@ -1,8 +1,9 @@
-/* What writing and reading snapshot files share. Internal to raft/snapshot_file*.c; the format is
- * drawn in snapshot_file.c.
+/* Definitions shared by the snapshot file writer and reader. Private to snapshot_file*.c;
+ * snapshot_file.c describes the format.
  *
- * Ownership: everything is borrowed, but for what `new` and `path` return. Thread: any. Errors:
- * false for bytes that are not what they should be. */
+ * Ownership: everything is borrowed, except the results of snapshot_hash_new and snapshot_path.
+ * Thread: any.
+ * Errors: false for malformed bytes. */
 #ifndef RAFT_STORAGE_SNAPSHOT_FILE_FORMAT_H
 #define RAFT_STORAGE_SNAPSHOT_FILE_FORMAT_H
 
@@ -14,18 +15,18 @@ enum {
     SNAPSHOT_HEADER_SIZE = 56,
     SNAPSHOT_CHUNK_HEADER_SIZE = 12,
     SNAPSHOT_VERSION = 1,
-    SNAPSHOT_LEVEL = 1, /* of zstd: the snapshot worker shares two cores with the server */
+    SNAPSHOT_LEVEL = 1, /* zstd level; the worker shares two cores with the server */
     SNAPSHOT_DRAIN_EVERY = 1 << 20, /* bytes received */
-    SNAPSHOT_BLOCK = 1 << 20,       /* bytes of one write */
-    SNAPSHOT_SHRINK = 8 << 20,      /* bytes of a superfluous file that are given back at a time */
-    SNAPSHOT_SHRINK_WEIGHT = 3,     /* rests per time of it: every write waits for the device */
+    SNAPSHOT_BLOCK = 1 << 20,       /* bytes per write */
+    SNAPSHOT_SHRINK = 8 << 20,      /* bytes truncated per step when removing a file */
+    SNAPSHOT_SHRINK_WEIGHT = 3,     /* pacing weight of a step, which blocks all writes to the device */
     SNAPSHOT_SIZE_MIN = SNAPSHOT_HEADER_SIZE + SNAPSHOT_CHUNK_HEADER_SIZE + TT_SNAPSHOT_HASH_SIZE,
 };
 #define SNAPSHOT_MAGIC UINT64_C(0x746f68732d747574) /* "tut-shot" */
 
 char *snapshot_path(const char *dir, uint64_t index, uint64_t term,
                     const char *suffix); /* free with tt_free */
-/* Everything but the configuration's bytes; false: malformed. */
+/* Decodes the header, without the configuration's bytes. Returns false if it is malformed. */
 bool snapshot_header_decode(const uint8_t in[SNAPSHOT_HEADER_SIZE], struct tt_snapshot_meta *ret,
                             uint32_t *ret_configuration_size);
 bool snapshot_header_check(const uint8_t in[SNAPSHOT_HEADER_SIZE], struct tt_str configuration);

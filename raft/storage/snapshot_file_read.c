@@ -1,9 +1,8 @@
-/* Reading, listing and retaining snapshot files. The format is drawn in snapshot_file.c.
- *
- * Happy path: open reads the header and the trailer; next reads, checks and expands one chunk after
- * the other, hashing on the way; at the end mark the hash must be the trailer's and the file must
- * be over. Failure modes: whatever does not fit is TT_ECORRUPT; sizes are checked against fixed
- * maxima before anything is read into memory. */
+/* Reads, lists and removes snapshot files. snapshot_file.c describes the format.
+ * Happy path: open reads the header and the trailer. Each `next` reads, checks, hashes and
+ * decompresses one chunk. At the end marker, the hash must match the trailer and the file must end.
+ * Failure modes: any inconsistency is TT_ECORRUPT. Sizes are checked against fixed limits before
+ * anything is read into memory. */
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -17,15 +16,15 @@
 
 struct tt_snapshot_file {
     struct tt_disk_file *file;            /* owned */
-    struct tt_snapshot_meta meta;         /* from the header; index and term agree with the name */
-    char *configuration;                  /* what meta borrows; owned */
-    uint8_t header[SNAPSHOT_HEADER_SIZE]; /* as read; its CRC covers it and the configuration */
-    struct tt_snapshot_handle handle;     /* name's index and term, file's size, trailer's hash */
-    uint64_t offset;                      /* of the next chunk */
-    EVP_MD_CTX *hash;                     /* of the bytes before offset; owned */
+    struct tt_snapshot_meta meta;         /* from the header; index and term match the file name */
+    char *configuration;                  /* storage for meta.configuration; owned */
+    uint8_t header[SNAPSHOT_HEADER_SIZE]; /* as read; its CRC also covers the configuration */
+    struct tt_snapshot_handle handle;     /* from the file's name, size and trailer */
+    uint64_t offset;                      /* offset of the next chunk */
+    EVP_MD_CTX *hash;                     /* over the bytes before `offset`; owned */
     ZSTD_DCtx *zstd;                      /* owned */
     uint8_t *packed;                      /* one compressed chunk; owned */
-    size_t packed_max;                    /* bytes */
+    size_t packed_max;                    /* capacity of `packed` */
     uint8_t *chunk;                       /* one chunk; owned */
     bool ended;                           /* everything was verified */
 };
@@ -223,10 +222,10 @@ void tt_snapshot_file_free(struct tt_snapshot_file *file)
 enum { SNAPSHOT_STALE_MAX = 64 };
 
 struct listing {
-    struct tt_snapshot_name *names;  /* room for TT_SNAPSHOT_LIST_MAX */
-    size_t count;                    /* of names; complete snapshots */
+    struct tt_snapshot_name *names;  /* capacity TT_SNAPSHOT_LIST_MAX */
+    size_t count;                    /* complete snapshots found */
     char *stale[SNAPSHOT_STALE_MAX]; /* names of interrupted writes; owned */
-    size_t stale_count;              /* of stale; more than fit are left for the next time */
+    size_t stale_count;              /* any excess is left for the next time */
 };
 
 static bool name_parse(const char *text, struct tt_snapshot_name *ret)
@@ -325,7 +324,7 @@ int tt_snapshot_file_settle(const struct tt_disk *disk, const char *dir,
     return r == 0 ? tt_disk_sync_dir(disk, dir, err) : r;
 }
 
-/* From its end on, a piece at a time. A server that stops does not wait for the rests. */
+/* Truncates a file in paced steps. Stops early when the server is stopping. */
 static int shrink_slowly(const struct tt_disk *disk, const char *path, struct tt_pace *pace,
                          struct tt_err *err)
 {
@@ -347,8 +346,8 @@ static int shrink_slowly(const struct tt_disk *disk, const char *path, struct tt
     return r;
 }
 
-/* Slowly under a name that is never listed, where it may be cut short; a start removes what a crash
- * left of it. */
+/* Removes a snapshot. With a pace, first renames it to an unlisted name and shrinks it gradually;
+ * the next start removes whatever a crash leaves. */
 static int remove_file(const struct tt_disk *disk, const char *dir,
                        const struct tt_snapshot_name *name, struct tt_pace *pace,
                        struct tt_err *err)

@@ -1,10 +1,9 @@
-/* Encoding and checked decoding of peer messages.
- *
- * Happy path: protobuf-c unpacks the head within a memory budget, the message is checked by a
- * function per type, which takes off the attachment what its sizes name; when nothing is left, the
- * node gets it. Failure: anything beyond a limit is TT_EPROTO and the frame is dropped; the sender
- * is an authenticated server, so this means a bug or another version, and raft goes on as if the
- * frame had been lost. */
+/* Happy path: protobuf-c unpacks the head within a memory budget. A validator per message type
+ * checks the fields and consumes the listed payload sizes from the attachment. The node receives
+ * the message only if no bytes remain.
+ * Failure modes: anything over a limit is TT_EPROTO, and the frame is dropped. The sender is an
+ * authenticated server, so this indicates a bug or another version, and Raft treats the frame as
+ * lost. */
 #include "raft/transport/peer_codec.h"
 
 #include <inttypes.h>
@@ -16,9 +15,9 @@
 
 enum {
     HEAD_AT = 4,               /* u32 size of the head */
-    DECODE_SIZE_MAX = 1 << 20, /* an unpacked head costs at most this */
-    /* A piece that is kept is copied when it is a smaller part of its frame than one in so many:
-     * one entry of many in a frame could otherwise keep all the others in memory. */
+    DECODE_SIZE_MAX = 1 << 20, /* allocation limit when unpacking a head */
+    /* A retained payload is copied if it is smaller than 1/KEEP_SHARE of its frame, so that one
+     * entry cannot keep all the others in memory. */
     KEEP_SHARE = 4,
 };
 
@@ -39,7 +38,7 @@ static ProtobufCAllocator allocator(void)
     return (ProtobufCAllocator){.alloc = budget_alloc, .free = budget_free, .allocator_data = NULL};
 }
 
-/* FNV-1a, 64 bits: short, stable, and nobody gains anything by a collision. */
+/* 64-bit FNV-1a: short and stable, and a collision gives an attacker nothing. */
 uint64_t peer_cluster_hash(const char *cluster_id)
 {
     return tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_str_c(cluster_id));
@@ -91,7 +90,7 @@ void peer_message_free(Tt__Peer__Message *message)
     }
 }
 
-/* Takes a piece off the front of what is left of the attachment. */
+/* Consumes a payload of `size` bytes from *left. Returns false if it is too large. */
 static bool piece_valid(size_t size, size_t size_max, struct tt_str *left, struct tt_str *ret_piece)
 {
     if (size > size_max || size > left->len) {

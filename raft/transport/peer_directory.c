@@ -1,10 +1,11 @@
-/* The file: u64 magic | cluster id | u32 count | {u64 member id | u64 incarnation} each | u32
- * CRC-32C of all before it. It is replaced as a whole.
- *
- * Happy path: a hello comes from somebody who is known, by the same incarnation: nothing is
- * written. Failure modes: the write fails → the hello is refused, and the peer will come again; the
- * book is full → the smallest id makes room, since ids only grow and the oldest members are gone.
- */
+/* The file is replaced as a whole:
+ *   u64 magic | cluster ID | u32 count | {u64 member ID | u64 incarnation}* | u32 CRC-32C
+ * The CRC covers everything before it.
+ * Happy path: a hello comes from a known member with the recorded incarnation, and nothing is
+ * written.
+ * Failure modes: if the write fails, the hello is rejected and the peer retries. If the table is
+ * full, the smallest ID is evicted; IDs only grow, so the oldest members are the likeliest to have
+ * left. */
 #include "raft/transport/peer_directory.h"
 
 #include <stdio.h>
@@ -13,7 +14,7 @@
 #include "base/intmath.h"
 
 enum {
-    BOOK_ID_SIZE = 40, /* of the cluster id, padded with zeros */
+    BOOK_ID_SIZE = 40, /* cluster ID, zero-padded */
     BOOK_HEAD_SIZE = 8 + BOOK_ID_SIZE + 4,
     BOOK_ENTRY_SIZE = 16,
     BOOK_SIZE_MAX = BOOK_HEAD_SIZE + TT_PEER_BOOK_ENTRIES_MAX * BOOK_ENTRY_SIZE + 4,
@@ -21,16 +22,16 @@ enum {
 #define BOOK_MAGIC UINT64_C(0x312d736b70747574) /* "tutpks-1" */
 
 struct entry {
-    uint64_t member_id;   /* rising */
-    uint64_t incarnation; /* of the directory it was first met with; never 0 */
+    uint64_t member_id;
+    uint64_t incarnation; /* first incarnation seen; never 0 */
 };
 
 struct tt_peer_book {
-    const struct tt_disk *disk;    /* kept */
+    const struct tt_disk *disk;    /* borrowed */
     char *dir;                     /* owned */
-    char cluster_id[BOOK_ID_SIZE]; /* padded with zeros; a file of another one counts as empty */
-    size_t count;                  /* of entries */
-    struct entry entries[TT_PEER_BOOK_ENTRIES_MAX]; /* [0, count), by member_id */
+    char cluster_id[BOOK_ID_SIZE]; /* zero-padded; a file with another ID counts as empty */
+    size_t count;
+    struct entry entries[TT_PEER_BOOK_ENTRIES_MAX]; /* [0, count) */
 };
 
 /* ---- the file ---- */
@@ -63,7 +64,7 @@ static bool book_decode(struct tt_peer_book *book, struct tt_str bytes)
         return false;
     }
     if (memcmp(in + 8, book->cluster_id, BOOK_ID_SIZE) != 0) {
-        return true; /* of another cluster: its ids are not ours */
+        return true; /* another cluster's file: its member IDs do not apply */
     }
     book->count = count;
     for (size_t i = 0; i < count; i++) {
@@ -80,7 +81,7 @@ static int book_save(const struct tt_peer_book *book, struct tt_err *err)
     return tt_disk_replace(book->disk, book->dir, "peers", tt_str((const char *)bytes, size), err);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 int tt_peer_book_open(const struct tt_disk *disk, const char *dir, const char *cluster_id,
                       struct tt_peer_book **ret_book, struct tt_err *err)
@@ -99,7 +100,7 @@ int tt_peer_book_open(const struct tt_disk *disk, const char *dir, const char *c
         bool valid = r == TT_OK && book_decode(book, tt_buf_view(&bytes));
         r = valid ? TT_OK : TT_FAIL(err, TT_ECORRUPT, "%s is damaged", path);
     } else if (r == TT_ENOTFOUND) {
-        r = TT_OK; /* nobody was met yet */
+        r = TT_OK; /* no peers recorded yet */
     } else {
         r = TT_FAIL(err, r, "%s", tt_err_cause(&why));
     }

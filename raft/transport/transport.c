@@ -6,17 +6,15 @@
 #include "base/log.h"
 #include "raft/transport/transport_internal.h"
 
-/* Life: new (binds, on the caller's thread) → start (the net loop's thread) → … → stop: everything
- * is closed, and when the last handle is gone `stopped` travels to the core behind every delivery →
- * free joins the thread.
- *
- * Between the threads go only messages. From the core: frames (counted against the mailbox: when it
- * is full they are lost, like on a bad network) and peer tables. To the core: deliveries,
- * reachability, statistics, `stopped`, all as answers: their number is bounded by receive windows
- * and by the number of peers.
- *
- * Frames sent within one turn of the core wake the net loop once and leave in one write per peer:
- * draining the mailbox only queues them, the loop's turn hook flushes. */
+/* Lifecycle: tt_transport_new binds on the caller's thread, and tt_transport_start starts the net
+ * loop's thread. tt_transport_stop closes everything; after the last handle has closed, `stopped`
+ * is posted to the core behind all deliveries. tt_transport_free joins the thread.
+ * The threads communicate only by messages. The core sends peer tables and frames; frames count
+ * against the mailbox limit and are dropped when it is full, as on a lossy network. The net loop
+ * sends deliveries, reachability, statistics and `stopped`. These bypass the mailbox limit, because
+ * receive windows and the number of peers bound them.
+ * Frames sent in one turn of the core wake the net loop once and go out in one write per peer:
+ * draining the mailbox only queues them, and the loop's turn hook flushes. */
 
 enum {
     NET_MAILBOX_MAX = 16384,
@@ -33,9 +31,9 @@ enum {
 
 struct reach_msg {
     struct tt_msg msg;              /* to the core */
-    struct tt_transport *transport; /* alive until `stopped`, which comes after us */
-    uint64_t peer_id;               /* member id */
-    enum tt_transport_reach reach;  /* for reach_run only */
+    struct tt_transport *transport; /* valid until `stopped`, which is posted later */
+    uint64_t peer_id;               /* member ID */
+    enum tt_transport_reach reach;  /* used only by reach_run */
 };
 
 static void reach_run(struct tt_msg *msg)
@@ -58,7 +56,7 @@ void tt_transport_tell_reach(struct tt_transport *transport, uint64_t peer_id,
     told->peer_id = peer_id;
     told->reach = reach;
     if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is going down */
+        tt_free(told); /* the core is shutting down */
     }
 }
 
@@ -77,15 +75,15 @@ void tt_transport_tell_disowned(struct tt_transport *transport, uint64_t peer_id
     told->transport = transport;
     told->peer_id = peer_id;
     if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is going down */
+        tt_free(told); /* the core is shutting down */
     }
 }
 
 struct removed_msg {
     struct tt_msg msg;              /* to the core */
-    struct tt_transport *transport; /* alive until `stopped`, which comes after us */
-    uint64_t peer_id;               /* who says so */
-    uint64_t index;                 /* of its committed configuration, which is without us */
+    struct tt_transport *transport; /* valid until `stopped`, which is posted later */
+    uint64_t peer_id;               /* the reporting peer */
+    uint64_t index;                 /* its committed configuration that excludes this server */
 };
 
 static void removed_run(struct tt_msg *msg)
@@ -107,14 +105,14 @@ void tt_transport_tell_removed(struct tt_transport *transport, uint64_t peer_id,
     told->peer_id = peer_id;
     told->index = index;
     if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is going down */
+        tt_free(told); /* the core is shutting down */
     }
 }
 
 struct stats_msg {
     struct tt_msg msg;               /* to the core */
-    struct tt_transport *transport;  /* alive until `stopped`, which comes after us */
-    struct tt_transport_stats stats; /* as of the sending; refused_posts is added on the core */
+    struct tt_transport *transport;  /* valid until `stopped`, which is posted later */
+    struct tt_transport_stats stats; /* a copy; the core thread adds rejected_posts */
 };
 
 static void stats_run(struct tt_msg *msg)
@@ -147,7 +145,7 @@ static void tell_stats(struct tt_transport *transport)
     told->stats = *stats;
     transport->stats_told = *stats;
     if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is going down */
+        tt_free(told); /* the core is shutting down */
     }
 }
 
@@ -159,7 +157,8 @@ static void confirm_run(struct tt_msg *msg)
     tt_free(delivery);
 }
 
-/* On the core. A wanted confirmation travels back in the same message. */
+/* Delivers a frame on the core thread. If a confirmation was requested, the same message returns to
+ * the net loop. */
 void tt_transport_delivery_run(struct tt_msg *msg)
 {
     struct delivery *delivery = TT_CONTAINER_OF(msg, struct delivery, msg);
@@ -175,7 +174,7 @@ void tt_transport_delivery_run(struct tt_msg *msg)
 }
 
 struct stopped_msg {
-    struct tt_msg msg;              /* to the core; the last of all */
+    struct tt_msg msg;              /* to the core; the final message */
     struct tt_transport *transport; /* may be freed by `stopped` */
 };
 
@@ -198,7 +197,7 @@ void tt_transport_release(struct tt_transport *transport)
     told->msg.run = stopped_run;
     told->transport = transport;
     int r = tt_mailbox_post_answer(transport->config.deliver_to, &told->msg);
-    TT_ASSERT(r == 0); /* the header demands that it is open until then */
+    TT_ASSERT(r == 0); /* the caller must keep it open until `stopped` */
 }
 
 /* ---- messages from the core ---------------------------------------------------------------- */
@@ -254,10 +253,10 @@ void tt_transport_send(struct tt_transport *transport, uint64_t peer_id,
 
 struct peers_msg {
     struct tt_msg msg;              /* to the net loop */
-    struct tt_transport *transport; /* its loop runs us */
-    char address[TT_ADDRESS_SIZE];  /* ours; "" = not in the table */
-    size_t count;                   /* of members */
-    struct tt_member members[];     /* those with an address, without us */
+    struct tt_transport *transport;
+    char address[TT_ADDRESS_SIZE];  /* this server's; "" = not in the table */
+    size_t count;
+    struct tt_member members[];     /* the other members that have an address */
 };
 
 static const struct tt_member *member_find(const struct peers_msg *table, uint64_t id)
@@ -287,7 +286,7 @@ static void remove_absent(struct tt_transport *transport, const struct peers_msg
     }
 }
 
-/* Who was accepted under an entry that is no more must come again. */
+/* Aborts accepted connections whose peer table entry was removed or renamed. */
 static void abort_strangers(struct tt_transport *transport)
 {
     struct tt_list *head = &transport->inbounds;
@@ -335,15 +334,15 @@ void tt_transport_set_peers(struct tt_transport *transport, const struct tt_memb
         }
     }
     if (tt_mailbox_post_answer(tt_loop_mailbox(transport->loop), &table->msg) != 0) {
-        tt_free(table); /* stopped: there are no connections to change */
+        tt_free(table); /* stopped: there are no connections to update */
     }
 }
 
 struct committed_msg {
     struct tt_msg msg;               /* to the net loop */
-    struct tt_transport *transport;  /* its loop runs us */
-    uint64_t index;                  /* of membership */
-    struct tt_membership membership; /* the newest that is committed */
+    struct tt_transport *transport;
+    uint64_t index;                  /* index of `membership` */
+    struct tt_membership membership; /* newest committed configuration */
 };
 
 static void committed_run(struct tt_msg *msg)
@@ -364,7 +363,7 @@ void tt_transport_set_committed(struct tt_transport *transport, uint64_t index,
     told->index = index;
     told->membership = *membership;
     if (tt_mailbox_post_answer(tt_loop_mailbox(transport->loop), &told->msg) != 0) {
-        tt_free(told); /* stopped: nobody dials us any more */
+        tt_free(told); /* stopped: no more connections are accepted */
     }
 }
 
@@ -396,7 +395,7 @@ static void cut_revoked_peer(struct peer *peer)
     }
 }
 
-/* Who was revoked since the last look. */
+/* Closes the connections whose certificate was revoked since the last sweep. */
 static void cut_revoked(struct tt_transport *transport)
 {
     struct tt_list *head = &transport->peers;
@@ -406,7 +405,7 @@ static void cut_revoked(struct tt_transport *transport)
     head = &transport->inbounds;
     for (struct tt_list *node = head->next; node != head; node = node->next) {
         struct inbound *inbound = TT_CONTAINER_OF(node, struct inbound, node);
-        if (!inbound->doomed && inbound->peer_id != 0 && /* before the hello: hello_check asks */
+        if (!inbound->doomed && inbound->peer_id != 0 && /* hello_check covers connections before the hello */
             is_revoked(transport->config.server_tls, inbound->stream)) {
             transport->stats.cut_count++;
             tt_transport_inbound_abort(inbound);
@@ -456,7 +455,7 @@ static void close_all(void *ctx)
     }
 }
 
-/* ---- life ---------------------------------------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------------------------- */
 
 static uint32_t u32_or(uint32_t value, uint32_t fallback)
 {
@@ -536,7 +535,7 @@ int tt_transport_new(const struct tt_transport_config *config, struct tt_transpo
         return TT_WRAP(err, r, "set up the peer transport");
     }
     transport->strangers = tt_strangers_new(STRANGERS_MAX);
-    (void)tt_tls_context_ref(config->server_tls); /* the same pointers, kept by the copy */
+    (void)tt_tls_context_ref(config->server_tls); /* the copied config holds the same pointers */
     (void)tt_tls_context_ref(config->client_tls);
     *ret_transport = transport;
     return 0;

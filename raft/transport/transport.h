@@ -1,26 +1,25 @@
-/* The network between servers: mutually authenticated connections, framed, bounded, on a loop
- * thread of its own.
+/* The network between servers: mutually authenticated, framed and bounded connections on a
+ * dedicated loop thread.
+ * Each server dials every peer. It sends on the connections that it dialled and only receives on
+ * those that it accepted. Each peer has two channels with separate connections: FAST for Raft and
+ * requests, and BULK (dialled on first use) for snapshot chunks, which must never delay a
+ * heartbeat. A frame is little-endian:
+ *   u32 payload size | u8 type | 3 zero bytes | u32 CRC-32C of these 8 + payload | payload
+ * The first frame is a hello (transport_frame.h). The claimed ID must be in the peer table, which
+ * follows the configuration, and the certificate must have the server role and that entry's name;
+ * both sides check. The incarnation must match the recorded one (peer_directory.h). Anything
+ * invalid closes the connection. Each frame is delivered with the peer's name, so the core can
+ * recheck it against the current membership.
+ * Delivery may fail silently, and Raft retries. Frames are dropped while there is no connection, or
+ * when a peer's channel exceeds queue_size_max; that also closes the connection, so a hung follower
+ * costs bounded memory. Frames stay in order within one connection.
+ * Back-pressure: about receive_window_size bytes per peer and channel (plus at most one frame and
+ * one read) may wait for the core. Reading then pauses until the core catches up.
  *
- * Each server dials every peer and sends on what it dialled; what it accepted it only receives
- * from. Two channels per peer, each its own connection: FAST for raft and requests, BULK (dialled
- * when first used) for snapshot pieces, which must never delay a heartbeat. A frame is u32 payload
- * size | u8 type | 3 zero bytes | u32 CRC-32C of the first 8 bytes and the payload (little-endian),
- * then the payload. The first frame is a hello (transport_frame.h): the claimed id must be in the
- * peer table, which follows the configuration, and the peer's certificate must have the role server
- * and the very name that stands there; both sides check. It must also come from the data directory
- * that the id is known by (peer_book.h). Anything invalid closes the connection. Each frame is
- * delivered with that name, so that the core can judge it by what it knows by then.
- *
- * Delivery may fail at any time and is not reported (raft retries): not connected, or over
- * queue_size_max bytes for a peer and channel, which also closes that connection, so that a hung
- * follower costs a fixed amount of memory. Order holds within a channel while it stays connected.
- *
- * Back-pressure: about receive_window_size bytes of a peer and channel wait for the core (beyond it
- * at most one frame and one read); then it is not read from until the core has caught up.
- *
- * Ownership: see each call. Thread: new/start/stop/free, set_peers and send from one thread
- * (core) or any one at a time; the callbacks of the config run on the thread that drains
- * `deliver_to`. Errors: new fails when the address cannot be bound. */
+ * Ownership: documented per function.
+ * Thread: new, start, stop, free, set_peers and send from one thread at a time (core). The config's
+ * callbacks run on the thread that drains `deliver_to`.
+ * Errors: tt_transport_new fails if the address cannot be bound. */
 #ifndef RAFT_TRANSPORT_TRANSPORT_H
 #define RAFT_TRANSPORT_TRANSPORT_H
 
@@ -33,63 +32,65 @@
 
 enum {
     TT_TRANSPORT_FRAME_SIZE_MAX = 8 << 20, /* payload bytes */
-    TT_TRANSPORT_PARTS_MAX = 256,          /* of one frame */
-    TT_TRANSPORT_TYPE_MIN = 8              /* smaller ones are the transport's own */
+    TT_TRANSPORT_PARTS_MAX = 256,          /* per frame */
+    TT_TRANSPORT_TYPE_MIN = 8              /* lower types are reserved for the transport */
 };
 #define TT_TRANSPORT_ALPN "tutti-raft/1"
 
 enum tt_transport_channel { TT_TRANSPORT_FAST, TT_TRANSPORT_BULK };
 
-/* What the FAST connection to a peer says about it. */
+/* The state of the FAST connection to a peer. */
 enum tt_transport_reach {
-    TT_TRANSPORT_LOST,      /* it ended */
-    TT_TRANSPORT_CONNECTED, /* the peer accepted it */
-    TT_TRANSPORT_ABSENT,    /* its host answers that nobody listens at the peer's address */
+    TT_TRANSPORT_LOST,      /* the connection ended */
+    TT_TRANSPORT_CONNECTED, /* the peer accepted the connection */
+    TT_TRANSPORT_ABSENT,    /* the peer's host refused the connection */
 };
 
 struct tt_transport_stats {
-    uint64_t sent_count;       /* frames given to a connection */
+    uint64_t sent_count;       /* frames written to a connection */
     uint64_t received_count;   /* frames delivered to the core */
-    uint64_t dropped_count;    /* frames not sent: no connection, or dropped with an overflow */
+    uint64_t dropped_count;    /* frames dropped: no connection, or an overflow */
     uint64_t overflow_count;   /* connections closed because their queue was full */
-    uint64_t invalid_count;    /* connections closed for a bad frame or hello */
-    uint64_t refused_count;    /* of them: identity and member id do not belong together */
-    uint64_t connect_count;    /* outgoing connections that were accepted by the peer */
-    uint64_t queued_size;      /* bytes waiting for sockets now, all peers */
-    uint64_t queued_size_peak; /* the largest that ever was */
-    uint64_t waiting_size;     /* bytes received that the core has not confirmed, at most */
+    uint64_t invalid_count;    /* connections closed for an invalid frame or hello */
+    uint64_t refused_count;    /* of those, hellos with an unauthorized identity */
+    uint64_t connect_count;    /* outgoing connections accepted by the peer */
+    uint64_t queued_size;      /* bytes currently queued for all peers */
+    uint64_t queued_size_peak; /* maximum of queued_size */
+    uint64_t waiting_size;     /* upper bound of received bytes not confirmed by the core */
     uint64_t cut_count;        /* connections closed by a revocation */
 };
 
 struct tt_transport_config {
-    uint64_t self_id;          /* our member id, never 0 */
-    uint64_t incarnation;      /* of our data directory, never 0 */
-    struct tt_peer_book *book; /* keeps, alone: by which directories the peers are known */
-    const char *cluster;       /* SPIFFE trust domain; copied, like all strings */
-    const char *cluster_id;    /* of raft: peers of another one are refused; at most 63 bytes */
+    uint64_t self_id;          /* this server's member ID; never 0 */
+    uint64_t incarnation;      /* of the local data directory; never 0 */
+    struct tt_peer_book *book; /* borrowed exclusively; the peers' incarnations */
+    const char *cluster;       /* SPIFFE trust domain; all strings are copied */
+    const char *cluster_id;    /* peers with another ID are rejected; at most 63 bytes */
     const char *host;          /* numeric address to listen on */
-    uint16_t port;             /* 0 = any free one */
-    /* refs; both with ALPN TT_TRANSPORT_ALPN; this one may admit the revoked: they are only told
-     * when they were removed */
+    uint16_t port;             /* 0 = any free port */
+    /* Both contexts use ALPN TT_TRANSPORT_ALPN, and the transport takes references. server_tls may
+     * admit revoked certificates, whose holders only receive a removal notice. */
     struct tt_tls_context *server_tls;
-    struct tt_tls_context *client_tls; /* refs */
-    struct tt_mailbox *deliver_to;     /* keeps; open until `stopped` ran */
-    /* A frame of a peer whose certificate bears this name. Takes the reference on payload. */
+    struct tt_tls_context *client_tls;
+    struct tt_mailbox *deliver_to;     /* borrowed; must stay open until `stopped` has run */
+    /* Delivers a frame from the peer whose certificate has `peer_name`. Takes the reference on
+     * `payload`. */
     void (*received)(void *ctx, uint64_t peer_id, const char *peer_name, uint8_t type,
                      struct tt_bytes *payload);
     void (*reach)(void *ctx, uint64_t peer_id, enum tt_transport_reach reach); /* may be NULL */
-    /* The peer knows our member id by another data directory: this one must not go on. */
+    /* Reports that the peer has recorded another incarnation for this member, which must therefore
+     * stop. */
     void (*disowned)(void *ctx, uint64_t peer_id);
-    /* The peer, whom we know and dialled, says that the committed configuration of this index is
-     * without us (membership.h). May be NULL. */
+    /* Reports that, according to a known and dialled peer, the configuration committed at `index`
+     * excludes this server (membership.h). May be NULL. */
     void (*removed)(void *ctx, uint64_t peer_id, uint64_t index);
-    /* About once a second when something changed. May be NULL. */
+    /* Reports statistics about once a second, if they changed. May be NULL. */
     void (*stats)(void *ctx, const struct tt_transport_stats *stats);
-    void *ctx;                  /* keeps */
+    void *ctx;                  /* borrowed */
     size_t queue_size_max;      /* bytes per peer and channel; 0 = 16 MiB */
     size_t receive_window_size; /* bytes per peer and channel; 0 = 4 MiB */
     uint32_t user_timeout_ms;   /* unacknowledged data; 0 = 5 s */
-    uint32_t backoff_ms_min;    /* before dialling again, doubling, with jitter; 0 = 50 */
+    uint32_t backoff_ms_min;    /* initial redial backoff, doubled with jitter; 0 = 50 */
     uint32_t backoff_ms_max;    /* 0 = 2000 */
 };
 
@@ -98,23 +99,24 @@ int tt_transport_new(const struct tt_transport_config *config, struct tt_transpo
                      struct tt_err *err) TT_MUST_USE;
 uint16_t tt_transport_port(const struct tt_transport *transport);
 int tt_transport_start(struct tt_transport *transport, struct tt_err *err) TT_MUST_USE;
-/* Replaces the peer table (self and members without an address are skipped). Copies. Connections to
- * and from members that left, or whose name or address changed, are closed; nobody else is let in.
- * At most 2 * TT_MEMBERS_MAX. */
+/* Replaces the peer table with a copy of `members` (at most 2 * TT_MEMBERS_MAX), skipping this
+ * server and members without an address. Closes the connections of members that left or whose name
+ * or address changed. Only peers in the table are admitted. */
 void tt_transport_set_peers(struct tt_transport *transport, const struct tt_member *members,
                             size_t count);
-/* The newest committed configuration: who was removed by it is told when it dials. Copies. */
+/* Sets the newest committed configuration, which is copied. Members that it removed are notified
+ * when they connect. */
 void tt_transport_set_committed(struct tt_transport *transport, uint64_t index,
                                 const struct tt_membership *membership);
-/* One frame: the parts in order. Refs each part; never blocks; wake-ups are coalesced. May lose it.
- */
+/* Sends the concatenated parts as one frame, which may be lost. Takes a reference on each part and
+ * never blocks; wake-ups are coalesced. */
 void tt_transport_send(struct tt_transport *transport, uint64_t peer_id,
                        enum tt_transport_channel channel, uint8_t type,
                        struct tt_bytes *const *parts, size_t part_count);
-/* Closes everything; then `stopped` runs through deliver_to as the last message. Call once, after
- * start succeeded. */
+/* Closes everything, then runs `stopped` as the last message through `deliver_to`. Call it once,
+ * after a successful start. */
 void tt_transport_stop(struct tt_transport *transport, void (*stopped)(void *ctx), void *ctx);
-/* After `stopped`, or when start was never called. NULL is fine. */
+/* Frees the transport, after `stopped` has run or if it was never started. Accepts NULL. */
 void tt_transport_free(struct tt_transport *transport);
 TT_DEFINE_AUTO(tt_transport)
 

@@ -4,11 +4,11 @@
 #include "base/intmath.h"
 #include "raft/transport/transport.h"
 
-/* Header: u32 payload size | u8 type | 3 zero bytes | u32 CRC-32C of those 8 bytes and the payload.
- *
- * Size and reserved bytes are checked before memory is taken for the payload; the checksum when all
- * of it is there. TLS already protects the bytes on the way: the checksum is for what TLS cannot
- * see, memory that went bad on either side between encoding and decoding. */
+/* The header:
+ *   u32 payload size | u8 type | 3 zero bytes | u32 CRC-32C of those 8 bytes and the payload
+ * The size and the reserved bytes are checked before the payload is allocated, and the checksum
+ * once it is complete. TLS already protects the bytes in transit; the checksum detects memory
+ * corruption on either side between encoding and decoding. */
 
 enum { CHECKED_SIZE = 8 };
 
@@ -98,8 +98,10 @@ int tt_frame_read(struct tt_frame_reader *reader, struct tt_str *bytes, struct t
     return reader->filled == reader->payload->size ? frame_finish(reader, ret_frame, err) : 0;
 }
 
-/* u32 version | u64 from | u64 to | u64 from's incarnation | u64 to's | u8 channel | u8 size of the
- * cluster id | cluster id | address, the rest of the payload */
+/* The hello's payload:
+ *   u32 version | u64 from | u64 to | u64 from_incarnation | u64 to_incarnation |
+ *   u8 channel | u8 cluster ID size | cluster ID | address (the rest of the payload)
+ */
 enum { HELLO_CHANNEL_AT = 4 + 4 * 8, HELLO_FIXED_SIZE = HELLO_CHANNEL_AT + 1 + 1 };
 
 struct tt_bytes *tt_hello_encode(const struct tt_hello *hello)
@@ -121,7 +123,7 @@ struct tt_bytes *tt_hello_encode(const struct tt_hello *hello)
     return bytes;
 }
 
-/* Text without a NUL, and short enough. */
+/* Copies `text` to `out`. Returns false if it is too long or contains a NUL. */
 static bool hello_text(struct tt_str text, char *out, size_t out_size)
 {
     if (text.len >= out_size || (text.len > 0 && memchr(text.ptr, '\0', text.len) != NULL)) {

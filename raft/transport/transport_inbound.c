@@ -2,31 +2,24 @@
 #include "base/log.h"
 #include "raft/transport/transport_internal.h"
 
-/* An accepted connection.
- *
- * Happy path: handshake → hello: the certificate is a server of our cluster, the claimed member id
- * is in the peer table under that very name, and it wants us → accept frame → every further frame
- * is delivered to the core, those of one read as one chain (one lock, one wake).
- *
- * Who is not in the table is refused, whatever his certificate. A member that we cannot know yet
- * comes again soon, and by then another one has told the core of it (node_members.c).
- *
- * Strangers: until its hello is accepted a connection gives way to newcomers (docs/adr/0070), so
- * members get in however many there are. Accepted ones are two for each member at most.
- *
- * Removed ones: who is provably removed (membership.h) is told so, with the index of the
- * configuration that proves it, and the connection ends. Their certificates are revoked with their
- * removal, so the handshake lets the revoked through to here.
- *
- * Lost memories: an id that comes with another data directory than before is refused, too.
- *
- * Back-pressure: the core confirms, by sending a delivery back, what it has taken; every quarter of
- * the window asks for one. With a full window outstanding we stop reading, so TCP stops the peer,
- * and the peer's queue bound does the rest. The core's mailbox is never "full" for us: what is in
- * it is bounded by windows.
- *
- * Failure modes: anything invalid aborts the connection and is counted; a second connection of the
- * same peer and channel replaces the first (the peer came back before TCP noticed). */
+/* Handles accepted connections.
+ * Happy path: after the handshake, the hello must come from a server of this cluster, claim a
+ * member ID that is in the peer table under the certificate's name, and address this server. The
+ * response is an accept frame. All further frames are delivered to the core, those of one read as
+ * one chain (one lock, one wake-up).
+ * A server that is not in the table is rejected regardless of its certificate. A new member that is
+ * not known yet soon retries, and by then another member has reported it to the core
+ * (node_members.c). An ID that arrives with a different incarnation is also rejected.
+ * Until its hello is accepted, a connection can be evicted by newer ones (docs/adr/0070), so
+ * members can always connect. Each member has at most two accepted connections.
+ * A provably removed member (membership.h) receives the index of the configuration that proves it,
+ * and is disconnected. Removal revokes its certificate, so the handshake admits revoked
+ * certificates.
+ * Back-pressure: once per quarter window, the core confirms its progress by sending a delivery
+ * back. With a full window outstanding, reading pauses; TCP then blocks the peer, whose queue limit
+ * does the rest. Deliveries bypass the core mailbox's limit, because the windows bound them.
+ * Failure modes: anything invalid aborts the connection and is counted. A second connection for the
+ * same peer and channel replaces the first (the peer reconnected before TCP noticed). */
 
 void tt_transport_inbound_abort(struct inbound *inbound)
 {
@@ -36,9 +29,9 @@ void tt_transport_inbound_abort(struct inbound *inbound)
     }
 }
 
-/* Neither side may have lost its memory. A peer that has lost its own is called at once: our hello
- * tells it so, and it ends itself with a message. A spare has had no vote or acknowledgement of
- * ours: its word ends nobody. */
+/* Checks that neither side has lost its state. A peer that has is dialled immediately, so that it
+ * learns this from the hello and stops with an error. A spare has received no vote or
+ * acknowledgement, so its report cannot stop this server. */
 static int incarnation_check(struct tt_transport *transport, struct peer *peer,
                              const struct tt_hello *hello, struct tt_err *err)
 {
@@ -57,7 +50,7 @@ static int incarnation_check(struct tt_transport *transport, struct peer *peer,
     return r != TT_OK ? TT_WRAP(err, TT_EFORBIDDEN, "%s", peer->name) : TT_OK;
 }
 
-/* Says so; the connection then ends by itself. */
+/* Sends the removal notice and closes the connection. */
 static void tell_removed(struct inbound *inbound)
 {
     uint8_t *index;
@@ -69,7 +62,7 @@ static void tell_removed(struct inbound *inbound)
     if (r == 0) {
         r = tt_tls_stream_write(inbound->stream, tt_bytes_view(payload));
     }
-    TT_ASSERT(r == 0); /* the only bytes we ever write */
+    TT_ASSERT(r == 0); /* the only bytes ever written */
     tt_bytes_unref(payload);
     inbound->doomed = true;
     tt_tls_stream_close(inbound->stream);
@@ -149,13 +142,13 @@ static int accept_peer(struct inbound *inbound, const struct tt_frame *frame, st
     tt_transport_link_dial_now(&peer->links[TT_TRANSPORT_FAST]);
     tt_frame_header(header, TT_FRAME_ACCEPT, NULL, 0);
     r = tt_tls_stream_write(inbound->stream, tt_str((const char *)header, sizeof header));
-    TT_ASSERT(r == 0); /* the only bytes we ever write */
+    TT_ASSERT(r == 0); /* the only bytes ever written */
     tt_tls_stream_flush(inbound->stream);
     return 0;
 }
 
-/* Of an accepted connection: it is in the table, under the name of its certificate, or the
- * connection would have been aborted with it. */
+/* Returns the peer of an accepted connection. It is always in the table under its certificate's
+ * name, because removing the entry aborts the connection. */
 static struct peer *peer_of(const struct inbound *inbound)
 {
     struct peer *peer = tt_transport_peer_find(inbound->transport, inbound->peer_id);
@@ -163,13 +156,13 @@ static struct peer *peer_of(const struct inbound *inbound)
     return peer;
 }
 
-/* Where its frames are accounted. */
+/* Returns the receive window that the connection's frames count against. */
 static struct intake *intake_of(const struct inbound *inbound)
 {
     return &peer_of(inbound)->intakes[inbound->channel];
 }
 
-/* Takes the payload. */
+/* Takes the reference on the frame's payload. */
 static struct delivery *delivery_new(struct inbound *inbound, const struct tt_frame *frame)
 {
     struct tt_transport *transport = inbound->transport;
@@ -212,7 +205,7 @@ static void chain_post(struct inbound *inbound, struct tt_msg *first, struct tt_
 {
     struct tt_transport *transport = inbound->transport;
     if (first != NULL && tt_mailbox_post_answers(transport->config.deliver_to, first, last) != 0) {
-        chain_free(first); /* the core has closed its mailbox: it is going down */
+        chain_free(first); /* the core is shutting down and has closed its mailbox */
     }
     if (!inbound->paused && !inbound->doomed && inbound->peer_id != 0 &&
         window_is_full(transport, intake_of(inbound))) {
@@ -221,7 +214,8 @@ static void chain_post(struct inbound *inbound, struct tt_msg *first, struct tt_
     }
 }
 
-/* All complete frames of one read; a negative code when the peer must go. */
+/* Handles all complete frames of one read. Returns a negative code if the connection must be
+ * closed. */
 static int take_frames(struct inbound *inbound, struct tt_str bytes, struct tt_err *err)
 {
     struct tt_msg *first = NULL;
@@ -324,7 +318,7 @@ void tt_transport_accept(void *ctx, int fd, const char *remote)
     struct tt_stranger *leaver = tt_strangers_add(transport->strangers, &inbound->stranger, remote);
     if (leaver != NULL) {
         struct inbound *gone = TT_CONTAINER_OF(leaver, struct inbound, stranger);
-        gone->doomed = true; /* or is already: it may just be told that it was removed */
+        gone->doomed = true; /* may already be set, while a removal notice is sent */
         tt_tls_stream_abort(gone->stream);
     }
     tt_list_push_back(&transport->inbounds, &inbound->node);
@@ -352,7 +346,7 @@ void tt_transport_intake_confirm(struct tt_transport *transport, uint64_t serial
     unsigned channel = 0;
     struct peer *peer = peer_of_intake(transport, serial, &channel);
     if (peer == NULL) {
-        return; /* the member left */
+        return; /* the member has left */
     }
     struct intake *intake = &peer->intakes[channel];
     TT_ASSERT(size <= intake->delivered_size && size >= intake->confirmed_size);

@@ -6,19 +6,16 @@
 #include "raft/transport/transport_internal.h"
 
 /* The outgoing connection to one peer on one channel.
- *
  *   IDLE → DIALING → READY
  *     ↑       ↓        ↓
- *     └──── BACKOFF ←──┘        (FAST dials again by itself, BULK when a frame comes)
- *
- * Happy path: dial, expecting the peer's SPIFFE id; send the hello and whatever has queued; the
- * peer accepts; frames flow. A frame's bytes are copied once, into the stream's ring, as far as
- * that has room; the rest stays in our queue as references.
- *
- * Failure modes: no connection → frames are dropped while we wait to dial again (raft sends anew,
- * stale frames help nobody), or until the peer reaches us and so is up again; the queue passes its
- * maximum → the connection is aborted and the queue dropped; the peer refuses or goes away →
- * back-off, doubling with jitter, reset once accepted. */
+ *     └──── BACKOFF ←──┘        (FAST redials automatically, BULK on the next frame)
+ * Happy path: dial, expecting the peer's SPIFFE ID, and send the hello. Once the peer accepts,
+ * queued frames flow. A frame's bytes are copied once, into the stream's ring, as far as they fit;
+ * the rest stays queued by reference.
+ * Failure modes: during the backoff, frames are dropped, because Raft resends and stale frames are
+ * useless. An incoming connection from the peer ends the backoff early. If the queue exceeds its
+ * limit, the connection is aborted and the queue dropped. If the peer rejects or disconnects, the
+ * backoff doubles, with jitter, until a hello is accepted. */
 
 static void link_dial(struct link *link);
 
@@ -61,7 +58,7 @@ static void queue_drop(struct link *link)
     TT_ASSERT(link->queue_size == 0);
 }
 
-/* One of the peer's handles or streams is gone. */
+/* Releases one of the peer's handles or streams. */
 static void peer_release(struct peer *peer)
 {
     TT_ASSERT(peer->pending > 0);
@@ -80,7 +77,7 @@ static void mark_dirty(struct link *link)
     }
 }
 
-/* The bytes to write next of the oldest frame: its header, then its parts. */
+/* Returns the next bytes to write of the oldest frame: its header, then its parts. */
 static struct tt_str piece_of(struct link *link, struct out_frame *frame)
 {
     if (!link->started) {
@@ -105,7 +102,7 @@ static void pump(struct link *link)
         size_t size = tt_size_min(piece.len, room);
         if (tt_tls_stream_write(link->stream, tt_str_head(piece, size)) != 0 ||
             (size == 0 && piece.len > 0)) {
-            return; /* full or closing: `writable` or `closed` comes */
+            return; /* full or closing: `writable` or `closed` will follow */
         }
         link->offset += size;
         if (size < piece.len) {
@@ -130,7 +127,7 @@ void tt_transport_link_flush(struct link *link)
     }
 }
 
-/* Nothing more can be sent on the connection: forget what waited for it. */
+/* Handles the end of the connection: drops the queue and schedules a redial. */
 static void link_down(struct link *link)
 {
     struct tt_transport *transport = transport_of(link);
@@ -146,7 +143,7 @@ static void link_down(struct link *link)
     }
     link->state = LINK_BACKOFF;
     if (was_ready) {
-        /* Soon: whether the peer's process is gone is what the core wants to know first. */
+        /* Redial quickly, because the core needs to know whether the peer's process has exited. */
         link->backoff_ms = transport->config.backoff_ms_min;
         tt_timer_start(&link->backoff, REDIAL_MS, 0);
         return;
@@ -161,7 +158,7 @@ void tt_transport_link_cut(struct link *link)
 {
     struct tt_tls_stream *stream = link->stream;
     if (stream != NULL) {
-        link->stream = NULL; /* its `closed` then only releases */
+        link->stream = NULL; /* its `closed` callback then only releases the peer */
         link_down(link);
         tt_tls_stream_abort(stream);
     }
@@ -190,7 +187,7 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
 {
     struct link *link = ctx;
     if (link->stream != stream) {
-        return; /* cut already */
+        return; /* already reset */
     }
     struct tt_transport *transport = transport_of(link);
     if (!tt_str_eq_c(tt_tls_stream_alpn(stream), TT_TRANSPORT_ALPN)) {
@@ -215,20 +212,21 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
     if (r == 0) {
         r = tt_tls_stream_write(stream, tt_str((const char *)payload->ptr, payload->size));
     }
-    TT_ASSERT(r == 0); /* an open stream with an empty queue has room */
+    TT_ASSERT(r == 0); /* an open stream with an empty queue has space */
     tt_bytes_unref(payload);
     mark_dirty(link);
 }
 
-/* What a peer's word that we are no member any more is worth, the core decides. That of a spare
- * nothing: it has no log to know it from. */
+/* Reports whether `frame` is a removal notice. The core decides whether to trust it; a spare has no
+ * log, so its notice is ignored. */
 static bool is_removal(const struct link *link, const struct tt_frame *frame)
 {
     return frame->type == TT_FRAME_REMOVED && frame->payload->size == TT_FRAME_REMOVED_SIZE &&
            link->state == LINK_DIALING;
 }
 
-/* The peer only ever says that it accepts us, or that we were removed. */
+/* Handles the response to the hello, which is the only data that a peer sends: accept or
+ * removed. */
 static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes)
 {
     struct link *link = ctx;
@@ -308,7 +306,7 @@ static void link_dial(struct link *link)
     struct tt_err err;
     tt_err_init(&err);
     TT_ASSERT(link->stream == NULL && link->state != LINK_GONE);
-    tt_frame_reader_init(&link->reader, TT_FRAME_REMOVED_SIZE); /* the larger answer */
+    tt_frame_reader_init(&link->reader, TT_FRAME_REMOVED_SIZE); /* the larger of the two responses */
     struct tt_tls_stream_config config = {
         .loop = transport->loop,
         .tls = transport->config.client_tls,
@@ -371,7 +369,7 @@ void tt_transport_peer_add(struct tt_transport *transport, const struct tt_membe
     struct peer *peer = TT_NEW(struct peer);
     peer->transport = transport;
     peer->id = member->id;
-    (void)snprintf(peer->name, sizeof peer->name, "%s", member->name); /* same sizes */
+    (void)snprintf(peer->name, sizeof peer->name, "%s", member->name); /* the buffers have equal sizes */
     (void)snprintf(peer->address, sizeof peer->address, "%s", member->peer_address);
     peer->role = member->role;
     struct tt_err err;

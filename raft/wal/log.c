@@ -1,16 +1,13 @@
-/* The log engine: staging, writing, syncing, rolling over, watermark and removal.
- *
- * Happy path: records are packed into the sectors of one batch (stage), sealed with CRCs and the
- * chain and written with one call at the end of the current segment (write), then synced. A batch
- * that does not fit goes to the next segment, which was zero-filled ahead; the zeros left behind
- * are legal because the next segment's header names where the log ended.
- *
- * Failure modes: a failed write or sync leaves unknown bytes on the disk, so the log is dead from
- * then on. Running out of space can only happen when a segment is prepared: batches overwrite
- * allocated blocks. A crash leaves at most parts of one batch behind the end (log_scan.c).
- *
- * Order of durability: header of a segment before its batches; watermark after the batch it speaks
- * of; watermark that no longer needs a segment before that segment's removal. */
+/* The log engine: staging, writing, syncing, rollover, the watermark and segment removal.
+ * Happy path: records are packed into the sectors of one batch (stage), which is sealed with CRCs
+ * and the chain, written with one call at the end of the current segment (write) and synced. A
+ * batch that does not fit goes to the next, preallocated segment. The zeros left behind are valid,
+ * because that segment's header records where the log ended.
+ * Failure modes: a failed write or sync leaves unknown bytes on disk, so the log is unusable
+ * afterwards. Only preallocation can run out of space, because batches overwrite allocated blocks.
+ * A crash leaves parts of at most one batch after the end (log_scan.c).
+ * Durability order: a segment's header precedes its batches; a batch precedes the watermark that
+ * covers it; the watermark that releases a segment precedes the segment's removal. */
 #include "raft/wal/log.h"
 
 #include <errno.h>
@@ -71,7 +68,7 @@ int log_dead(struct tt_wal *wal, int r, struct tt_err *err, const char *what)
 
 /* ---- staging ---- */
 
-/* Aligned, so that batches can go around the page cache. */
+/* Grows the staging buffer, which is aligned for direct I/O. */
 static void stage_grow(struct tt_wal *wal, size_t capacity)
 {
     uint8_t *grown = tt_xaligned(TT_DISK_DIRECT_ALIGN, capacity);
@@ -217,7 +214,7 @@ int log_segment_open(struct tt_wal *wal, uint64_t number, struct tt_err *err)
     return TT_OK;
 }
 
-/* Seals `sectors` at the end of the log and writes them there. */
+/* Seals `sectors` and writes them at the end of the log. */
 static int write_batch(struct tt_wal *wal, uint8_t *sectors, uint16_t count, struct tt_err *err)
 {
     uint64_t offset = wal->position - wal->segment * wal->sectors_per_segment;
@@ -292,7 +289,7 @@ static bool batch_fits(const struct tt_wal *wal)
     return wal->segment != 0 && wal->position + stage_sectors(wal) <= segment_end;
 }
 
-/* Staged places are a suffix of the places: give them their final addresses. */
+/* Assigns final addresses to the staged entries, which are a suffix of the locations. */
 static void settle_places(struct tt_wal *wal, uint64_t start)
 {
     for (uint64_t index = wal->model.state.last_index; index > 0; index--) {
@@ -338,8 +335,8 @@ int tt_wal_write(struct tt_wal *wal, struct tt_err *err)
     return TT_OK;
 }
 
-/* The lowest segment that holds a kept entry, or the current one. Only right when nothing is
- * staged: else the places may be ahead of the disk. */
+/* Returns the lowest segment that holds a retained entry, or the current segment. Valid only when
+ * nothing is staged, because the locations may otherwise be ahead of the disk. */
 static uint64_t needed_segment(const struct tt_wal *wal)
 {
     const struct log_place *place = log_model_place(&wal->model, wal->model.state.first_index);
@@ -403,8 +400,8 @@ int log_mark_write(struct tt_wal *wal, struct tt_err *err)
     return TT_OK;
 }
 
-/* One at a time: freeing the blocks of dozens of segments takes longer than a write may wait. One
- * that comes back with a crash is below the watermark, and recovery removes it. */
+/* Removes one segment at a time, because freeing dozens would delay writes too long. A segment that
+ * reappears after a crash is below the watermark, and recovery removes it. */
 bool tt_wal_removal_want(struct tt_wal *wal, struct tt_wal_removal *ret_job)
 {
     TT_ASSERT(wal->mark.first_segment <= wal->segment);
@@ -459,7 +456,7 @@ int tt_wal_stop(struct tt_wal *wal, struct tt_err *err)
     return r;
 }
 
-/* ---- segments ahead ---- */
+/* ---- preallocation ---- */
 
 bool tt_wal_prepare_want(struct tt_wal *wal, struct tt_wal_prepare *ret_job)
 {
@@ -502,7 +499,7 @@ void tt_wal_prepare_done(struct tt_wal *wal, struct tt_wal_prepare *job, int res
     job->dir = NULL;
 }
 
-/* One piece of zeros, drained, so that the disk's queue stays short for the log's own writes. */
+/* Writes and drains one chunk of zeros, to keep the disk's queue short for the log's own writes. */
 static int fill_piece(struct tt_disk_file *file, const uint8_t *zeros, uint64_t at, uint64_t size,
                       struct tt_err *err)
 {
@@ -510,21 +507,21 @@ static int fill_piece(struct tt_disk_file *file, const uint8_t *zeros, uint64_t 
     return r == 0 ? tt_disk_drain(file, at, size, err) : r;
 }
 
-/* What passed counts, not what the core did: the disk is what others wait for. */
+/* Paces by elapsed time instead of CPU time, because the disk is the contended resource. */
 static int fill_piece_paced(struct tt_pace *pace, struct tt_disk_file *file, const uint8_t *zeros,
                             uint64_t at, uint64_t size, struct tt_err *err)
 {
     uint64_t begin = tt_clock_ns(tt_clock_real());
     int r = fill_piece(file, zeros, at, size, err);
     bool going = r == 0 && tt_pace_rest(pace, tt_clock_ns(tt_clock_real()) - begin);
-    (void)going; /* cancelled: what is left is quickly done without rests */
+    (void)going; /* if cancelled, the rest is written without pauses */
     return r;
 }
 
 static int fill_all(const struct tt_wal_prepare *job, struct tt_disk_file *file, struct tt_err *err)
 {
     const size_t piece = (size_t)tt_u64_min(256 << 10, job->size);
-    /* Nobody writes there: the kernel has one page for all of them. */
+    /* A read-only anonymous mapping is backed by the kernel's single zero page. */
     void *zeros = mmap(NULL, piece, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (zeros == MAP_FAILED) {
         return TT_FAIL_ERRNO(err, errno, "map %zu bytes of zeros", piece);
@@ -535,7 +532,7 @@ static int fill_all(const struct tt_wal_prepare *job, struct tt_disk_file *file,
         r = job->pace ? fill_piece_paced(job->pace, file, zeros, at, size, err)
                       : fill_piece(file, zeros, at, size, err);
     }
-    (void)munmap(zeros, piece); /* fails for no such range */
+    (void)munmap(zeros, piece); /* fails only for an invalid range */
     return r;
 }
 

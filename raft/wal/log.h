@@ -1,19 +1,17 @@
-/* The raft log on disk: a segmented, append-only write-ahead log of entries, term and vote,
- * truncations and snapshots. A pure engine: no thread, no clock. The production log thread
- * (log_thread.h) and the simulator run the same calls.
+/* The Raft log on disk: a segmented, append-only write-ahead log (WAL) of entries, hard state (term
+ * and vote), truncations and snapshots. The engine has no thread or clock; the production log
+ * thread (log_thread.h) and the simulator make the same calls.
+ *   stage (encode, no I/O) → write → sync → everything staged is durable
+ * The log only grows: truncations and snapshots are records in it. Recovery distinguishes a torn
+ * write (a zero tail) from corruption and never drops anything that may have been acknowledged. See
+ * log_format.h for the format and log_scan.c for the recovery rules. The prefix is tt_wal because
+ * tt_log is the diagnostic logger.
  *
- *   stage_… (encode, no I/O) → write → sync → everything staged is durable
- *
- * The file only grows: truncation and snapshot are records in it. Recovery tells a torn write (a
- * zero tail) from corruption and never drops anything that may have been acknowledged. Format and
- * recovery rules: log_format.h, log_scan.c. Names say wal (write-ahead log); tt_log is the
- * program's own logging.
- *
- * Ownership: the log owns its files and memory; entries passed in are borrowed during the call.
- * Thread: one at a time, except tt_wal_prepare_run, tt_wal_removal_run and tt_wal_read, which touch
- * files only.
- * Errors: after a failed write or sync the log is dead (every call but free fails with TT_EIO): the
- * member must stop (rule 10). TT_ECORRUPT: see tt_wal_open. */
+ * Ownership: the log owns its files and memory; entries are borrowed for the duration of a call.
+ * Thread: one at a time, except tt_wal_prepare_run, tt_wal_removal_run and tt_wal_read, which
+ * access only files.
+ * Errors: after a failed write or sync, every call except free fails with TT_EIO, and the member
+ * must stop (rule 10). For TT_ECORRUPT, see tt_wal_open. */
 #ifndef RAFT_WAL_LOG_H
 #define RAFT_WAL_LOG_H
 
@@ -27,154 +25,161 @@ enum {
     TT_WAL_SEGMENT_SIZE_DEFAULT = 32 << 20,
     TT_WAL_SEGMENT_SIZE_MIN = 64 << 10,
     TT_WAL_SEGMENT_SIZE_MAX = 1 << 30,
-    TT_WAL_SNAPSHOT_HANDLE_SIZE_MAX = 128, /* opaque bytes naming a snapshot file */
+    TT_WAL_SNAPSHOT_HANDLE_SIZE_MAX = 128, /* opaque bytes that identify a snapshot file */
     TT_WAL_REASON_SIZE = 160,
 };
 
 struct tt_wal_entry {
-    uint64_t index;           /* from 1, without gaps */
-    uint64_t term;            /* never 0, never below the entry before */
+    uint64_t index;           /* contiguous, starting at 1 */
+    uint64_t term;            /* never 0; never decreases */
     uint8_t type;             /* enum raft_entry_type */
     struct tt_bytes *payload; /* NULL = empty */
 };
 
-/* A snapshot that replaces the entries up to `index`. index 0 = none. */
+/* A snapshot that replaces the entries up to `index`. */
 struct tt_wal_snapshot {
-    uint64_t index;                                  /* last entry in it; 0 = none */
-    uint64_t term;                                   /* of that entry */
-    uint32_t handle_size;                            /* bytes used of handle */
+    uint64_t index;                                  /* last included index; 0 = no snapshot */
+    uint64_t term;                                   /* last included term */
+    uint32_t handle_size;                            /* bytes used in `handle` */
     uint8_t handle[TT_WAL_SNAPSHOT_HANDLE_SIZE_MAX]; /* the caller's, e.g. hash and size */
 };
 
 struct tt_wal_config {
-    const struct tt_disk *disk; /* kept */
+    const struct tt_disk *disk; /* borrowed */
     const char *dir;            /* the log's own directory; must exist; copied */
-    uint64_t segment_size;      /* bytes, a multiple of 4096; 0 = default. Bootstrap fixes it */
-    uint64_t log_id;            /* of a new log; 0 = a random one. Bootstrap fixes it */
+    uint64_t segment_size;      /* bytes, a multiple of 4096; 0 = default; fixed at bootstrap */
+    uint64_t log_id;            /* 0 = random; fixed at bootstrap */
 };
 
 enum tt_wal_verdict {
-    TT_WAL_CLEAN,     /* every written batch is there */
-    TT_WAL_TORN_TAIL, /* one batch that was never acknowledged was incomplete and was dropped */
-    TT_WAL_CORRUPT,   /* refuse: never vote with this directory again (datadir.h: quarantine) */
+    TT_WAL_CLEAN,     /* every written batch is present */
+    TT_WAL_TORN_TAIL, /* an incomplete, unacknowledged batch was dropped */
+    TT_WAL_CORRUPT,   /* must never vote again; quarantine it (datadir.h) */
 };
 
-/* What recovery found. All of it is synced again before tt_wal_open returns. */
+/* The result of recovery. tt_wal_open syncs the recovered state before it returns. */
 struct tt_wal_recovered {
-    enum tt_wal_verdict verdict;     /* the rest is valid unless TT_WAL_CORRUPT */
-    char reason[TT_WAL_REASON_SIZE]; /* "" when clean */
-    uint64_t segment;                /* where the reason was found */
-    uint64_t offset;                 /* byte in that segment's file */
-    uint64_t term;                   /* of the newest hard state */
-    uint64_t voted_for;              /* in that term; 0 = nobody */
+    enum tt_wal_verdict verdict;     /* the other members are valid unless TT_WAL_CORRUPT */
+    char reason[TT_WAL_REASON_SIZE]; /* "" if clean */
+    uint64_t segment;                /* segment that `reason` refers to */
+    uint64_t offset;                 /* byte offset in that segment */
+    uint64_t term;                   /* from the newest hard state */
+    uint64_t voted_for;              /* in `term`; 0 = no vote */
     struct tt_wal_snapshot snapshot; /* the newest; index 0 = none */
-    uint64_t first_index;            /* of the entries kept; last_index + 1 when there are none */
-    uint64_t last_index;             /* snapshot.index when there are none */
+    uint64_t first_index;            /* first retained entry; last_index + 1 if there are none */
+    uint64_t last_index;             /* snapshot.index if there are no entries */
 };
 
 struct tt_wal;
-/* Makes an empty log with these first contents in config->dir (call within the temporary directory
- * of datadir.h: it is not atomic by itself). Synced when it returns. */
+/* Creates and syncs a log with the given initial entries in config->dir. This is not atomic, so
+ * call it inside the temporary directory of datadir.h. */
 int tt_wal_bootstrap(const struct tt_wal_config *config, const struct tt_wal_entry *entries,
                      size_t count, struct tt_err *err) TT_MUST_USE;
-/* Reads and checks the whole log. TT_ECORRUPT (with ret->verdict TT_WAL_CORRUPT and the reason) or
- * an I/O error leaves *ret_log untouched; *ret is filled whenever the result is 0 or TT_ECORRUPT.
- */
+/* Opens the log and verifies all of it. On TT_ECORRUPT (ret->verdict is then TT_WAL_CORRUPT, with a
+ * reason) or an I/O error, *ret_log is unchanged. *ret is filled if the result is 0 or
+ * TT_ECORRUPT. */
 int tt_wal_open(const struct tt_wal_config *config, struct tt_wal **ret_log,
                 struct tt_wal_recovered *ret, struct tt_err *err) TT_MUST_USE;
-void tt_wal_free(struct tt_wal *log); /* without sync: as a crash. NULL is fine */
+void tt_wal_free(struct tt_wal *log); /* does not sync, like a crash; accepts NULL */
 TT_DEFINE_AUTO(tt_wal)
-/* Clean stop: watermark to the very end, synced. */
+/* Shuts down cleanly: syncs everything and advances the watermark to the end of the log. */
 int tt_wal_stop(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
-/* Staging: into one batch, in order. TT_ETOOLARGE when the batch is full: write and sync, then
- * stage again. TT_EINVALID: the record can never be staged here (out of order, larger than a
- * segment). */
+/* The tt_wal_stage_* functions add a record to the current batch, in call order. They return
+ * TT_ETOOLARGE if the batch is full (write, sync and retry), and TT_EBADREQUEST if the record can
+ * never be staged (out of order, or larger than a segment). */
 int tt_wal_stage_entry(struct tt_wal *log, const struct tt_wal_entry *entry,
                        struct tt_err *err) TT_MUST_USE;
 int tt_wal_stage_hard_state(struct tt_wal *log, uint64_t term, uint64_t voted_for,
                             struct tt_err *err) TT_MUST_USE;
-/* Drops the entries from `from_index` on. */
+/* Stages the removal of all entries from `from_index` onwards. */
 int tt_wal_stage_truncate(struct tt_wal *log, uint64_t from_index, struct tt_err *err) TT_MUST_USE;
-/* Our own snapshot, already durable: entries below keep_from (≤ snapshot->index + 1) may go. */
+/* Stages a local snapshot, whose file is already durable. Entries below `keep_from` (at most
+ * snapshot->index + 1) may be dropped. */
 int tt_wal_stage_snapshot(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                           uint64_t keep_from, struct tt_err *err) TT_MUST_USE;
-/* A leader's snapshot, already durable: all entries go, the log goes on at snapshot->index + 1. */
+/* Stages a leader's snapshot, whose file is already durable. All entries are dropped, and the log
+ * continues at snapshot->index + 1. */
 int tt_wal_stage_install(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                          struct tt_err *err) TT_MUST_USE;
-/* One write of all that is staged (nothing staged: no-op). Rolls over when the segment is full. */
+/* Writes the staged batch with one call, or does nothing if it is empty. Rolls over to the next
+ * segment if the batch does not fit. */
 int tt_wal_write(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
-/* Makes what was written durable and drops its staging. */
+/* Makes the written batch durable. */
 int tt_wal_sync(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
-/* The end of the log as recovery must find it at least. Off the acknowledgement path: at most 100
- * ms after a sync. Also removes a segment that a durable snapshot made superfluous: one with each
- * call. */
-bool tt_wal_watermark_due(const struct tt_wal *log); /* something to write or remove */
+/* tt_wal_watermark persists the position that recovery must at least reach. It is off the
+ * acknowledgement path and runs at most 100 ms after a sync. Each call also removes one segment
+ * that a durable snapshot has made obsolete. */
+bool tt_wal_watermark_due(const struct tt_wal *log); /* true if there is something to write or remove */
 int tt_wal_watermark(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
-/* The two halves of it, for who must not wait for a removal: giving the blocks of a file back takes
- * as long as the device does, where the file system discards them at once. When `want` says so, run
- * the job on any thread. A failure is the caller's to make fatal. */
+/* tt_wal_mark and the removal job are the two halves of tt_wal_watermark, for callers that must not
+ * block: a removal is slow if the file system discards blocks synchronously. When
+ * tt_wal_removal_want returns true, run the job on any thread. The caller must treat a failure as
+ * fatal. */
 struct tt_wal_removal {
-    const struct tt_disk *disk; /* the log's, kept */
+    const struct tt_disk *disk; /* borrowed from the log */
     char *path;                 /* owned: tt_wal_removal_run frees it */
 };
 int tt_wal_mark(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 bool tt_wal_removal_want(struct tt_wal *log, struct tt_wal_removal *ret_job); /* once per segment */
 int tt_wal_removal_run(struct tt_wal_removal *job, struct tt_err *err) TT_MUST_USE;
 
-/* Segments are zero-filled ahead, so that a roll-over does not stall: when `want` says so, run the
- * job on any thread, then hand it back. Without it, write makes the segment itself. */
+/* Segments are preallocated (zero-filled) so that a rollover does not stall. When
+ * tt_wal_prepare_want returns true, run the job on any thread and pass it to tt_wal_prepare_done.
+ * Otherwise tt_wal_write creates the segment itself. */
 struct tt_pace;
 struct tt_wal_prepare {
-    const struct tt_disk *disk; /* the log's, kept */
+    const struct tt_disk *disk; /* borrowed from the log */
     char *dir;                  /* owned: tt_wal_prepare_done frees it */
-    uint64_t number;            /* of the segment */
+    uint64_t number;            /* segment number */
     uint64_t size;              /* bytes */
-    struct tt_pace *pace;       /* kept; NULL: without rests, which `want` leaves it to */
+    struct tt_pace *pace;       /* borrowed; NULL (the initial value): no pacing */
 };
 bool tt_wal_prepare_want(struct tt_wal *log, struct tt_wal_prepare *ret_job); /* once per segment */
 int tt_wal_prepare_run(const struct tt_wal_prepare *job, struct tt_err *err) TT_MUST_USE;
 void tt_wal_prepare_done(struct tt_wal *log, struct tt_wal_prepare *job, int result);
-/* The share of the disk's time, in percent, that the job may take: hardly any while there is room,
- * so that the first writes of a new server do not wait for zeros that nobody needs yet; all of it
- * once half of the last segment is used, or three quarters of the one before. */
+/* Returns the percentage of disk time that preallocation may use. It is minimal while there is
+ * plenty of space, so that a new server's first writes do not wait for it. It reaches 100 once half
+ * of the last prepared segment, or three quarters of the one before, is used. */
 unsigned tt_wal_prepare_share(const struct tt_wal *log);
-/* True when the next write needs a segment whose job is still out: wait for it first. */
+/* Reports whether the next write needs a segment that is still being prepared. The caller must then
+ * wait for the job. */
 bool tt_wal_prepare_needed(const struct tt_wal *log);
 
-/* Reading entries back, for applying after a restart and for followers that lag. `plan` is cheap
- * and runs on the log's thread; `read` does the I/O anywhere and yields entries with payloads. */
+/* Reads entries back, for apply after a restart and for lagging followers. tt_wal_plan is cheap and
+ * runs on the log's thread; tt_wal_read does the I/O on any thread. */
 enum { TT_WAL_READ_COUNT_MAX = 256 };
 struct tt_wal_plan {
-    const struct tt_disk *disk;               /* the log's, kept */
+    const struct tt_disk *disk;               /* borrowed from the log */
     char *dir;                                /* owned */
-    uint64_t log_id;                          /* random, of the log: seeds the checksums */
+    uint64_t log_id;                          /* random log ID; seeds the checksums */
     uint64_t segment_size;                    /* bytes */
-    uint64_t first_index;                     /* of position[0]; the others follow */
+    uint64_t first_index;                     /* index of the entry at position[0] */
     size_t count;                             /* entries, at most TT_WAL_READ_COUNT_MAX */
-    uint64_t position[TT_WAL_READ_COUNT_MAX]; /* of each entry's record */
+    uint64_t position[TT_WAL_READ_COUNT_MAX]; /* byte address of each entry's record */
 };
-/* From first_index on as many synced entries as fit size_max payload bytes (at least one).
- * TT_ENOTFOUND: first_index is not in the log (a snapshot is needed, or it is not written yet). */
+/* Plans a read of as many synced entries from `first_index` as fit in `size_max` payload bytes, and
+ * at least one. Returns TT_ENOTFOUND if `first_index` is compacted or not synced yet. */
 int tt_wal_plan(struct tt_wal *log, uint64_t first_index, uint64_t size_max,
                 struct tt_wal_plan *ret_plan, struct tt_err *err) TT_MUST_USE;
 void tt_wal_plan_fini(struct tt_wal_plan *plan);
-/* entries[plan->count] get index, term, type and a new payload reference each. TT_ENOTFOUND: the
- * segment was removed meanwhile; TT_ECORRUPT: the disk no longer gives what was written. */
+/* Reads the plan->count planned entries into `entries`, each with a new payload reference. Returns
+ * TT_ENOTFOUND if the segment has since been removed, and TT_ECORRUPT if the data differs from what
+ * was written. */
 int tt_wal_read(const struct tt_wal_plan *plan, struct tt_wal_entry *entries,
                 struct tt_err *err) TT_MUST_USE;
 
-/* State as of the last staged record (the log's thread). */
+/* Return the state as of the last staged record. Call them on the log's thread. */
 uint64_t tt_wal_term(const struct tt_wal *log);
 uint64_t tt_wal_voted_for(const struct tt_wal *log);
 uint64_t tt_wal_first_index(const struct tt_wal *log);
 uint64_t tt_wal_last_index(const struct tt_wal *log);
-/* Term and type of a kept entry; false when index is not in [first, last]. */
+/* Returns the term and type of a retained entry, or false if `index` is not in [first, last]. */
 bool tt_wal_entry_info(const struct tt_wal *log, uint64_t index, uint64_t *ret_term,
                        uint8_t *ret_type);
-uint64_t tt_wal_bytes_since_snapshot(const struct tt_wal *log); /* the snapshot trigger */
-uint64_t tt_wal_disk_bytes(const struct tt_wal *log);           /* of all segments */
+uint64_t tt_wal_bytes_since_snapshot(const struct tt_wal *log); /* triggers snapshots */
+uint64_t tt_wal_disk_bytes(const struct tt_wal *log);           /* total over all segments */
 
 #endif

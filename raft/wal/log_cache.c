@@ -1,9 +1,8 @@
 /* A ring of the newest entries, bounded in bytes.
- *
- * Happy path: append at the end, evict at the front until the bytes fit; of what all members have
- * only a little stays. Failure modes: what must
- * not be evicted yet (pinned: it cannot be read from disk, or is still to be applied) may push the
- * cache over its bound; the node's own limits on what is in flight bound that. */
+ * Happy path: append at the end and evict from the front until the size fits. Only a small amount
+ * of fully replicated entries is kept.
+ * Failure modes: pinned entries (not yet readable from disk, or not yet applied) can push the cache
+ * over its limit. The node's limits on entries in flight bound the excess. */
 #include "raft/wal/log_cache.h"
 
 #include "base/intmath.h"
@@ -11,14 +10,14 @@
 enum {
     CACHE_ENTRY_COST = 64,
     CACHE_CAPACITY_MIN = 64,
-    CACHE_SETTLED_MAX = 16 << 10, /* bytes; more only of what some member may not have */
+    CACHE_SETTLED_MAX = 16 << 10, /* bytes; limit while the oldest entry is fully replicated */
 };
 
 struct tt_wal_cache {
     uint64_t size_max;         /* bytes */
-    uint64_t size;             /* bytes, payloads and costs */
-    uint64_t pinned;           /* entries above this index stay */
-    uint64_t settled;          /* all members have those up to this one */
+    uint64_t size;             /* bytes of payloads and per-entry costs */
+    uint64_t pinned;           /* entries above this index are not evicted */
+    uint64_t settled;          /* all members have the entries up to this index */
     struct tt_wal_entry *ring; /* capacity is a power of two */
     size_t capacity;           /* entries */
     uint64_t first;            /* index of the oldest; ring slot = index & (capacity - 1) */

@@ -1,28 +1,32 @@
-/* The newest entries in memory, bounded in bytes: what followers that keep up are fed from, and
- * what is applied. Older ones are read from disk (log_queue.h, TT_WAL_OP_READ).
+/* A size-bounded in-memory cache of the newest entries, used for apply and for up-to-date
+ * followers. Older entries are read from disk (log_queue.h, TT_WAL_OP_READ).
  *
- * Ownership: holds a reference on each payload. Thread: the node's. Errors: none; an entry that is
- * not there is simply not found. */
+ * Ownership: holds a reference on each payload.
+ * Thread: the node's.
+ * Errors: none; a lookup of an uncached entry returns NULL. */
 #ifndef RAFT_WAL_LOG_CACHE_H
 #define RAFT_WAL_LOG_CACHE_H
 
 #include "raft/wal/log.h"
 
 struct tt_wal_cache;
-/* size_max counts payload bytes plus a fixed cost per entry; the newest entry always stays. */
+/* Creates a cache. `size_max` counts payload bytes plus a fixed cost per entry; the newest entry is
+ * never evicted. */
 struct tt_wal_cache *tt_wal_cache_new(uint64_t size_max);
 void tt_wal_cache_free(struct tt_wal_cache *cache);
 TT_DEFINE_AUTO(tt_wal_cache)
-/* Refs the payload. An index that does not follow the last one: truncates (lower) or resets first.
- */
+/* Appends an entry and takes a reference on its payload. If its index is not the next one, first
+ * truncates the cache (lower index) or resets it (gap). */
 void tt_wal_cache_append(struct tt_wal_cache *cache, const struct tt_wal_entry *entry);
 void tt_wal_cache_truncate(struct tt_wal_cache *cache, uint64_t from_index);
-/* Entries above this index are never evicted: not applied or not durable yet, so not readable. */
+/* Protects the entries above `index` from eviction, because they are not applied or not durable
+ * yet. */
 void tt_wal_cache_pin(struct tt_wal_cache *cache, uint64_t index);
-/* All members have the entries up to this index, so that nobody needs them from here. */
+/* Records that all members have the entries up to `index`, so that they can be evicted early. */
 void tt_wal_cache_settle(struct tt_wal_cache *cache, uint64_t index);
 void tt_wal_cache_reset(struct tt_wal_cache *cache);
-/* Borrowed until the next append, truncate, pin, settle or reset; NULL when it is not in memory. */
+/* Returns the entry at `index`, or NULL if it is not cached. The entry is borrowed until the cache
+ * is next modified. */
 const struct tt_wal_entry *tt_wal_cache_get(const struct tt_wal_cache *cache, uint64_t index);
 uint64_t tt_wal_cache_first(const struct tt_wal_cache *cache); /* 0 when empty */
 uint64_t tt_wal_cache_last(const struct tt_wal_cache *cache);  /* 0 when empty */

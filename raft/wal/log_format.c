@@ -1,7 +1,6 @@
-/* Encoding and decoding of the log's bytes. Pure functions; the layout is drawn in the header.
- *
- * Happy path: what was sealed is found VALID at its position and nowhere else. Failure modes: any
- * other bytes are BAD (or ZERO when nothing was ever written), never interpreted. */
+/* Pure functions that encode and decode the log's format; the header describes the layout.
+ * Happy path: a sealed sector is VALID at its own position and nowhere else.
+ * Failure modes: any other bytes are BAD, or ZERO if never written, and are never interpreted. */
 #include "raft/wal/log_format.h"
 
 #include <inttypes.h>

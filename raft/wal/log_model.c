@@ -1,9 +1,8 @@
-/* The meaning of the log's records.
- *
- * Happy path: entries extend, a truncation drops the end, an own snapshot drops the beginning, an
- * installed one drops everything. Failure modes: a record that contradicts the state (a gap, a
- * falling term, a truncation of what a snapshot holds) is a bug before writing and corruption after
- * reading; both callers get the reason. */
+/* The semantics of the log's records.
+ * Happy path: an entry extends the log, a truncation drops its end, a local snapshot drops its
+ * beginning and an installed snapshot drops everything.
+ * Failure modes: a record that contradicts the state (a gap, a decreasing term, a truncation into a
+ * snapshot) is a bug when writing and corruption when reading. Both callers receive the reason. */
 #include "raft/wal/log_model.h"
 
 #include "base/intmath.h"

@@ -1,12 +1,11 @@
-/* Requests to engine calls: the part that production and simulation share.
- *
- * Happy path: each request stages its records; an append too large for the rest of the batch
- * remembers its progress and goes on in the next one. Failure modes: an illegal request
- * (TT_EBADREQUEST) is the node's bug or a dead log; it is answered, and the caller treats it as
- * fatal. */
+/* Translates requests into engine calls. Production and simulation share this code.
+ * Happy path: each request stages its records. An append that exceeds the rest of the batch records
+ * its progress and continues in the next batch.
+ * Failure modes: an invalid request (TT_EBADREQUEST) indicates a bug in the node. It completes with
+ * the error, as does any request to a failed log, and the caller treats that as fatal. */
 #include "raft/wal/log_queue.h"
 
-/* True when done with the request (staged or failed). */
+/* Records the result. Returns false if the batch is full and the request must be staged again. */
 static bool settled(struct tt_wal_req *req, int r)
 {
     if (r == TT_ETOOLARGE) {

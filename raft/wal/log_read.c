@@ -1,25 +1,23 @@
-/* Entries back from the disk: where they are (plan, on the log's thread) and their bytes (read,
- * anywhere).
- *
- * Happy path: the plan copies the addresses of synced entries out of the engine; read opens the
- * segments one after another and takes each record out of the sectors, checking every sector again.
- * The log only grows, so what a plan names stays as it is until its segment is removed.
- *
- * Failure modes: a removed segment is TT_ENOTFOUND (the follower needs a snapshot now); a sector or
- * record that is not what was written is TT_ECORRUPT. */
+/* Reads entries back from disk in two steps: planning on the log's thread, and reading on any
+ * thread.
+ * Happy path: the plan copies the addresses of synced entries from the engine. The read opens each
+ * segment in turn and extracts the records, verifying every sector again. The log is append-only,
+ * so planned addresses stay valid until their segment is removed.
+ * Failure modes: a removed segment is TT_ENOTFOUND (the follower then needs a snapshot). A sector
+ * or record that differs from what was written is TT_ECORRUPT. */
 #include <inttypes.h>
 
 #include "base/intmath.h"
 #include "raft/wal/log_internal.h"
 
-enum { READ_WINDOW = 128 }; /* sectors read at once */
+enum { READ_WINDOW = 128 }; /* sectors per read */
 
 struct reader {
     const struct tt_wal_plan *plan; /* borrowed */
-    struct tt_disk_file *file;      /* of `segment`; owned */
-    uint64_t segment;               /* number of the open one; valid when file is */
-    uint64_t window;                /* virtual sector of its first sector */
-    size_t window_count;            /* sectors in it */
+    struct tt_disk_file *file;      /* the open segment; owned */
+    uint64_t segment;               /* its number; valid while `file` is set */
+    uint64_t window;                /* first virtual sector in `bytes` */
+    size_t window_count;            /* sectors in `bytes` */
     uint8_t *bytes;                 /* READ_WINDOW sectors; owned */
     uint64_t position;              /* byte address of the next payload byte */
     struct tt_err *err;             /* the caller's; may be NULL */
@@ -61,7 +59,7 @@ void tt_wal_plan_fini(struct tt_wal_plan *plan)
     plan->dir = NULL;
 }
 
-/* The window begins at virtual sector `at`. */
+/* Loads the window that starts at virtual sector `at`. */
 static int load_window(struct reader *reader, uint64_t at)
 {
     uint64_t per = reader->plan->segment_size / LOG_SECTOR;

@@ -1,12 +1,11 @@
-/* Making an empty log, and opening one: files around the pure scanner of log_scan.c.
- *
- * Happy path of open: list → watermark → every segment from the oldest needed one, sector by sector
- * → verdict → wipe the torn tail, sync what the page cache may have shown us → engine.
- *
- * Failure modes: any contradiction is CORRUPT with a reason and a place, and nothing on the disk is
- * touched then (the directory goes to quarantine as it was found). A read error is an I/O error,
- * not a verdict. Only after a good verdict are leftovers removed: segments older than needed (their
- * removal was interrupted) and half-made ones (.tmp). */
+/* Creates and opens logs: the file handling around the pure scanner in log_scan.c.
+ * Happy path of open: list the directory, load the watermark, scan every segment from the oldest
+ * needed one, reach a verdict, zero any torn tail, sync whatever may have come from the page cache,
+ * and build the engine.
+ * Failure modes: any inconsistency is TT_WAL_CORRUPT with a reason and a location, and the disk is
+ * not modified, so the directory is quarantined as found. A read error is an I/O error, not a
+ * verdict. Leftovers are removed only after a successful scan: obsolete segments whose removal was
+ * interrupted, and incomplete ones (.tmp). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,12 +80,12 @@ int tt_wal_bootstrap(const struct tt_wal_config *config, const struct tt_wal_ent
 /* ---- open ---- */
 
 struct listing {
-    uint64_t *numbers;     /* of the segments; owned */
-    size_t count;          /* of numbers */
-    size_t capacity;       /* numbers there is room for */
-    char **leftovers;      /* names of half-made files; owned */
-    size_t leftover_count; /* of leftovers */
-    bool too_many;         /* more than RECOVER_FILES_MAX: the directory is refused */
+    uint64_t *numbers;     /* segment numbers; owned */
+    size_t count;
+    size_t capacity;       /* allocated length of `numbers` */
+    char **leftovers;      /* names of incomplete files; owned */
+    size_t leftover_count;
+    bool too_many;         /* more than RECOVER_FILES_MAX: the directory is rejected */
 };
 
 static void listing_fini(struct listing *listing)
@@ -129,18 +128,18 @@ static int compare_u64(const void *a, const void *b)
 
 struct recovery {
     const struct tt_wal_config *config; /* borrowed */
-    struct tt_wal_recovered *ret;       /* the caller's: verdict, reason and place go there */
-    struct listing listing;             /* of the log's directory; numbers sorted */
-    struct log_watermark mark;          /* the newer one of the two slots */
+    struct tt_wal_recovered *ret;       /* the caller's; receives verdict, reason and location */
+    struct listing listing;             /* the log's directory; numbers are sorted */
+    struct log_watermark mark;          /* the newer of the two slots */
     struct log_scan scan;               /* over all segments, from the oldest needed one */
-    uint64_t last;                      /* the highest segment there is */
+    uint64_t last;                      /* highest existing segment */
     struct tt_err *err;                 /* the caller's; may be NULL */
 };
 
 static int refuse(struct recovery *rec, uint64_t segment, uint64_t offset, const char *reason)
 {
     rec->ret->verdict = TT_WAL_CORRUPT;
-    (void)snprintf(rec->ret->reason, sizeof rec->ret->reason, "%s", reason); /* cut is fine */
+    (void)snprintf(rec->ret->reason, sizeof rec->ret->reason, "%s", reason); /* truncation is acceptable */
     rec->ret->segment = segment;
     rec->ret->offset = offset;
     return TT_FAIL(rec->err, TT_ECORRUPT, "log %s: segment %" PRIu64 ", offset %" PRIu64 ": %s",
@@ -279,7 +278,8 @@ static void report(struct recovery *rec)
     ret->last_index = state->last_index;
 }
 
-/* What recovery read may be in the page cache only: it must not vanish after we acted on it. */
+/* Makes the recovered state durable, because it may have been read from the page cache only, and
+ * removes leftovers. */
 static int settle(struct recovery *rec, struct tt_wal *wal)
 {
     int r = TT_OK;

@@ -1,17 +1,15 @@
-/* The recovery scanner.
- *
- *             valid, next of the batch               zero
- *   IN ORDER ───────────────────────────▶ IN ORDER  ─────▶ GAP ──▶ (zeros) GAP
- *      │ zero within a batch                                │ header of the next segment that names
- *      ▼                                                    │ this end and chain: IN ORDER again
- *    TORN ──▶ (zeros, or sectors of that same batch) TORN   │ sectors of the batch expected here:
- * TORN
- *
- * Everything else is corrupt. At most one batch is ever unsynced, so a crash leaves parts of
- * exactly one batch, all beginning at `end`, and nothing behind it; that is why a valid sector of
- * any other batch, or anywhere else, proves that something in front of it was lost. Segments are
- * zero-filled before use and never recycled, so leftovers of older data cannot be mistaken for
- * either. */
+/* The recovery scanner. Its transitions are:
+ *   IN ORDER  next valid sector                                      → IN ORDER
+ *   IN ORDER  zero between batches                                   → GAP
+ *   IN ORDER  zero within a batch                                    → TORN
+ *   GAP       zero                                                   → GAP
+ *   GAP       next segment's header, with the same end and chain     → IN ORDER
+ *   GAP       a sector of the batch expected at `end`                → TORN
+ *   TORN      zero, or a sector of the same batch                    → TORN
+ * Anything else is corruption. At most one batch is ever unsynced, so a crash leaves only parts of
+ * one batch that starts at `end`, and nothing after it. A valid sector of any other batch, or at
+ * any other position, therefore proves that earlier data was lost. Segments are zero-filled before
+ * use and never recycled, so stale data cannot be mistaken for either case. */
 #include "raft/wal/log_scan.h"
 
 #include "base/intmath.h"
@@ -41,7 +39,7 @@ static bool corrupt(struct log_scan *scan, uint64_t position, const char *reason
     return false;
 }
 
-/* Address of the byte at `offset` of a batch's joined payload, in a batch at `start`. */
+/* Returns the address of byte `offset` in the joined payload of the batch at sector `start`. */
 static uint64_t address_of(uint64_t start, size_t offset)
 {
     return (start + offset / LOG_PAYLOAD) * LOG_SECTOR + LOG_PREFIX + offset % LOG_PAYLOAD;
@@ -151,7 +149,7 @@ static bool collect(struct log_scan *scan, uint64_t position, const uint8_t *byt
             scan->payload_capacity = need;
         }
         scan->count = sector->count;
-        /* The first header's chain is known only from its own bytes. */
+        /* The chain value before the first header is known only from the header itself. */
         uint64_t before = scan->segment == 0 ? tt_le64_get(bytes + LOG_PREFIX) : scan->chain;
         if (scan->segment == 0) {
             scan->batch = sector->batch;
@@ -181,8 +179,8 @@ static bool feed_zero(struct log_scan *scan, uint64_t position)
     return true;
 }
 
-/* The next sector of the batch being collected, the first one of the next batch, or the header that
- * a gap may end with. */
+/* Reports whether the sector continues the log: it is the next one of the current batch, the first
+ * one of the next batch, or a segment header after a gap. */
 static bool continues(const struct log_scan *scan, uint64_t position,
                       const struct log_sector *sector)
 {

@@ -1,22 +1,20 @@
-/* Group commit on a thread of its own.
- *
- * Happy path of a turn: drain the inbox into the pending list → stage requests until the batch is
- * full or the list empty → one write, one sync → completions as one chain → watermark when 50 ms
- * have passed → sleep until the next post. While the sync runs, requests queue up and form the next
- * batch: the batch size adapts to the disk without any timer. Segments are filled ahead and removed
- * behind on the pool: both wait for the disk longer than a write may.
- *
+/* Group commit on a dedicated thread.
  *   inbox ─▶ pending ─▶ staged ─▶ (write, sync) ─▶ finished ─▶ reply mailbox
- *               └ READ ─▶ plan here, bytes on the pool ─▶ inbox ─▶ reply mailbox
- *
- * Failure modes: the first failed write or sync makes the log dead; staged and all later requests
- * are answered with the error and `fatal` is called once. A failed zero-fill is not fatal by itself
- * (the current segment may last until space is freed); the roll-over that then fails is.
- *
- * Measured on the development machine (ext4, 64 MiB zero-filled segment, synced writes per second,
- * three rounds): 1.5 KiB pwrite+fdatasync 6.3-8.7k, O_DSYNC 7.0-9.0k, RWF_DSYNC 6.1-8.6k; 64 KiB
- * 7.1-8.2k, 6.1-8.0k, 5.8-7.4k, O_DIRECT|O_DSYNC 7.7-8.5k. No difference beyond the noise, so the
- * plain pair stays: it needs no aligned memory and a crash model everybody knows. */
+ *               └ READ ─▶ plan here, read on the pool ─▶ inbox ─▶ reply mailbox
+ * Happy path of a turn: drain the inbox into the pending list, stage requests until the batch is
+ * full or the list is empty, write and sync once, post the completions as one chain, write the
+ * watermark if 50 ms have passed, and sleep until the next post. Requests that queue during the
+ * sync form the next batch, so the batch size adapts to the disk without a timer. Segments are
+ * preallocated and removed on the pool, because both block for longer than a write may wait.
+ * Failure modes: the first failed write or sync makes the log unusable. Staged and later requests
+ * complete with the error, and `fatal` is called once. A failed preallocation is not fatal by
+ * itself, because the current segment may last until space is freed; a failed rollover is.
+ * Synced writes per second, measured on ext4 with a zero-filled 64 MiB segment, in three rounds:
+ *             pwrite+fdatasync   O_DSYNC    RWF_DSYNC   O_DIRECT|O_DSYNC
+ *   1.5 KiB   6.3-8.7k           7.0-9.0k   6.1-8.6k
+ *   64 KiB    7.1-8.2k           6.1-8.0k   5.8-7.4k    7.7-8.5k
+ * The differences are within the noise, so the log uses pwrite and fdatasync, whose crash model is
+ * well understood. */
 #include "raft/wal/log_thread.h"
 
 #include <errno.h>
@@ -29,56 +27,56 @@
 #include "base/pace.h"
 
 enum {
-    THREAD_INBOX_MAX = 65536,       /* not reached: requests are posted as answers */
-    THREAD_WATERMARK_MS = 50,       /* between two: at most 100 ms behind, with a sync in between */
-    THREAD_PREPARE_RETRY_MS = 1000, /* after a failed zero-fill */
-    /* Between two removals: blocks of a segment keep the device busy for some 8 ms, and five in a
-     * second are more than a disk that syncs each batch can fill. */
+    THREAD_INBOX_MAX = 65536,       /* never reached: requests bypass the limit */
+    THREAD_WATERMARK_MS = 50,       /* minimum interval; with a sync, the lag is at most 100 ms */
+    THREAD_PREPARE_RETRY_MS = 1000, /* delay after a failed preallocation */
+    /* Minimum interval between removals. Freeing a segment occupies the device for about 8 ms, and
+     * a disk that syncs every batch cannot fill five segments per second. */
     THREAD_REMOVE_MS = 200,
 };
 
 struct tt_wal_thread {
-    struct tt_wal_thread_config config; /* copied; its log is ours, the rest kept */
+    struct tt_wal_thread_config config; /* copied; the log is owned, the rest is borrowed */
     struct tt_mailbox *inbox;           /* owned */
     sem_t wake;                         /* posted by the inbox */
     pthread_t thread;                   /* joined by free */
 
     struct tt_msg *pending_first; /* requests not staged yet, oldest first */
-    struct tt_msg *pending_last;  /* meaningless when pending_first is NULL */
-    struct tt_msg *staged_first;  /* requests in the batch, answered after the sync */
-    struct tt_msg *staged_last;   /* meaningless when staged_first is NULL */
-    struct tt_msg end;            /* asks the thread to end */
-    bool ending;                  /* `end` came: no new zero-fill */
+    struct tt_msg *pending_last;  /* undefined if pending_first is NULL */
+    struct tt_msg *staged_first;  /* requests in the batch; completed after the sync */
+    struct tt_msg *staged_last;   /* undefined if staged_first is NULL */
+    struct tt_msg end;            /* message that stops the thread */
+    bool ending;                  /* `end` has arrived: start no new jobs */
 
-    struct tt_work prepare_work;       /* zero-fill on the pool */
-    struct tt_wal_prepare prepare_job; /* while prepare_out */
-    struct tt_err prepare_err;         /* of a zero-fill that failed */
-    int prepare_result;                /* of the last zero-fill: 0 or TT_E… */
-    bool prepare_out;                  /* prepare_work is on the pool */
-    struct tt_pace *prepare_pace;      /* owned; holds the zero-fill back */
-    unsigned prepare_share;            /* percent, as told to it */
-    uint64_t prepare_after_ms;         /* not before, after a failure */
+    struct tt_work prepare_work;       /* preallocation job for the pool */
+    struct tt_wal_prepare prepare_job; /* valid while prepare_pending */
+    struct tt_err prepare_err;         /* details of a failed preallocation */
+    int prepare_result;                /* result of the last preallocation */
+    bool prepare_out;                  /* prepare_work is in flight */
+    struct tt_pace *prepare_pace;      /* owned; throttles preallocation */
+    unsigned prepare_share;            /* percentage last set on prepare_pace */
+    uint64_t prepare_after_ms;         /* earliest retry after a failure */
 
-    struct tt_work remove_work;       /* a segment that is superfluous, removed on the pool */
-    struct tt_wal_removal remove_job; /* while remove_out */
-    struct tt_err remove_err;         /* of a removal that failed */
-    int remove_result;                /* of the last removal: 0 or TT_E… */
-    bool remove_out;                  /* remove_work is on the pool */
-    uint64_t remove_after_ms;         /* not before, after the one before */
+    struct tt_work remove_work;       /* removal of an obsolete segment, on the pool */
+    struct tt_wal_removal remove_job; /* valid while remove_pending */
+    struct tt_err remove_err;         /* details of a failed removal */
+    int remove_result;                /* result of the last removal */
+    bool remove_out;                  /* remove_work is in flight */
+    uint64_t remove_after_ms;         /* earliest time of the next removal */
 
     size_t reads_out;    /* READ requests on the pool */
     uint64_t marked_ms;  /* monotonic time of the last watermark */
-    uint64_t sync_count; /* batches */
-    uint64_t sync_ns;    /* of the newest */
-    int failed;          /* 0, or the code all requests get; `fatal` was told */
+    uint64_t sync_count; /* batches synced */
+    uint64_t sync_ns;    /* duration of the last write and sync */
+    int failed;          /* 0, or the error for all requests; `fatal` was called */
 };
 
-/* A READ on its way through the pool. */
+/* A READ request that runs on the pool. */
 struct read_job {
-    struct tt_work work;          /* on the pool: reads what the plan names */
-    struct tt_wal_thread *thread; /* kept; counts us in reads_out */
-    struct tt_wal_req *req;       /* the submitter's, answered when the bytes are there */
-    struct tt_wal_plan plan;      /* its dir is ours */
+    struct tt_work work;          /* reads the planned entries */
+    struct tt_wal_thread *thread; /* borrowed; counts this job in reads_pending */
+    struct tt_wal_req *req;       /* borrowed; completed after the read */
+    struct tt_wal_plan plan;      /* owned */
 };
 
 static uint64_t now_ms(void)
@@ -132,7 +130,7 @@ static void answer(struct tt_wal_thread *self, struct tt_wal_req *req)
 {
     prepare_answer(self, req);
     int r = tt_mailbox_post_answer(self->config.reply, &req->msg);
-    (void)r; /* closed: the core thread is gone and its requests with it */
+    (void)r; /* closed: the core thread and its requests no longer exist */
 }
 
 static void answer_staged(struct tt_wal_thread *self)
@@ -150,7 +148,7 @@ static void answer_staged(struct tt_wal_thread *self)
     }
     self->staged_first = NULL;
     int r = tt_mailbox_post_answers(self->config.reply, first, self->staged_last);
-    (void)r; /* as above */
+    (void)r; /* closed: the core thread and its requests no longer exist */
 }
 
 static void fail(struct tt_wal_thread *self, int code, const struct tt_err *err)
@@ -160,7 +158,7 @@ static void fail(struct tt_wal_thread *self, int code, const struct tt_err *err)
     self->config.fatal(self->config.ctx, err);
 }
 
-/* ---- segments ahead ---- */
+/* ---- preallocation ---- */
 
 static void prepare_run(struct tt_work *work)
 {
@@ -185,7 +183,8 @@ static void prepare_done(struct tt_work *work)
     prepare_finish(TT_CONTAINER_OF(work, struct tt_wal_thread, prepare_work));
 }
 
-/* Three servers on one disk fill at the same time, and their syncs wait behind it. */
+/* Throttles preallocation. Servers that share a disk preallocate at the same time, which delays
+ * their syncs. */
 static void prepare_hold_back(struct tt_wal_thread *self)
 {
     unsigned share = tt_wal_prepare_share(self->config.log);
@@ -214,7 +213,7 @@ static void prepare_submit(struct tt_wal_thread *self)
     }
 }
 
-/* ---- segments behind ---- */
+/* ---- segment removal ---- */
 
 static void remove_run(struct tt_work *work)
 {
@@ -244,7 +243,7 @@ static void remove_submit(struct tt_wal_thread *self)
     self->remove_work =
         (struct tt_work){.work = remove_run, .done = remove_done, .reply = self->inbox};
     if (tt_pool_submit(self->config.pool, &self->remove_work) != 0) {
-        remove_run(&self->remove_work); /* the pool is busy: here, then */
+        remove_run(&self->remove_work); /* the pool is full, so run it inline */
         remove_done(&self->remove_work);
     }
 }
@@ -279,7 +278,7 @@ static void read_submit(struct tt_wal_thread *self, struct tt_wal_req *req)
         job->work = (struct tt_work){.work = read_run, .done = read_done, .reply = self->inbox};
         int r = tt_pool_submit(self->config.pool, &job->work);
         if (r == 0) {
-            self->reads_out++; /* the request is the pool's now */
+            self->reads_out++; /* the pool now owns the request */
             return;
         }
         req->result = r;
@@ -301,14 +300,14 @@ static void wait_wake(struct tt_wal_thread *self, uint64_t timeout_ms)
     TT_ASSERT(r == 0 || errno == EINTR || errno == ETIMEDOUT);
 }
 
-/* The next batch needs a segment that the pool is still filling: nothing else can be done. */
+/* Blocks while the next batch needs a segment that the pool is still preallocating. */
 static void wait_prepared(struct tt_wal_thread *self)
 {
     while (tt_wal_prepare_needed(self->config.log)) {
         prepare_hold_back(self);
         TT_ASSERT(self->prepare_out);
         wait_wake(self, 0);
-        (void)tt_mailbox_drain(self->inbox); /* requests only line up in pending */
+        (void)tt_mailbox_drain(self->inbox); /* new requests are only queued in pending */
     }
 }
 
@@ -364,7 +363,7 @@ static void stop_log(struct tt_wal_thread *self, struct tt_wal_req *req)
     answer(self, req);
 }
 
-/* Stages one request; flushes in between when the batch gets full. */
+/* Stages one request, flushing whenever the batch fills up. */
 static void take(struct tt_wal_thread *self, struct tt_wal_req *req)
 {
     req->result = 0;
@@ -425,7 +424,7 @@ static void *thread_main(void *arg)
     }
 }
 
-/* ---- the outside ---- */
+/* ---- public API ---- */
 
 static void run_end(struct tt_msg *msg)
 {
@@ -437,10 +436,10 @@ static void run_end(struct tt_msg *msg)
 static void inbox_wake(void *ctx)
 {
     struct tt_wal_thread *self = ctx;
-    (void)sem_post(&self->wake); /* fails only at SEM_VALUE_MAX, when it is awake anyway */
+    (void)sem_post(&self->wake); /* fails only at SEM_VALUE_MAX, when the thread is awake anyway */
 }
 
-/* On the log thread: requests only line up here, so draining is safe at any time. */
+/* Runs on the log thread. Only queues the request, so the inbox can be drained at any time. */
 static void run_request(struct tt_msg *msg)
 {
     struct tt_wal_req *req = req_of(msg);
@@ -454,7 +453,7 @@ static void thread_submit(void *ctx, struct tt_wal_req *req)
     req->queue = self;
     req->msg.run = run_request;
     int r = tt_mailbox_post_answer(self->inbox, &req->msg);
-    TT_ASSERT(r == 0); /* nothing may be submitted after free began */
+    TT_ASSERT(r == 0); /* submitting after free has begun is a bug */
 }
 
 struct tt_wal_queue tt_wal_thread_queue(struct tt_wal_thread *self)
@@ -478,13 +477,13 @@ int tt_wal_thread_start(const struct tt_wal_thread_config *config, struct tt_wal
     if (r != 0) {
         tt_mailbox_close(self->inbox);
         tt_mailbox_free(self->inbox);
-        (void)sem_destroy(&self->wake); /* nobody waits */
+        (void)sem_destroy(&self->wake); /* there are no waiters */
         tt_pace_free(self->prepare_pace);
         tt_wal_free(self->config.log);
         tt_free(self);
         return TT_FAIL_ERRNO(err, r, "start the log thread");
     }
-    (void)pthread_setname_np(self->thread, "tt-log"); /* for people only */
+    (void)pthread_setname_np(self->thread, "tt-log"); /* only for diagnostics */
     *ret = self;
     return TT_OK;
 }
@@ -501,7 +500,7 @@ void tt_wal_thread_free(struct tt_wal_thread *self)
     tt_mailbox_close(self->inbox);
     (void)tt_mailbox_drain(self->inbox);
     tt_mailbox_free(self->inbox);
-    (void)sem_destroy(&self->wake); /* nobody waits */
+    (void)sem_destroy(&self->wake); /* there are no waiters */
     tt_pace_free(self->prepare_pace);
     tt_wal_free(self->config.log);
     tt_free(self);

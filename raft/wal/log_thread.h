@@ -1,11 +1,12 @@
-/* The log thread: takes requests in order, writes all that has queued as one batch, syncs once, and
- * posts the completions as one chain (group commit; no timers: what arrives while a batch is being
- * synced forms the next one).
+/* The log thread implements group commit: it writes all queued requests, in order, as one batch,
+ * syncs once and posts the completions as one chain. It uses no timers; requests that arrive during
+ * a sync form the next batch.
  *
- * Ownership: owns the log, its thread and its mailbox; requests are the submitter's until done.
- * Thread: new, start, free from the composition root; submit from the core thread; `done` runs
- * where `reply` is drained. Errors: the first failed write or sync fails all requests from then on,
- * calls `fatal` once on the log thread, and nothing is written any more. */
+ * Ownership: owns the log, its thread and its mailbox; the submitter owns the requests.
+ * Thread: start and free from the composition root; submit from the core thread; `done` runs on the
+ * thread that drains `reply`.
+ * Errors: the first failed write or sync calls `fatal` once, on the log thread. All later requests
+ * fail, and nothing more is written. */
 #ifndef RAFT_WAL_LOG_THREAD_H
 #define RAFT_WAL_LOG_THREAD_H
 
@@ -13,20 +14,20 @@
 #include "raft/wal/log_queue.h"
 
 struct tt_wal_thread_config {
-    struct tt_wal *log;       /* takes, also on failure */
-    struct tt_mailbox *reply; /* keeps: where completions go, drained by the core thread */
-    struct tt_pool *pool;     /* keeps: fills and removes segments, reads for lagging followers */
-    void (*fatal)(void *ctx, const struct tt_err *err); /* on the log thread; must end the member */
-    void *ctx;                                          /* of fatal */
+    struct tt_wal *log;       /* takes ownership, even on failure */
+    struct tt_mailbox *reply; /* borrowed; receives completions; drained by the core thread */
+    struct tt_pool *pool;     /* borrowed; preallocates and removes segments, and runs reads */
+    void (*fatal)(void *ctx, const struct tt_err *err); /* called on the log thread; must stop the member */
+    void *ctx;                                          /* passed to `fatal` */
 };
 
 struct tt_wal_thread;
 int tt_wal_thread_start(const struct tt_wal_thread_config *config, struct tt_wal_thread **ret,
                         struct tt_err *err) TT_MUST_USE;
 struct tt_wal_queue tt_wal_thread_queue(struct tt_wal_thread *thread);
-/* Finishes what was submitted and what is out on the pool, then ends the thread. A clean stop is a
- * TT_WAL_OP_STOP request before it; without one this leaves the log as a crash would. Call it while
- * `reply` is still drained or after it is closed; the pool must outlive it. */
+/* Finishes the submitted requests and the pool jobs, then joins and frees the thread. For a clean
+ * stop, submit TT_WAL_OP_STOP first; otherwise the log is left as after a crash. Call it while
+ * `reply` is still drained or after it is closed. The pool must outlive it. */
 void tt_wal_thread_free(struct tt_wal_thread *thread);
 
 #endif

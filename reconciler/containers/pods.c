@@ -1,10 +1,10 @@
-/* Small readings of pods and conditions shared by the container plans. */
+/* Pod helpers shared by the container controllers. */
 #include "reconciler/containers/pods.h"
 
 #include "lib/json/build.h"
 
-/* Three thousand years: a wait that long never ends, and its nanoseconds would not be told apart
- * from a short one's. */
+/* About three thousand years. Longer tolerations count as forever, because they would overflow in
+ * nanoseconds. */
 #define TOLERATION_SECONDS_MAX INT64_C(100000000000)
 
 bool pod_is_active(const struct tt_view *pod)
@@ -121,7 +121,7 @@ int release_owned(struct tt_pass *pass, const struct tt_view *owner, const struc
         }
     }
     if (yyjson_mut_arr_size(owners) == 0) {
-        (void)tt_json_remove_path(object.root, "metadata.ownerReferences"); /* it was there */
+        (void)tt_json_remove_path(object.root, "metadata.ownerReferences"); /* known to exist */
     }
     return tt_pass_update(pass, owned, &object, TT_PART_MAIN, err);
 }

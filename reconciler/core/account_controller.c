@@ -1,10 +1,10 @@
-/* Every namespace has a ServiceAccount `default` and a ConfigMap `kube-root-ca.crt` with what the
- * servers' certificates are checked by. Deleted or changed, they are put back.
+/* Ensures that every namespace has the ServiceAccount `default` and the ConfigMap
+ * `kube-root-ca.crt` with the servers' CA bundle, and restores them if they are deleted or changed.
  *
- * A namespace is planned when it, or one of the two, changes. That the authority's file changed is
- * no change of the store: so kube-system is planned every few seconds, and when its ConfigMap is
- * not what the file says, all others are brought up to date first and its own last. Whoever leads
- * next sees from that one object whether the work was done. */
+ * A namespace is reconciled when it or one of those objects changes. A change of the CA file is not
+ * a store change, so kube-system is polled every few seconds. If its ConfigMap differs from the
+ * file, all other namespaces are updated first and kube-system last, so a new leader can see from
+ * that one object whether the update finished. */
 #include "lib/json/build.h"
 #include "model/kinds/core/pod_account.h"
 #include "reconciler/core/core.h"
@@ -14,8 +14,8 @@ enum { WRITES_MAX = 100, LOOK_MS = 5000 };
 
 struct accounts {
     struct tt_controller base;    /* first member */
-    struct tt_cell *authority;    /* kept; struct tt_authority_text */
-    struct tt_authority_text now; /* of the plan that runs */
+    struct tt_cell *authority;    /* kept; holds a struct tt_ca_bundle */
+    struct tt_authority_text now; /* snapshot for the current pass */
 };
 
 static yyjson_mut_val *data_of(yyjson_mut_doc *doc, struct tt_str ca)
@@ -23,7 +23,7 @@ static yyjson_mut_val *data_of(yyjson_mut_doc *doc, struct tt_str ca)
     return TT_JSON_BUILD(doc, "{ca.crt: %}", TT_IN(ca));
 }
 
-/* root: the new object; NULL: the arena is full. */
+/* Creates the object `root`. A NULL root means that the arena was full. */
 static int create(struct tt_pass *pass, const struct tt_object_ref *ref, yyjson_mut_doc *doc,
                   yyjson_mut_val *root, struct tt_err *err)
 {
@@ -84,7 +84,7 @@ static int ensure_authority(struct tt_pass *pass, struct tt_str ns, struct tt_st
     return r != TT_OK ? r : tt_pass_update(pass, &view, &object, TT_PART_MAIN, err);
 }
 
-/* ns may be gone, or going: then nothing is put into it. */
+/* Ensures the default objects of a namespace. Does nothing if it is missing or terminating. */
 static int ensure(struct accounts *self, struct tt_pass *pass, const struct tt_view *ns,
                   struct tt_err *err)
 {

@@ -1,8 +1,9 @@
-/* The reconcilers of the object model itself: namespace deletion, the garbage collector, the end of
- * old Events, and what every namespace has.
+/* The controllers of the core object model: namespace and CRD deletion, garbage collection, Event
+ * expiry, quotas and each namespace's default objects.
  *
- * Ownership: controllers are the caller's until tt_controller_free. Thread: the engine's loop.
- * Errors: told by the engine, which plans again. */
+ * Ownership: the caller owns a controller until tt_controller_free.
+ * Thread: the engine's loop.
+ * Errors: the engine logs them and retries the key. */
 #ifndef RECONCILER_CORE_CORE_H
 #define RECONCILER_CORE_CORE_H
 
@@ -14,19 +15,20 @@ extern const struct tt_domain tt_core_domain; /* defined in domain.c */
 
 struct tt_controller *tt_namespace_controller_new(void);
 struct tt_controller *tt_definition_controller_new(void);
-/* owners_max: of owners whose dependents are remembered, and of the dependents of one of them; with
- * more, deleting an owner in the foreground or orphaning its dependents looks at every object. */
+/* The usual owners_max, which limits the indexed owners and the dependents per owner. Beyond it,
+ * foreground deletion and orphaning scan every object. */
 enum { TT_GC_OWNERS_MAX = 1 << 20 };
 struct tt_controller *tt_gc_controller_new(size_t owners_max);
 struct tt_controller *tt_event_controller_new(void);
-struct tt_controller *tt_quota_controller_new(void); /* sums up what ResourceQuotas bound */
-/* What the servers' certificates are checked by: PEM, `size` bytes; 0: not known. */
-enum { TT_AUTHORITY_SIZE_MAX = 16 << 10 }; /* bytes: some ten certificates */
+struct tt_controller *tt_quota_controller_new(void); /* ResourceQuota usage */
+/* The CA bundle that verifies the servers' certificates. */
+enum { TT_AUTHORITY_SIZE_MAX = 16 << 10 }; /* bytes: about ten certificates */
 struct tt_authority_text {
-    size_t size;                      /* of text */
-    char text[TT_AUTHORITY_SIZE_MAX]; /* certificates, one behind the other */
+    size_t size;                      /* of `text`; 0: unknown */
+    char text[TT_AUTHORITY_SIZE_MAX]; /* concatenated PEM certificates */
 };
-/* keeps authority, a cell of struct tt_authority_text that others may write. */
+/* Creates the controller of each namespace's default objects. Keeps ca_bundle, a cell of struct
+ * tt_ca_bundle that other threads may write. */
 struct tt_controller *tt_account_controller_new(struct tt_cell *authority);
 
 #endif

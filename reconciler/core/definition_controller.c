@@ -1,11 +1,12 @@
-/* CustomResourceDefinitions: their status says what the registry made of them, and one that is
- * deleted takes its objects along.
+/* The CustomResourceDefinition controller.
  *
- *   known to the registry ─▶ NamesAccepted, Established (or why not)
- *   deletionTimestamp set ─▶ delete its objects, as a DELETE would (finalizers count) → none left →
- *   drop the finalizer that admission gave it → the definition is removed
- * Creating an object compares the definition's row (api/admission/object.c), so that none can slip
- * in behind the last look. The engine plans only while the registry has what its version says. */
+ * It reports the registry's result in the conditions NamesAccepted and Established. When a
+ * definition is being deleted, it deletes the custom objects as DELETE requests would (respecting
+ * finalizers), and then removes the finalizer that admission added.
+ *
+ * Creating an object compares the definition's row (api/admission/object.c), so none can be created
+ * after the last scan. The engine runs this controller only while the registry matches the pass's
+ * version. */
 #include "model/crd/crd.h"
 #include "reconciler/core/core.h"
 #include "reconciler/engine/condition.h"
@@ -14,8 +15,8 @@ enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000 };
 
 struct definition_plan {
     struct tt_pass *pass;      /* borrowed */
-    struct tt_view definition; /* what is planned */
-    size_t left;               /* objects that are still there */
+    struct tt_view definition;
+    size_t left;               /* objects that still exist */
 };
 
 static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -36,7 +37,7 @@ static int plan_deletion(struct definition_plan *plan, struct tt_err *err)
     struct tt_object object;
     int r = tt_pass_each(plan->pass, &objects, delete_one, plan, err);
     if (r != TT_OK || plan->left > 0) {
-        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* finalizers end */
+        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for their finalizers */
         return r;
     }
     if (!tt_view_has_finalizer(&plan->definition, TT_DEFINITION_FINALIZER)) {
@@ -69,7 +70,7 @@ static bool put_conditions(struct definition_plan *plan, struct tt_object *objec
            tt_object_set_condition(object, &established, plan->pass->now_ms, false);
 }
 
-/* Versions that objects may be stored in: the present one is added to those before. */
+/* Adds the current storage version to status.storedVersions. */
 static bool put_stored_version(struct tt_object *object)
 {
     yyjson_mut_val *list = tt_json_mut_get(object->root, "status.storedVersions"), *version, *item;

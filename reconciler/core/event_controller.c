@@ -1,11 +1,12 @@
-/* Expiry: an Event whose last time lies TT_EVENT_TTL_MS back is removed.
+/* Deletes each Event TT_EVENT_TTL_MS after its last occurrence.
  *
- * Each Event is a key that becomes due when its time is over; one that was seen again meanwhile is
- * due later. So nothing is ever scanned, and the engine's limits of passes and commits bound what
- * is removed at a time, however many are due at once (after a long pause of all servers, say).
- * The Event's own times are the reporter's: those in the future are not believed. The time of its
- * creation is a server's: one in the future means that this server's clock is late, so it counts as
- * now, and the Event stays for its hour. */
+ * Each Event is a key that is requeued for its expiry time; a repeated Event is requeued again. No
+ * scan is needed, and the engine's limits bound the deletion rate even if many Events expire
+ * together, for example after a long outage.
+ *
+ * An Event's own timestamps come from the reporter, so future ones are ignored. creationTimestamp
+ * comes from a server: a future value means that this server's clock is behind, so it counts as now
+ * and the Event stays for its full hour. */
 #include "reconciler/core/core.h"
 
 #include "base/intmath.h"
@@ -28,7 +29,7 @@ static uint64_t latest(const struct tt_view *event, uint64_t now_ms)
     return last_ms;
 }
 
-/* Milliseconds until it may go; 0: now. */
+/* Returns the milliseconds until the Event expires, or 0 if it has expired. */
 static uint64_t left_ms(const struct tt_view *event, uint64_t now_ms)
 {
     uint64_t age_ms = now_ms - latest(event, now_ms);

@@ -1,20 +1,21 @@
-/* The garbage collector: what happens to dependents when owners go.
+/* The garbage collector.
  *
- *   a dependent none of whose owners exists (by uid) → deleted
- *   some owners gone → those references are dropped
- *   an owner that waits with "foregroundDeletion" → its blocking dependents that no other owner
- *   keeps are deleted first, then the finalizer goes
- *   an owner that waits with "orphan" → its references are taken off its dependents, then the
- *   finalizer goes
- *   an object gone whose effects were not forgotten (somebody took its finalizer off) → they go
- * Keys are object keys, of dependents and of owners that wait, and the uids of objects that are
- * gone and had effects. Which dependents an owner has comes from an index that observe keeps; what
- * is true is read from the version when planning.
- * An owner is identified by kind, name and uid; a cluster-scoped dependent has cluster-scoped
- * owners only, a namespaced one owners in its namespace or cluster-scoped ones.
- * Doubt never deletes: an owner is gone when it is not found where the reference says and nobody
- * else has its uid. A reference that cannot be followed (an unknown kind, a namespaced owner of a
- * cluster-scoped object, an owner that lives elsewhere) holds its object, and an Event says so. */
+ *   no owner of a dependent exists     delete the dependent
+ *   only some owners are deleted       remove those owner references
+ *   owner with "foregroundDeletion"    delete its blocking dependents that have no other
+ *                                      owner, then remove the finalizer
+ *   owner with "orphan"                remove its references, then the finalizer
+ *   deleted object with effects left   remove the effects (its finalizer was forced off)
+ *
+ * Keys are the store keys of dependents and waiting owners, and the uids of deleted objects that
+ * had effects. An index maps owners to dependents, but every decision reads the store version.
+ *
+ * An owner is identified by kind, name and uid. A cluster-scoped dependent can have only
+ * cluster-scoped owners; a namespaced one can also have owners in its namespace.
+ *
+ * Uncertainty never deletes: an owner counts as deleted only if it is not found by name and no
+ * object has its uid. An unresolvable reference (an unknown kind, a namespaced owner of a
+ * cluster-scoped object, an owner in another namespace) keeps its object and causes an Event. */
 #include "reconciler/core/core.h"
 
 #include "reconciler/core/uids.h"
@@ -25,32 +26,32 @@
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
 
 struct gc_controller {
-    struct tt_controller base; /* what the engine sees; freed with self */
-    size_t owners_max;         /* bound of owners */
-    struct tt_index *owners;   /* owned: from an owner's uid to its dependents */
-    struct uids *uids;         /* owned; of all objects */
-    struct uids *acted;        /* owned; of those that have, or had, effects */
+    struct tt_controller base; /* first member */
+    size_t owners_max;         /* limit of `owners` */
+    struct tt_index *owners;   /* owned; owner uid to dependent keys */
+    struct uids *uids;         /* owned; all objects */
+    struct uids *acted;        /* owned; objects that have or had effects */
 };
 
 struct gc_plan {
     struct gc_controller *self; /* borrowed: its indexes */
     struct tt_pass *pass;       /* borrowed */
-    struct tt_view object;      /* what the key names; its root is not NULL */
-    struct tt_str uid;          /* of object, while it is looked at as an owner */
-    size_t left;                /* dependents that still hold it */
-    bool orphan;                /* else foreground */
-    int result;                 /* of the first failure while walking dependents */
-    struct tt_err *err;         /* borrowed: tells of result; set while dependents are walked */
+    struct tt_view object;      /* the object of the key; root is not NULL */
+    struct tt_str uid;          /* of `object`, when it is reconciled as an owner */
+    size_t left;                /* dependents that still block it */
+    bool orphan;                /* otherwise foreground deletion */
+    int result;                 /* first error while visiting dependents */
+    struct tt_err *err;         /* borrowed; describes `result` */
 };
 
-/* An owner as one of its dependents sees it. */
+/* The state of an owner, as one dependent sees it. */
 enum owner {
-    OWNER_STAYS, /* or nobody knows */
-    OWNER_WAITS, /* for this dependent, among others, to go first */
+    OWNER_STAYS, /* or its state is unknown */
+    OWNER_WAITS, /* in foreground deletion, blocked by this dependent */
     OWNER_GONE,
 };
 
-/* The reference holds its object for ever, which whoever wrote it should know. */
+/* Warns that an unresolvable reference prevents the object from being collected. */
 static void tell_unresolved(struct gc_plan *plan, const struct tt_view *dependent,
                             yyjson_val *reference, const struct tt_kind *kind)
 {
@@ -89,7 +90,7 @@ static int judge_owner(struct gc_plan *plan, const struct tt_view *dependent, yy
     if (r != TT_OK) {
         return r;
     }
-    /* One that does not open counts as the one meant. */
+    /* An owner that cannot be decrypted is assumed to have the right uid. */
     if (owner.item != NULL && (owner.root == NULL || tt_str_eq(tt_view_uid(&owner), uid))) {
         bool holds = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
         bool waits = holds && owner.root != NULL && tt_view_is_deleting(&owner) &&
@@ -104,7 +105,7 @@ static int judge_owner(struct gc_plan *plan, const struct tt_view *dependent, yy
     return tt_pass_rely(plan->pass, &owner, err);
 }
 
-/* Takes the references off whose uid `drop` names. */
+/* Removes the owner references with these uids. */
 static int drop_references(struct tt_pass *pass, const struct tt_view *dependent,
                            const struct tt_str *uids, size_t uid_count, struct tt_err *err)
 {
@@ -132,11 +133,12 @@ static int drop_references(struct tt_pass *pass, const struct tt_view *dependent
     return tt_pass_update(pass, dependent, &object, TT_PART_MAIN, err);
 }
 
-/* Deletes a dependent that nobody holds any more; one that somebody holds forgets the others. */
+/* Deletes a dependent that has no remaining owner. Otherwise removes its references to deleted and
+ * waiting owners. */
 static int settle_dependent(struct gc_plan *plan, const struct tt_view *dependent,
                             struct tt_err *err)
 {
-    struct tt_str left[REFERENCES_MAX]; /* uids of owners that left or wait to */
+    struct tt_str left[REFERENCES_MAX]; /* uids of deleted or waiting owners */
     size_t left_count = 0;
     size_t held = 0;
     size_t i;
@@ -165,7 +167,7 @@ static int settle_dependent(struct gc_plan *plan, const struct tt_view *dependen
                     : tt_pass_delete(plan->pass, dependent, -1, err);
 }
 
-/* One object that may be a dependent of the owner that waits. */
+/* Orphans or deletes one object if it is a dependent of the waiting owner. */
 static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt_err *err)
 {
     struct gc_plan *plan = ctx;
@@ -205,7 +207,7 @@ static void visit_key(void *ctx, struct tt_str key)
     }
 }
 
-/* Dependents of plan->object: from the index, or from everything when the index is not whole. */
+/* Visits the dependents of rec->object, using the index or, if that is incomplete, a full scan. */
 static int visit_dependents(struct gc_plan *plan, struct tt_err *err)
 {
     if (tt_index_is_whole(plan->self->owners)) {
@@ -238,7 +240,7 @@ static int plan_owner(struct gc_plan *plan, const char *finalizer, struct tt_err
     }
     if (plan->left > 0) {
         plan->pass->requeue_after_ms =
-            REQUEUE_AFTER_MS; /* their deletion comes back as changes, too */
+            REQUEUE_AFTER_MS; /* their deletion also arrives as changes */
         return TT_OK;
     }
     struct tt_object object;
@@ -284,7 +286,7 @@ static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct
     return settle_dependent(&plan, &plan.object, err);
 }
 
-/* Observing: the index follows ownerReferences, and whoever may be concerned is looked at. */
+/* Observing: maintains the owner index and enqueues the affected objects. */
 
 static void index_references(struct gc_controller *self, const struct tt_view *view, bool add)
 {
@@ -332,8 +334,8 @@ static void observe_gc(struct tt_controller *base, const struct tt_change *chang
     struct tt_view view;
     enum { OWNERS = 1, FINALIZERS = 2 };
     static const struct tt_str names[] = {{"ownerReferences", 15}, {"finalizers", 10}};
-    /* Cheap tests on the text first: most objects have neither owners nor finalizers, and this sees
-     * each change of the cluster. What was before is no longer in the cache. */
+    /* Test the text before parsing: this runs for every change, and most objects have neither
+     * owners nor finalizers. The previous state is no longer in the CPU cache. */
     bool had = !tt_index_empty(self->owners) &&
                (tt_observe_metadata(observer, change->prev, names, 1) & OWNERS) != 0;
     unsigned has = tt_observe_metadata(observer, change->item, names, 2);
@@ -356,8 +358,8 @@ static void observe_gc(struct tt_controller *base, const struct tt_change *chang
     }
 }
 
-/* Objects are listed before effects, and changed before they have any: one that is not known is
- * gone. */
+/* Tracks an object with effects, or enqueues its uid for cleanup. Objects are always observed
+ * before their effects, so an unknown uid belongs to a deleted object. */
 static void observe_effect(struct tt_controller *base, struct tt_str uid,
                            struct tt_observer *observer)
 {

@@ -1,31 +1,32 @@
-/* Namespace deletion: a terminating namespace is emptied, then its finalizer "kubernetes" goes.
+/* The namespace controller empties a terminating namespace and then removes its "kubernetes"
+ * finalizer, which deletes it.
  *
- *   deletionTimestamp set → delete what is in it, kind by kind, as a DELETE would (finalizers and
- *   pods' grace periods count) → nothing left → drop spec.finalizers → the object is removed
- * What may not be deleted now (a Terraform state that manages something) stays, with the Secrets.
- * While something is left that nothing was done about in this pass, the conditions
- * NamespaceContentRemaining and NamespaceFinalizersRemaining say what it is, for whoever waits.
- * Creating in a terminating namespace is refused by admission, which compares the namespace's row,
- * so that nothing can slip in between the last look and the removal. */
+ * Objects are deleted kind by kind as DELETE requests would, respecting finalizers and grace
+ * periods. An object that cannot be deleted yet (a Terraform state that manages resources) stays,
+ * and so do the Secrets. When a pass can make no progress, the conditions NamespaceContentRemaining
+ * and NamespaceFinalizersRemaining list what remains.
+ *
+ * Admission rejects creates in a terminating namespace and compares the namespace's row, so no
+ * object can be created between the last scan and the removal. */
 #include "model/object/strategy.h"
 #include "reconciler/core/core.h"
 #include "reconciler/engine/condition.h"
 
 enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
 
-/* A finalizer and how many objects it holds. */
+/* A finalizer and the number of objects that have it. */
 struct holder {
     struct tt_str name; /* in the pass's arena */
-    size_t count;       /* objects in the namespace that name it */
+    size_t count;
 };
 struct namespace_plan {
     struct tt_pass *pass;                  /* borrowed */
-    struct tt_str name;                    /* of the namespace: the key, borrowed */
-    size_t left;                           /* objects that are still there */
-    struct tt_buf kinds;                   /* how many of which kind, as text */
-    const char *refusal;                   /* why one may not be deleted, in the pass's arena */
-    struct holder holders[FINALIZERS_MAX]; /* what is beyond is not told */
-    size_t holder_count;                   /* of holders in use */
+    struct tt_str name;                    /* borrowed; the namespace */
+    size_t left;                           /* objects that still exist */
+    struct tt_buf kinds;                   /* remaining objects per kind, as text */
+    const char *refusal;                   /* why a deletion was rejected; in the pass's arena */
+    struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
+    size_t holder_count;
 };
 
 static void count_finalizer(struct namespace_plan *plan, struct tt_str name)
@@ -101,7 +102,8 @@ static int empty_kinds(struct namespace_plan *plan, bool are_sealed, struct tt_e
     return r;
 }
 
-/* Secrets stay while anything is held back: whoever has to clean up outside may need a key. */
+/* Deletes the namespace's objects. Secrets stay while any deletion is blocked, because external
+ * cleanup may need credentials. */
 static int empty(struct namespace_plan *plan, struct tt_err *err)
 {
     int r = empty_kinds(plan, false, err);
@@ -109,7 +111,7 @@ static int empty(struct namespace_plan *plan, struct tt_err *err)
     return r == TT_OK && !is_held ? empty_kinds(plan, true, err) : r;
 }
 
-/* What is waited for, in Kubernetes' words. */
+/* Sets the conditions that list the remaining content, in Kubernetes' wording. */
 static bool put_conditions(struct namespace_plan *plan, struct tt_object *object)
 {
     TT_AUTO_BUF struct tt_buf finalizers;
@@ -162,7 +164,7 @@ static int finish(struct namespace_plan *plan, const struct tt_view *ns, struct 
     if (r != TT_OK) {
         return r;
     }
-    (void)tt_json_remove_path(object.root, "spec.finalizers"); /* absent: others held it */
+    (void)tt_json_remove_path(object.root, "spec.finalizers"); /* may be absent */
     if (tt_object_deletion_complete(&object)) {
         return tt_pass_remove(plan->pass, ns, err);
     }
@@ -176,11 +178,11 @@ static int plan_deletion(struct namespace_plan *plan, const struct tt_view *ns, 
         return r;
     }
     if (plan->left > 0) {
-        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* pods stop, finalizers end */
+        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for pods and finalizers */
         return plan->pass->write_count == 0 ? tell(plan, ns, err) : TT_OK;
     }
     if (tt_json_get(ns->root, "spec.finalizers") == NULL) {
-        return TT_OK; /* emptied before; metadata.finalizers of others hold it */
+        return TT_OK; /* already emptied; metadata.finalizers remain */
     }
     return finish(plan, ns, err);
 }

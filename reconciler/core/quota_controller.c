@@ -1,25 +1,26 @@
-/* ResourceQuotas: status.used is the sum of what there is.
+/* The ResourceQuota controller: recomputes status.used from the existing objects.
  *
- * What is created is charged by admission in the same transaction (api/admission/quota.c), so a
- * quota is summed up only when it is new or changed, when something of its namespace goes, and now
- * and then. Whoever was admitted a moment before there was a quota is found a few seconds later.
- * Both write the quota's row with a compare: neither overlooks the other. */
+ * Admission charges each created object in the same transaction (api/admission/quota.c). A quota is
+ * therefore recomputed only when it is new or changed, when an object in its namespace is deleted,
+ * and periodically. An object that was admitted just before the quota existed is counted a few
+ * seconds later. Admission and this controller both write the quota with a compare, so neither
+ * loses the other's update. */
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
 
 enum { GATHER_MS = 100, SOON_MS = 10000, NOW_AND_THEN_MS = 300000 };
 
-/* One name of spec.hard. */
+/* The usage of one resource name in spec.hard. */
 struct sum {
     struct tt_str name;        /* borrowed from the quota */
-    struct tt_quantity amount; /* so far */
+    struct tt_quantity amount; /* running total */
 };
 struct quota_plan {
     struct tt_pass *pass;   /* borrowed */
-    struct tt_view quota;   /* at hand */
+    struct tt_view quota;
     struct sum *sums;       /* in the arena */
-    size_t sum_count;       /* of sums */
-    struct tt_str resource; /* whose objects are visited */
+    size_t sum_count;
+    struct tt_str resource; /* the resource being scanned */
 };
 
 static int add_object(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -28,7 +29,7 @@ static int add_object(void *ctx, const struct tt_view *view, struct tt_err *err)
     const struct tt_quota_object object = {
         .group = TT_STR(""), .resource = plan->resource, .root = view->root};
     struct tt_object_ref kind;
-    (void)err; /* nothing fails */
+    (void)err; /* cannot fail */
     if (!tt_quota_covers(plan->quota.root, &object)) {
         return TT_OK;
     }
@@ -42,7 +43,7 @@ static int add_object(void *ctx, const struct tt_view *view, struct tt_err *err)
     return TT_OK;
 }
 
-/* Of names that only count, the keys are enough. */
+/* Computes an object-count quota from the keys alone. Does nothing for other resource names. */
 static int count_objects(const struct quota_plan *plan, struct sum *sum, struct tt_err *err)
 {
     struct tt_object_ref kind;
@@ -127,7 +128,8 @@ static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
     return r;
 }
 
-/* Did it give something back? A pod does when it has ended, a Service when it changes. */
+/* Reports whether a change may release quota: any deletion, a pod that has terminated, or an update
+ * of a Service. */
 static bool gives_back(const struct tt_change *change, const struct tt_object_ref *ref,
                        struct tt_observer *observer)
 {

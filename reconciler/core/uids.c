@@ -1,5 +1,5 @@
-/* Open addressing with linear probing over hashes that are spread well already. A removal moves
- * back what follows it, so that there are no graves and a probe ends at the first empty slot. */
+/* A hash set with open addressing and linear probing. Removal shifts later entries back, so there
+ * are no tombstones and a probe ends at the first empty slot. */
 #include "reconciler/core/uids.h"
 
 #include "base/log.h"
@@ -8,11 +8,11 @@
 enum { FIRST_SLOTS = 1024 };
 
 struct uids {
-    uint64_t *slots;   /* slot_count of them; 0: empty */
+    uint64_t *slots;   /* slot_count hashes; 0: empty */
     size_t slot_count; /* a power of two */
     size_t count;      /* slots in use, at most half */
-    size_t count_max;  /* bound on count */
-    bool overflow;     /* one found no room: nobody is said to be gone any more */
+    size_t count_max;
+    bool overflow;     /* count_max was exceeded; every uid is present */
 };
 
 struct uids *uids_new(size_t count_max)
@@ -38,7 +38,7 @@ static uint64_t mark_of(struct tt_str uid)
     return hash != 0 ? hash : 1;
 }
 
-/* Where the mark is, or the empty slot where it would go. */
+/* Returns the slot that holds `digest`, or the empty slot where it belongs. */
 static size_t find(const struct uids *uids, uint64_t mark)
 {
     size_t mask = uids->slot_count - 1;
@@ -102,7 +102,7 @@ void uids_remove(struct uids *uids, struct tt_str uid)
     uids->count--;
     for (size_t i = (hole + 1) & mask; uids->slots[i] != 0; i = (i + 1) & mask) {
         size_t home = (size_t)uids->slots[i] & mask;
-        if (((i - home) & mask) >= ((i - hole) & mask)) { /* its way leads over the hole */
+        if (((i - home) & mask) >= ((i - hole) & mask)) { /* its probe sequence crosses the hole */
             uids->slots[hole] = uids->slots[i];
             hole = i;
         }

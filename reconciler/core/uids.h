@@ -1,11 +1,12 @@
-/* The uids of all objects that exist, kept from the changes of the store: whoever is not found
- * under the name that a reference gives is gone only when its uid is nobody's.
+/* The set of the uids of all existing objects, maintained from store changes. An owner that is not
+ * found under the name in an owner reference counts as deleted only if its uid is not in this set.
  *
- * Eight bytes an object: a hash stands for the uid, so that two that collide make one of them seem
- * to exist. That side is the safe one, here as when there are more than fit.
- * Ownership: remembers hashes only. Thread: one. Errors: beyond its bound it doubts, and logs that
- * once.
- */
+ * The set stores an 8-byte hash per object. A hash collision or an overflow makes a deleted object
+ * appear to exist, which is the safe direction.
+ *
+ * Ownership: stores only hashes.
+ * Thread: one.
+ * Errors: on overflow the set logs once and then reports every uid as present. */
 #ifndef RECONCILER_CORE_UIDS_H
 #define RECONCILER_CORE_UIDS_H
 
@@ -16,7 +17,8 @@ struct uids *uids_new(size_t count_max);
 void uids_free(struct uids *uids);
 void uids_add(struct uids *uids, struct tt_str uid);
 void uids_remove(struct uids *uids, struct tt_str uid);
-/* Of an object that exists; true for every uid once there were more than count_max. */
+/* Reports whether an object with this uid exists. Returns true for every uid once the set has
+ * exceeded count_max. */
 bool uids_has(const struct uids *uids, struct tt_str uid);
 
 #endif

@@ -1,4 +1,4 @@
-/* Conditions as plans read them, and tell of them. */
+/* Reads and sets status conditions during a pass. */
 #include "reconciler/engine/condition.h"
 
 yyjson_val *tt_view_condition(const struct tt_view *view, const char *type)
@@ -11,7 +11,7 @@ bool tt_view_condition_true(const struct tt_view *view, const char *type, uint64
     yyjson_val *condition = tt_view_condition(view, type);
     uint64_t since = 0;
     (void)tt_time_parse(tt_json_str_of(yyjson_obj_get(condition, "lastTransitionTime")),
-                        &since); /* absent: since ever */
+                        &since); /* stays 0 if absent */
     if (ret_since_ms != NULL) {
         *ret_since_ms = since;
     }

@@ -1,9 +1,9 @@
 /* The declaration of a controller, and the dispatch that interprets it.
  *
  * A controller declares what it reconciles (`resource`, like For() in controller-runtime), which
- * objects it controls (`owns`), which other objects concern it (`watches`) and its `finalizer`.
- * The dispatch filters changes, enqueues keys, loads the object and adds the finalizer. A
- * controller with its own cache or key format implements `observe` or `reconcile` as well.
+ * objects it controls (`owns`), which other objects concern it (`watches`) and its `finalizer`. The
+ * dispatch filters changes, enqueues keys, loads the object and adds the finalizer. A controller
+ * with its own cache or key format implements `observe` or `reconcile` as well.
  *
  * Ownership: a controller belongs to the caller until tt_controller_free. All strings are static.
  * Thread: the engine's loop.

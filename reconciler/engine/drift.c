@@ -1,10 +1,12 @@
-/* Turns: an object that is being put back has status.repairTime until it is as wanted again. One
- * that cannot be put back keeps the others waiting for TURN_MS only.
+/* Drift detection and repair slots.
  *
- * The controller's row in TABLE names those that have a turn: thousands may wait, and each looks at
- * these few only. The objects themselves say whether that still holds, so nobody has to take a name
- * out when one is done or deleted: the next that gets a turn does. Passes that plan at the same
- * time read the same row and write it, so one of them commits, and the others count anew. */
+ * An object holds a slot (status.repairTime) until it is in sync again. The slot expires after
+ * SLOT_TTL_MS, so an object that cannot be repaired does not block the others.
+ *
+ * The controller's row in TABLE lists the slot holders, so each of thousands of waiting objects
+ * reads only those few. The holder's own status is authoritative: the next object that acquires a
+ * slot prunes holders that have finished or were deleted. Concurrent passes read and write the same
+ * row, so one of them commits and the others count again. */
 #include "reconciler/engine/drift.h"
 
 #include "base/hash.h"
@@ -15,8 +17,8 @@
 
 enum {
     TURN_MS = 600000,
-    /* Until it is asked again whether there is room: a part of how long it has differed, so that
-     * many that wait do not ask all the time. */
+    /* The delay before the next attempt to acquire a slot is a fraction of the age of the drift, so
+     * that many waiting objects do not poll constantly. */
     WAIT_MS_MIN = 2000,
     WAIT_MS_MAX = 30000,
     WAIT_PART = 8,
@@ -62,10 +64,10 @@ enum tt_drift_action tt_drift_decide(const struct tt_drift_situation *is)
     return TT_DRIFT_MEND;
 }
 
-/* ---- what is asked for ---- */
+/* ---- desired state ---- */
 
-/* Members are added up, as their order says nothing: then what two of them have in common must not
- * cancel out where they swap their values. */
+/* Mixes a member's hash. Members are summed because their order is irrelevant; without mixing,
+ * swapping the values of two members could leave the sum unchanged. */
 static uint64_t mix(uint64_t hash)
 {
     hash = (hash ^ (hash >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
@@ -73,7 +75,7 @@ static uint64_t mix(uint64_t hash)
     return hash ^ (hash >> 31);
 }
 
-/* Objects are not nested deeply (lib/json/json.h). */
+/* Hashes a JSON value recursively. The nesting depth is bounded (lib/json/json.h). */
 static uint64_t hash_value(struct tt_pass *pass, uint64_t hash, yyjson_val *value)
 {
     size_t i, count;
@@ -135,11 +137,11 @@ bool tt_drift_note_applied(struct tt_pass *pass, const struct tt_view *view,
 
 void tt_drift_forget_applied(struct tt_object *object)
 {
-    (void)tt_json_remove_path(object->root, SEEN); /* if there */
+    (void)tt_json_remove_path(object->root, SEEN); /* may be absent */
     (void)tt_json_remove_path(object->root, WISH);
 }
 
-/* ---- telling ---- */
+/* ---- reporting ---- */
 
 struct tt_str tt_drift_text(struct tt_pass *pass, yyjson_val *value)
 {
@@ -176,7 +178,7 @@ bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str since = tt_view_str(view, FOUND ".since");
     if (drift->differences == NULL) {
-        (void)tt_json_remove_path(object->root, FOUND); /* if there */
+        (void)tt_json_remove_path(object->root, FOUND); /* may be absent */
         (void)tt_json_remove_path(object->root, TURN);
         return true;
     }
@@ -188,7 +190,7 @@ bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_
                                      TT_IN(drift->differences)));
 }
 
-/* ---- turns ---- */
+/* ---- repair slots ---- */
 
 bool tt_drift_has_turn(const struct tt_view *view, uint64_t now_ms)
 {
@@ -197,10 +199,10 @@ bool tt_drift_has_turn(const struct tt_view *view, uint64_t now_ms)
 }
 
 struct count {
-    const struct tt_view *view;  /* borrowed; who asks, and does not count */
-    size_t busy;                 /* others of its namespace that are being put back */
-    size_t all;                  /* the same of all namespaces */
-    struct tt_json_writer names; /* the row's new list: their keys */
+    const struct tt_view *view;  /* borrowed; the requesting object, not counted */
+    size_t busy;                 /* other slot holders in its namespace */
+    size_t all;                  /* other slot holders in all namespaces */
+    struct tt_json_writer names; /* keys of the holders, for the new row */
 };
 
 static bool is_full(const struct count *count)
@@ -236,7 +238,7 @@ static int count_busy(struct tt_pass *pass, struct count *count, struct tt_err *
     }
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), NAMES), i, size, name)
     {
-        if (r != TT_OK || is_full(count)) { /* then enough is known */
+        if (r != TT_OK || is_full(count)) { /* the result is already known */
             break;
         }
         r = look_at(pass, count, tt_json_str_of(name), err);
@@ -247,7 +249,7 @@ static int count_busy(struct tt_pass *pass, struct count *count, struct tt_err *
 static void wait_for_turn(struct tt_pass *pass, const struct tt_view *view)
 {
     uint64_t since_ms = pass->now_ms;
-    (void)tt_time_parse(tt_view_str(view, FOUND ".since"), &since_ms); /* else it is new */
+    (void)tt_time_parse(tt_view_str(view, FOUND ".since"), &since_ms); /* absent: the drift is new */
     uint64_t part_ms = pass->now_ms > since_ms ? (pass->now_ms - since_ms) / WAIT_PART : 0;
     tt_pass_requeue_after(pass, tt_u64_min(tt_u64_max(part_ms, WAIT_MS_MIN), WAIT_MS_MAX));
 }
@@ -259,7 +261,7 @@ int tt_drift_take_turn(struct tt_pass *pass, const struct tt_view *view, struct 
     char text[TT_TIME_TEXT_SIZE];
     TT_AUTO_BUF struct tt_buf row = {0};
     if (tt_drift_has_turn(view, pass->now_ms)) {
-        *ret_may = true; /* it was tried, and is not as wanted yet */
+        *ret_may = true; /* an earlier repair has not converged yet */
         return TT_OK;
     }
     tt_buf_init(&row, ROW_SIZE_MAX);

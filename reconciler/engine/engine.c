@@ -4,14 +4,14 @@
  *      ◀──────lost────────┘            ▲                               │
  *                                      └── history compacted, overflow ┘
  *
- * Between two steps of a listing the loop has its turn: history is followed as far as the listing
- * has come (what lies beyond is listed as it is by then), and controllers plan that keep nothing of
- * what they observe. The others wait for the end: half an index would deceive them.
+ * The loop runs between the steps of a listing. It follows history for the rows already listed
+ * (later rows are listed in their state at that time) and runs the controllers that have no cache.
+ * Controllers with a cache wait for the end, because a partial index would mislead them.
  *
- * The store's and the leadership's calls arrive on the core thread and only post messages. A run is
- * one key on its way through plan, commit and done; so many of a controller are out at a time. Runs
- * are never cancelled: a commit that is out when leadership is lost either fails its compares or
- * was right. */
+ * Store and leadership callbacks arrive on the core thread and only post messages. A run is one key
+ * going through reconcile, commit and done; each controller has a limit of runs in flight. Runs are
+ * never cancelled: a commit in flight when leadership is lost either fails its compares or is
+ * correct. */
 #include "reconciler/engine/engine.h"
 
 #include <stdatomic.h>
@@ -26,81 +26,80 @@
 #include "reconciler/engine/recorder.h"
 
 enum {
-    RUNS_MAX = 16,      /* commits out per controller that does not ask for more */
+    RUNS_MAX = 16,      /* default limit of commits in flight per controller */
     KEYS_MAX = 1 << 20, /* per controller */
     MAILBOX_MAX = 4096,
     BACKOFF_MS_MIN = 20,
     BACKOFF_MS_MAX = 30000,
     RESYNC_AFTER_OVERFLOW_MS = 1000,
     SCRATCH_MAX = 32 << 20, /* both sides of a change, parsed */
-    TURN_MS = 5,            /* then let the loop breathe */
-    LIST_STEP = 256,        /* rows observed before it breathes: a few milliseconds */
-    KINDS_WAIT_MS = 20,     /* until definitions of kinds are compiled */
-    REVIEW_MS_MAX = 60000,  /* until webhooks have answered all about one plan */
-    ASKING_MAX = 48,        /* keys per controller that wait for them; others try again later */
+    TURN_MS = 5,            /* time slice of dispatch before it yields */
+    LIST_STEP = 256,        /* rows listed before yielding: a few milliseconds */
+    KINDS_WAIT_MS = 20,     /* requeue delay while kind definitions compile */
+    REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
+    ASKING_MAX = 48,        /* keys per controller waiting for webhooks */
 };
 
 struct lane {
     struct tt_controller *controller; /* borrowed */
     struct tt_key_queue *queue;       /* owned */
-    size_t asking_count;              /* active keys of it that wait for webhooks */
+    size_t asking_count;              /* active keys that wait for webhooks */
 };
 
-/* A message that only says "leadership is now …". */
+/* Notifies the loop of a leadership change. */
 struct lead_msg {
-    struct tt_msg msg;        /* in the loop's mailbox; runs on_leadership, which frees it */
+    struct tt_msg msg;        /* runs on_leadership, which frees it */
     struct tt_engine *engine; /* borrowed */
     uint64_t term;            /* 0 = lost */
 };
 
 struct run {
-    struct tt_propose_op op;   /* its commit; answered on the loop, once */
+    struct tt_propose_op op;   /* the commit; completes once, on the loop */
     struct tt_engine *engine;  /* borrowed */
     struct lane *lane;         /* borrowed */
     char *key;                 /* owned */
     size_t key_size;           /* bytes */
-    uint64_t requeue_after_ms; /* of the pass */
-    bool again;                /* the plan was cut short: plan again after the commit */
-    struct tt_pass *noted;     /* owned: what to tell when it is committed; NULL: nothing */
+    uint64_t requeue_after_ms;
+    bool again;                /* the pass was full: requeue after the commit */
+    struct tt_pass *noted;     /* owned; Events to record on commit; NULL: none */
 };
 
-/* A key whose plan waits for webhooks: it stays active, and is planned again with the same chance,
- * so that the same objects come out and find their answers. */
+/* A key whose pass waits for webhooks. The key stays active. Its pass is then replayed with the
+ * same random state, so it produces the same objects and finds their responses. */
 struct waiting {
-    struct tt_asking asking;      /* questions and answers */
+    struct tt_asking asking;      /* webhook requests and responses */
     struct tt_list link;          /* in engine->waiting */
     struct tt_engine *engine;     /* borrowed */
     struct lane *lane;            /* borrowed */
     struct tt_str key;            /* borrowed from the lane's queue, where it is active */
-    uint64_t term;                /* that it is planned in */
-    struct tt_pass_chance chance; /* of all its passes */
+    uint64_t term;                /* Raft term of its first pass */
+    struct tt_pass_chance chance; /* shared by all its passes */
 };
 
 struct tt_engine {
-    struct tt_engine_config config;           /* as given; never changes */
+    struct tt_engine_config config;           /* immutable */
     struct tt_loop *loop;                     /* owned */
     struct lane *lanes;                       /* owned; one per controller, in the config's order */
-    size_t turn;                              /* of lanes: the one that goes on next */
+    size_t turn;                              /* index of the lane that runs next */
     struct tt_recorder *recorder;             /* owned */
-    struct tt_webhooks webhooks;              /* registered in the version seen */
-    struct tt_list waiting;                   /* struct waiting by link, owned */
+    struct tt_webhooks webhooks;              /* those registered in `seen` */
+    struct tt_list waiting;                   /* owned list of struct waiting */
     struct tt_arena *scratch;                 /* owned, for observe */
-    struct tt_reading reading;                /* of the change that is observed; in scratch */
-    struct tt_timer timer;                    /* next delayed key */
-    struct tt_store_listener store_listener;  /* the store's hook; called on the core thread */
-    struct tt_leadership_listener leadership; /* the cluster's hook; called on the core thread */
-    bool leads;                               /* core thread only: publications concern us */
-    struct tt_poke published;                 /* by the store, on the core thread */
-    struct tt_timer rest;                     /* after a look, until the next one may be */
-    atomic_bool rests; /* set on the loop: its end looks anyway, the core thread need not wake us */
-    struct tt_poke more;             /* by dispatch: keys are ready, the turn is over */
+    struct tt_reading reading;                /* the current change, parsed in scratch */
+    struct tt_timer timer;                    /* fires when the next delayed key is due */
+    struct tt_store_listener store_listener;  /* called on the core thread */
+    struct tt_leadership_listener leadership; /* called on the core thread */
+    bool leads;                               /* core thread only */
+    struct tt_poke published;                 /* fired by the store on the core thread */
+    struct tt_timer rest;                     /* runs for sync_interval_ms after a sync */
+    atomic_bool rests; /* set on the loop: the core thread need not wake it */
+    struct tt_poke more;             /* fired by dispatch when it yields with work left */
     uint64_t term;                   /* 0 = not leading */
-    struct tt_history_cursor cursor; /* what was observed */
-    struct tt_version *seen; /* refs: the version observed last, and the one that plans read; NULL:
-                                not leading */
-    bool is_listing;         /* rows from `listed` on were not observed yet */
-    struct tt_buf listed;    /* while listing: a key; all rows before it were observed */
-    bool resync_due;         /* a key found no room in its queue: list everything again */
+    struct tt_history_cursor cursor; /* position in the observed history */
+    struct tt_version *seen; /* referenced; the last observed version, which passes read; NULL: not leading */
+    bool is_listing;         /* rows from `listed` on are not observed yet */
+    struct tt_buf listed;    /* while listing: the first key not yet observed */
+    bool resync_due;         /* a queue overflowed: list everything again */
 };
 
 static void dispatch(struct tt_engine *engine);
@@ -112,7 +111,8 @@ static uint64_t now_ms(const struct tt_engine *engine)
 
 /* Observing. */
 
-/* An effect that is wanted goes to whoever does it; one that is done wakes whoever wanted it. */
+/* Offers an open effect to the effect dispatcher, or enqueues the key that requested a finished
+ * effect. */
 static void pass_on(struct tt_engine *engine, const struct tt_item *item, uint64_t now)
 {
     struct tt_effect_row row;
@@ -131,7 +131,7 @@ static void pass_on(struct tt_engine *engine, const struct tt_item *item, uint64
     tt_arena_reset(engine->scratch);
 }
 
-/* A row that is no object's. */
+/* Observes a change of a row that is not an object. */
 static void observe_row(struct tt_engine *engine, const struct tt_change *change, uint64_t now)
 {
     struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
@@ -150,7 +150,7 @@ static void observe_row(struct tt_engine *engine, const struct tt_change *change
     if (engine->config.effects != NULL && change->item != NULL) {
         pass_on(engine, change->item, now);
     } else if (engine->config.effects != NULL) {
-        tt_effects_offer(engine->config.effects, key); /* it may be under way */
+        tt_effects_offer(engine->config.effects, key); /* cancels it if it is running */
     }
 }
 
@@ -174,7 +174,7 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
             engine->resync_due = true;
         }
     }
-    tt_reading_end(&engine->reading); /* what was opened does not stay until the next change */
+    tt_reading_end(&engine->reading); /* wipes decrypted text now */
 }
 
 static void restart_controllers(struct tt_engine *engine, uint64_t now)
@@ -189,21 +189,21 @@ static void restart_controllers(struct tt_engine *engine, uint64_t now)
     }
 }
 
-/* Controllers keep indexes of what they observed: their plans must not read anything newer, or an
- * index would lack what the version has. Takes the reference. */
+/* Sets the version that passes read, and takes the reference. Passes must not read a version newer
+ * than the observed one, or a controller's index would lack objects of that version. */
 static void set_seen(struct tt_engine *engine, struct tt_version *version)
 {
     tt_version_unref(engine->seen);
     engine->seen = version;
 }
 
-/* Everything is observed anew: begins with the first row, list_step goes on. */
+/* Starts a new listing at the first row; list_step continues it. */
 static void resync(struct tt_engine *engine)
 {
     struct tt_version *version = tt_store_version(engine->config.store);
     set_seen(engine, version);
     int r = tt_history_seek(version, tt_version_revision(version), &engine->cursor, NULL);
-    TT_ASSERT(r == TT_OK); /* nothing lies behind the newest revision */
+    TT_ASSERT(r == TT_OK); /* the newest revision is never compacted */
     engine->resync_due = false;
     engine->is_listing = true;
     tt_buf_reset(&engine->listed);
@@ -211,15 +211,15 @@ static void resync(struct tt_engine *engine)
     restart_controllers(engine, now_ms(engine));
 }
 
-/* Objects, and behind them the effects: those whose change was not observed would keep their
- * objects waiting for ever. */
+/* Lists the next chunk of objects and then of effects. Effects are listed because an object would
+ * otherwise wait forever for one whose change was not observed. */
 static void list_step(struct tt_engine *engine)
 {
     tt_loop_mark(engine->loop, "reconcile: list");
     TT_AUTO(tt_scan) scan = NULL;
     int r = tt_scan_new(engine->seen, tt_buf_view(&engine->listed),
                         TT_STR("t/" TT_EFFECT_TABLE "0"), 0, &scan, NULL);
-    TT_ASSERT(r == TT_OK); /* the version's own revision is always there */
+    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
     const struct tt_item *item = NULL;
     uint64_t now = now_ms(engine);
     for (size_t i = 0; i < LIST_STEP && (item = tt_scan_next(scan)) != NULL; i++) {
@@ -227,7 +227,7 @@ static void list_step(struct tt_engine *engine)
         observe(engine, &change, now);
         tt_buf_reset(&engine->listed);
         tt_buf_str(&engine->listed, item->key);
-        tt_buf_char(&engine->listed, '\0'); /* the smallest key behind it */
+        tt_buf_char(&engine->listed, '\0'); /* the smallest key after it */
     }
     TT_ASSERT(tt_buf_ok(&engine->listed));
     engine->is_listing = item != NULL;
@@ -317,11 +317,11 @@ static void committed(struct tt_propose_op *op)
     }
     finish(engine, run->lane, tt_str(run->key, run->key_size), run, code);
     run_free(run);
-    follow(engine); /* what was just committed is there by now */
+    follow(engine); /* the commit is visible in the store now */
     dispatch(engine);
 }
 
-/* Takes the pass over when there is something to tell after the commit. */
+/* Proposes the writes of the pass. Takes *pass_ref if it has Events to record after the commit. */
 static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                   struct tt_pass **pass_ref, bool again, struct tt_err *err)
 {
@@ -386,8 +386,9 @@ static void webhooks_answered(struct tt_asking *asking)
     dispatch(engine);
 }
 
-/* What the controller's passes are to find their answers in; NULL: its work is nobody's wish. There
- * may be something to ask without any webhook that is registered: versions of users' kinds. */
+/* Prepares *waiting, which holds the webhook responses for the key's passes. Leaves it NULL if the
+ * controller skips webhooks. It is needed even if no admission webhook is registered, because
+ * custom kinds may use conversion webhooks. */
 static int waiting_get(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                        struct waiting **waiting, struct tt_err *err)
 {
@@ -414,20 +415,20 @@ static int waiting_get(struct tt_engine *engine, struct lane *lane, struct tt_st
     return r;
 }
 
-/* TT_OK: webhooks_answered goes on. Keys that wait take no room from others, so that a webhook that
- * hangs holds up only what it is asked about. */
+/* Sends the pending webhook requests. On TT_OK, on_webhooks_done continues the key. Waiting keys do
+ * not count against runs_max, so a hung webhook blocks only the keys that need it. */
 static int ask_webhooks(struct lane *lane, struct waiting *waiting, struct tt_pass *pass,
                         struct tt_err *err)
 {
-    TT_ASSERT(waiting != NULL); /* without it nobody has a question */
+    TT_ASSERT(waiting != NULL); /* a pass without it is never pending */
     waiting->chance = pass->chance;
-    pass->event_count = 0; /* nothing of this plan happens */
+    pass->event_count = 0; /* this pass is discarded */
     int r = lane->asking_count < ASKING_MAX ? tt_ask(&waiting->asking, err) : tt_ask_busy(err);
     lane->asking_count += r == TT_OK;
     return r;
 }
 
-/* Plans. */
+/* Passes. */
 
 static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lane,
                                 struct tt_str key, struct waiting *waiting)
@@ -446,7 +447,7 @@ static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lan
     return pass;
 }
 
-/* What has been planned is committed, or there is nothing to commit. */
+/* Submits the writes of a pass, or finishes the key if there are none. */
 static void conclude(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                      struct tt_pass **pass, int r)
 {
@@ -465,7 +466,8 @@ static void conclude(struct tt_engine *engine, struct lane *lane, struct tt_str 
     }
 }
 
-/* waiting: takes; what webhooks have said to its plan so far; NULL: it is planned first. */
+/* Runs one pass for `key`. Takes `waiting`, the webhook responses so far, which is NULL on the
+ * first attempt. */
 static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                     struct waiting *waiting)
 {
@@ -487,12 +489,12 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     if (pass->is_pending && (r == TT_OK || r == TT_EBUSY)) {
         r = ask_webhooks(lane, waiting, pass, &err);
         if (r == TT_OK) {
-            return; /* webhooks_answered goes on */
+            return; /* on_webhooks_done continues */
         }
     }
     bool is_cut_short = r == TT_EBUSY && pass->write_count > 0 && !pass->is_pending;
     if (r == TT_EFORBIDDEN && pass->ns_is_ending) {
-        finish(engine, lane, key, NULL, TT_OK); /* it goes with its namespace */
+        finish(engine, lane, key, NULL, TT_OK); /* the object is deleted with its namespace */
     } else if (r != TT_OK && !is_cut_short) {
         log_failure(lane, key, &err);
         tt_recorder_take(engine->recorder, pass);
@@ -503,7 +505,7 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     waiting_free(waiting);
 }
 
-/* A lane that has room, and whose controller knows all it must. */
+/* Reports whether the lane is below its limit of runs and its controller's cache is complete. */
 static bool may_plan(const struct tt_engine *engine, const struct lane *lane)
 {
     uint32_t runs_max = lane->controller->runs_max;
@@ -530,14 +532,14 @@ static void arm_timer(struct tt_engine *engine)
         tt_timer_stop(&engine->timer);
         return;
     }
-    if (engine->is_listing || due <= now) { /* no timer: it would fire before others are heard */
+    if (engine->is_listing || due <= now) { /* a timer would fire before pending messages run */
         tt_poke_fire(&engine->more);
         return;
     }
     tt_timer_start(&engine->timer, due - now, 0);
 }
 
-/* One pass of a lane, if it has work and room. */
+/* Runs one pass of the lane if it has a ready key and capacity. Returns whether it ran one. */
 static bool step(struct tt_engine *engine, struct lane *lane)
 {
     struct tt_str key;
@@ -548,12 +550,13 @@ static bool step(struct tt_engine *engine, struct lane *lane)
     return true;
 }
 
-/* Each lane in turn, one pass at a time; the next call goes on where the time ended this one. */
+/* Runs the lanes round-robin, one pass each, for one time slice. The next call resumes at the
+ * following lane. */
 static void dispatch(struct tt_engine *engine)
 {
     size_t count = engine->config.controller_count;
     uint64_t until_ms = now_ms(engine) + TURN_MS;
-    size_t idle = 0; /* lanes in a row that had nothing to do */
+    size_t idle = 0; /* consecutive lanes without work */
     while (engine->term != 0 && idle < count && now_ms(engine) < until_ms) {
         idle = step(engine, &engine->lanes[engine->turn]) ? 0 : idle + 1;
         engine->turn = (engine->turn + 1) % count;
@@ -564,7 +567,7 @@ static void dispatch(struct tt_engine *engine)
 static void timer_fired(struct tt_timer *timer)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(timer, struct tt_engine, timer);
-    follow(engine); /* lists again when that is due */
+    follow(engine); /* starts a resync if one is due */
     dispatch(engine);
 }
 
@@ -594,7 +597,8 @@ static void on_published(struct tt_poke *poke)
     look(TT_CONTAINER_OF(poke, struct tt_engine, published));
 }
 
-/* What is published from here on wakes us; what was published meanwhile shows in the version. */
+/* Ends the sync interval. Later publications wake the loop; earlier ones show in the newest
+ * version. */
 static void rest_over(struct tt_timer *timer)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(timer, struct tt_engine, rest);
@@ -612,7 +616,7 @@ static void store_published(struct tt_store_listener *listener, uint64_t revisio
 {
     struct tt_engine *engine = TT_CONTAINER_OF(listener, struct tt_engine, store_listener);
     (void)revision; /* the newest version is read when the poke runs */
-    /* Whoever begins to lead lists everything first. */
+    /* A follower can ignore publications, because a new leader lists everything first. */
     if (engine->leads && !atomic_load(&engine->rests)) {
         tt_poke_fire(&engine->published);
     }
@@ -646,7 +650,7 @@ static void post_leadership(struct tt_engine *engine, uint64_t term)
     lead->engine = engine;
     lead->term = term;
     if (tt_mailbox_post_answer(tt_loop_mailbox(engine->loop), &lead->msg) != TT_OK) {
-        tt_free(lead); /* the engine stops: nothing to reconcile any more */
+        tt_free(lead); /* the engine is stopping */
     }
 }
 
@@ -664,7 +668,7 @@ static void leadership_lost(struct tt_leadership_listener *listener)
     post_leadership(engine, 0);
 }
 
-/* Life. */
+/* Lifecycle. */
 
 static void loop_started(void *ctx)
 {
@@ -752,7 +756,7 @@ void tt_engine_free(struct tt_engine *engine)
         return;
     }
     if (engine->store_listener.published != NULL) {
-        tt_loop_join(engine->loop); /* and by now nobody else publishes anything more either */
+        tt_loop_join(engine->loop); /* the core thread has stopped publishing too */
         tt_store_unlisten(engine->config.store, &engine->store_listener);
     }
     tt_loop_free(engine->loop);

@@ -1,4 +1,4 @@
-/* Two levels of hash maps: term → (key → itself). A term without keys is dropped. */
+/* Two levels of hash maps: from a term to a set of keys. A term without keys is dropped. */
 #include "reconciler/engine/index.h"
 
 #include "base/log.h"
@@ -7,9 +7,9 @@
 
 struct tt_index {
     const char *what;       /* static, for the log */
-    struct tt_map *by_term; /* term → struct tt_map of keys, owned */
-    size_t count_max;       /* of terms, and of the keys of one of them */
-    bool overflow;          /* a key found no room, which was logged; never cleared */
+    struct tt_map *by_term; /* owned; term to struct tt_map of keys */
+    size_t count_max;       /* limit of terms, and of keys per term */
+    bool overflow;          /* a key was dropped and logged; never cleared */
 };
 
 static void free_keys(void *value)
@@ -70,7 +70,7 @@ void tt_index_add(struct tt_index *index, struct tt_str term, struct tt_str key)
             return;
         }
     }
-    /* Only the key counts; the value just must not be NULL. */
+    /* The map is used as a set; any non-NULL value works. */
     if (tt_map_set(keys, key, keys, NULL) != TT_OK) {
         forget(index, key);
     }

@@ -1,11 +1,11 @@
 /* The key queue: a map from key to entry, a FIFO list of ready entries and a binary heap of delayed
- * ones.
+ * entries.
  *
- *   idle ──add──▶ ready ──take──▶ active ──done──▶ idle (or ready when it was added meanwhile)
+ *   idle ──add──▶ ready ──take──▶ active ──done──▶ idle (or ready if it was added meanwhile)
  *     └─add_at──▶ delayed ──due──▶ ready              └──retry──▶ delayed
  *
- * An entry that becomes idle is freed unless it carries failures; those are dropped with it on
- * success. The heap holds each entry at most once (heap_slot), so every bound is key_count_max. */
+ * An entry that becomes idle is freed. A failed entry stays until it succeeds. The heap holds each
+ * entry at most once (heap_slot), so key_count_max bounds every structure. */
 #include "reconciler/engine/key_queue.h"
 
 #include "base/intmath.h"
@@ -16,26 +16,26 @@
 enum place { PLACE_READY, PLACE_DELAYED, PLACE_ACTIVE };
 
 struct entry {
-    struct tt_list link; /* in ready, while PLACE_READY */
+    struct tt_list link; /* in `ready`, while KEY_READY */
     struct tt_str key;   /* the map's own copy */
-    uint64_t due_ms;     /* while PLACE_DELAYED */
-    size_t heap_slot;    /* index in heap, while PLACE_DELAYED */
-    uint32_t failures;   /* in a row */
-    enum place place;    /* never idle: such entries are freed */
+    uint64_t due_ms;     /* while KEY_DELAYED */
+    size_t heap_slot;    /* index in `heap`, while KEY_DELAYED */
+    uint32_t failures;   /* consecutive */
+    enum place place;    /* never idle: idle entries are freed */
     bool again;          /* added while active */
     bool backing_off;    /* delayed because it failed */
-    uint64_t again_ms;   /* when `again` is due; 0 = at once */
+    uint64_t again_ms;   /* when `again` is due; 0: immediately */
 };
 
 struct tt_key_queue {
-    struct tt_key_queue_limits limits; /* as given; never changes */
-    struct tt_map *entries;            /* key → entry, owned here */
-    struct tt_list ready;              /* of entries by link, oldest first; all PLACE_READY */
-    struct entry **heap; /* by due_ms; the array is owned, each entry borrowed from entries */
-    size_t heap_count;   /* entries in heap, all PLACE_DELAYED */
-    size_t heap_cap;     /* entries heap has room for; doubles, never shrinks */
-    size_t ready_count;  /* length of ready */
-    size_t active_count; /* entries taken and not done; they outlast a clear */
+    struct tt_key_queue_limits limits; /* immutable */
+    struct tt_map *entries;            /* key to entry; owns the entries */
+    struct tt_list ready;              /* KEY_READY entries, oldest first */
+    struct entry **heap; /* owned array of borrowed entries, by due_ms */
+    size_t heap_count;   /* KEY_DELAYED entries */
+    size_t heap_cap;     /* doubles, never shrinks */
+    size_t ready_count;
+    size_t active_count; /* taken and not done; they survive a clear */
 };
 
 struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits)
@@ -130,7 +130,7 @@ static void make_ready(struct tt_key_queue *queue, struct entry *entry)
     queue->ready_count++;
 }
 
-/* A new entry in no place yet; NULL when the queue is full. */
+/* Creates an entry whose state is not yet set. Returns NULL if the queue is full. */
 static struct entry *entry_new(struct tt_key_queue *queue, struct tt_str key)
 {
     struct entry *entry = TT_NEW(struct entry);
@@ -223,7 +223,7 @@ void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_ke
         delay(queue, entry, entry->again_ms);
         return;
     }
-    (void)tt_map_remove(queue->entries, key); /* frees the entry; it was found above */
+    (void)tt_map_remove(queue->entries, key); /* frees the entry, which was found above */
 }
 
 uint64_t tt_key_queue_next_due_ms(struct tt_key_queue *queue, uint64_t now_ms)
@@ -242,7 +242,7 @@ void tt_key_queue_clear(struct tt_key_queue *queue)
         struct entry *entry = value;
         entry->again = false;
         if (entry->place != PLACE_ACTIVE) {
-            (void)tt_map_remove(queue->entries, key); /* it is the current one */
+            (void)tt_map_remove(queue->entries, key); /* removes the current entry */
         }
     }
     tt_list_init(&queue->ready);

@@ -1,4 +1,4 @@
-/* Turning changes into keys: small helpers that every controller's observe uses. */
+/* Helpers that controllers use to map changes to keys. */
 #include "reconciler/engine/engine.h"
 
 #include "api/auth/pod_node.h"
@@ -42,7 +42,8 @@ void tt_reading_end(struct tt_reading *reading)
     tt_arena_reset(reading->arena);
 }
 
-/* NULL: there is no item, or no text of it to be had. */
+/* Returns the cache entry of `item`, decrypting it on first use. Returns NULL if item is NULL or
+ * unreadable. */
 static struct tt_read_item *open_item(struct tt_observer *observer, const struct tt_item *item)
 {
     struct tt_reading *reading = observer->reading;
@@ -100,7 +101,7 @@ unsigned tt_observe_metadata(struct tt_observer *observer, const struct tt_item 
                : 0;
 }
 
-/* Each controller asks. */
+/* Returns the text of the metadata, cached because every controller needs it. */
 static struct tt_str metadata_of(struct tt_read_item *read)
 {
     if (read->metadata.len == 0) {
@@ -135,7 +136,7 @@ struct tt_str tt_observe_text(struct tt_observer *observer, const struct tt_item
     if (read == NULL || item->value.splice == 0) {
         return TT_STR("");
     }
-    if (read->view.root != NULL) { /* somebody needed all of it */
+    if (read->view.root != NULL) { /* already parsed */
         yyjson_val *value = yyjson_obj_getn(read->view.root, part.ptr, part.len);
         return tt_json_str_of(yyjson_obj_getn(value, name.ptr, name.len));
     }

@@ -1,5 +1,5 @@
-/* Selectors are not kept: an orphan that appears wakes every adopter of its namespace, and each
- * looks for itself. Orphans that only change their status wake nobody. */
+/* The index does not store selectors. A new orphan enqueues every potential owner in its namespace,
+ * and each evaluates its own selector. A status-only change of an orphan enqueues nothing. */
 #include "reconciler/engine/ownership.h"
 
 #include "reconciler/engine/index.h"
@@ -9,7 +9,7 @@ enum { KEYS_MAX = 1 << 22, TERM_SIZE = 256 };
 
 struct tt_ownership {
     const char *kind;       /* static */
-    struct tt_index *owned; /* from an adopter's uid, or "/<namespace>" for none, to objects */
+    struct tt_index *owned; /* owner uid, or "/<namespace>" for orphans, to keys */
 };
 
 struct tt_ownership *tt_ownership_new(const char *kind)
@@ -28,13 +28,14 @@ void tt_ownership_free(struct tt_ownership *ownership)
     }
 }
 
-/* What decides who controls an object, or may. */
+/* The fields that determine which owner controls an object or may adopt it. */
 struct claim {
-    char term[TERM_SIZE]; /* in `owned`; "": there is no object, or it is another kind's */
-    uint64_t labels;      /* a hash of them; 0: somebody controls it */
+    char term[TERM_SIZE]; /* in `owned`; "": no object, or another kind owns it */
+    uint64_t labels;      /* hash of an orphan's labels; 0: not an orphan */
 };
 
-/* Reads it of an object, whose controller is looked at. */
+/* Reads the claim of an object and enqueues its controller owner, if that is of the indexed
+ * kind. */
 static void read_claim(const struct tt_ownership *ownership, struct tt_observer *observer,
                        const struct tt_item *item, struct claim *ret_claim)
 {
@@ -48,7 +49,7 @@ static void read_claim(const struct tt_ownership *ownership, struct tt_observer 
     }
     if (tt_view_controller(&view, &kind, &name, &uid)) {
         if (tt_str_eq_c(kind, ownership->kind)) {
-            (void)snprintf(ret_claim->term, TERM_SIZE, "%.*s", TT_STR_ARG(uid)); /* is shorter */
+            (void)snprintf(ret_claim->term, TERM_SIZE, "%.*s", TT_STR_ARG(uid)); /* a uid always fits */
             tt_observe_object(observer, view.ref.ns, name);
         }
         return;
@@ -57,17 +58,18 @@ static void read_claim(const struct tt_ownership *ownership, struct tt_observer 
     tt_buf_init(&labels, TT_OBJECT_SIZE_MAX);
     tt_json_write(&labels, tt_json_get(view.root, "metadata.labels"));
     ret_claim->labels = tt_str_hash(tt_buf_view(&labels)) | 1;
-    (void)snprintf(ret_claim->term, TERM_SIZE, "/%.*s", TT_STR_ARG(view.ref.ns)); /* 63 at most */
+    (void)snprintf(ret_claim->term, TERM_SIZE, "/%.*s", TT_STR_ARG(view.ref.ns)); /* at most 63 bytes */
 }
 
-/* Most changes are of a status: they concern the controller there is, if it is one of these. */
+/* Reports whether a change leaves the owners and labels unchanged, as status updates do. If so,
+ * enqueues the current owner if it is of the indexed kind. */
 static bool keeps_claim(const struct tt_ownership *ownership, const struct tt_change *change,
                         struct tt_observer *observer)
 {
     const struct tt_str owners = TT_STR("ownerReferences");
     if (tt_observe_same_metadata(observer, change->prev, change->item) &&
         tt_observe_metadata(observer, change->item, &owners, 1) == 0) {
-        return true; /* without parsing either */
+        return true; /* an orphan; neither side was parsed */
     }
     struct tt_view before;
     struct tt_view now;
@@ -104,14 +106,13 @@ bool tt_ownership_observe(struct tt_ownership *ownership, const struct tt_change
     return now.labels != 0 && now.labels != before.labels;
 }
 
-/* Of one tt_ownership_each. */
+/* The state of one tt_ownership_each call. */
 struct visit {
     struct tt_pass *pass; /* borrowed */
-    /* as given */
     int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err);
-    void *ctx;          /* of each */
+    void *ctx;
     struct tt_err *err; /* borrowed */
-    int result;         /* of the first that did not return TT_OK */
+    int result;         /* the first error */
 };
 
 static void visit_key(void *ctx, struct tt_str key)
@@ -135,7 +136,7 @@ int tt_ownership_each(const struct tt_ownership *ownership, struct tt_pass *pass
 {
     struct visit visit = {.pass = pass, .each = each, .ctx = ctx, .err = err};
     char orphans[TERM_SIZE];
-    (void)snprintf(orphans, sizeof orphans, "/%.*s", TT_STR_ARG(owner->ref.ns)); /* as above */
+    (void)snprintf(orphans, sizeof orphans, "/%.*s", TT_STR_ARG(owner->ref.ns)); /* at most 63 bytes */
     tt_index_each(ownership->owned, tt_view_uid(owner), visit_key, &visit);
     tt_index_each(ownership->owned, tt_str_c(orphans), visit_key, &visit);
     return visit.result;

@@ -1,8 +1,9 @@
-/* A pass: views of one immutable version on one side, a bounded list of writes on the other.
+/* A pass reads one immutable store version and buffers a bounded list of writes.
  *
- * Every write carries the revision it was planned against (0 for a create), which becomes a
- * compare of the transaction; tt_pass_rely adds compares for rows that were only read. When the
- * list is full the plan stops with TT_EBUSY; the engine commits what is there and plans again. */
+ * Every write carries the revision that it was based on (0 for a create), which becomes a compare
+ * of the transaction. tt_pass_rely adds compares for rows that were only read. When the list is
+ * full, the reconcile function stops with TT_EBUSY; the engine commits the buffered writes and
+ * reconciles again. */
 #include "reconciler/engine/pass.h"
 
 #include "api/admission/convert.h"
@@ -10,7 +11,7 @@
 
 enum {
     ARENA_CHUNK = 64 << 10,
-    WRITE_OVERHEAD = 256, /* of one in the transaction, sealed or not */
+    WRITE_OVERHEAD = 256, /* bytes per write, including encryption */
 };
 
 struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
@@ -83,7 +84,7 @@ static int too_large(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the pass needs more than %d MiB", TT_PASS_ARENA_MAX >> 20);
 }
 
-/* key_of(prefix or object) in the arena. */
+/* Builds the store key of an object, or its list prefix, in the arena. */
 static int arena_key(struct tt_pass *pass, const struct tt_object_ref *ref, bool prefix,
                      struct tt_str *ret_key, struct tt_err *err)
 {
@@ -110,7 +111,7 @@ static int view_in(const struct tt_pass *pass, struct tt_arena *arena, const str
     TT_ASSERT(is_object);
     struct tt_str text;
     if (!tt_item_json(pass->seal, item, arena, &text)) {
-        *ret_view = view; /* sealed: plans see its key and revision only */
+        *ret_view = view; /* encrypted: only key and revision are visible */
         return TT_OK;
     }
     int r = tt_renames_read(arena, text, &doc, err);
@@ -236,7 +237,7 @@ const struct tt_kind *tt_pass_kind(const struct tt_pass *pass, const struct tt_o
     return NULL;
 }
 
-/* An edit and its update read the same: what is sealed is opened once for both. */
+/* Loads the text of `item`. The text is cached, so an edit and its update decrypt only once. */
 static bool open_edited(struct tt_pass *pass, const struct tt_item *item)
 {
     if (pass->edited != item) {
@@ -310,12 +311,12 @@ bool tt_pass_is_full(const struct tt_pass *pass)
            (pass->write_count > 0 && pass->write_size + largest > TT_PASS_SIZE_MAX);
 }
 
-/* What it is in other versions, where a webhook makes these. */
+/* Computes the object's other API versions if its kind uses a conversion webhook. */
 static int convert(struct tt_pass *pass, struct tt_str key, uint64_t mod_revision,
                    struct tt_object *object, struct tt_err *err)
 {
     if (object->kind->conversion == NULL && object->versions == NULL) {
-        return TT_OK; /* most kinds: nothing is set up for them */
+        return TT_OK; /* most kinds need no conversion */
     }
     struct tt_admission admission = {.version = pass->version,
                                      .arena = pass->arena,
@@ -348,7 +349,7 @@ static int plan_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisi
     return plan_write(pass, &write, err);
 }
 
-/* Five characters that cannot spell words, as generated names have them. */
+/* Generates the five-character suffix for generateName. The alphabet cannot spell words. */
 static void name_suffix(struct tt_rng *rng, char out[6])
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
@@ -358,7 +359,8 @@ static void name_suffix(struct tt_rng *rng, char out[6])
     out[5] = 0;
 }
 
-/* What admission adds to the writes is kept for the commit, where nothing is written twice. */
+/* Keeps the writes that admission added. Returns TT_EBUSY if the pass already writes one of their
+ * keys. */
 static int keep_also(struct tt_pass *pass, const struct tt_admission *admission, struct tt_err *err)
 {
     for (size_t i = 0; i < admission->also_count; i++) {
@@ -390,8 +392,8 @@ static int rely_on_all(struct tt_pass *pass, const struct tt_admission *admissio
     return r;
 }
 
-/* As for clients, without a subject; what admission relied on, the plan relies on. params: of a new
- * object; NULL: it changes, and was `old`. */
+/* Runs admission as for a client, without a subject, and relies on the rows that admission read.
+ * `params` is set for a create; for an update it is NULL and `old` is set. */
 static int admit(struct tt_pass *pass, struct tt_object *object,
                  const struct tt_object_create *params, const struct tt_object *old,
                  struct tt_err *err)
@@ -408,7 +410,7 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
     memcpy(admission.also, pass->also, sizeof pass->also);
     int r = params != NULL ? tt_admit_create(&admission, object, params, err)
                            : change(&admission, object, old, err);
-    if (r == TT_EPENDING) { /* the plan goes on, to find out what else there is to ask */
+    if (r == TT_EPENDING) { /* continue, to collect further webhook requests */
         pass->is_pending = true;
         return TT_OK;
     }
@@ -417,8 +419,8 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
     return r != TT_OK ? r : keep_also(pass, &admission, err);
 }
 
-/* A plan may ask for one name twice, as its object's author did: it finds the first one in the next
- * pass. What is no name is left to admission. */
+/* Returns TT_EBUSY if the pass already writes this name. A spec may list a name twice; the next
+ * pass then finds the first object. Invalid names are left to admission. */
 static int check_unplanned(struct tt_pass *pass, const struct tt_object_ref *ref,
                            struct tt_err *err)
 {
@@ -499,7 +501,8 @@ int tt_pass_change(struct tt_pass *pass, const struct tt_view *view, struct tt_o
                       : TT_WRAP(err, r, "change %.*s", TT_STR_ARG(view->item->key));
 }
 
-/* r: of planning the status, after `before` writes of others. */
+/* Relies on the object if the pass has `before` earlier writes but added no status write. `r` is
+ * the result of the status update. */
 static int rely_if_unwritten(struct tt_pass *pass, const struct tt_view *view, size_t before, int r,
                              struct tt_err *err)
 {
@@ -586,7 +589,7 @@ int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t gra
 {
     TT_ASSERT(view->item != NULL);
     if (view->root == NULL) {
-        return tt_pass_remove(pass, view, err); /* it cannot be read, so nobody can wait for it */
+        return tt_pass_remove(pass, view, err); /* unreadable, so its finalizers are unknown */
     }
     struct tt_object object;
     enum tt_deletion deletion;

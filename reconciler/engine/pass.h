@@ -1,15 +1,13 @@
-/* One pass of a reconciler over one key: what it may read, and the writes it plans.
+/* A pass is one run of a reconcile function for one key: its reads and its buffered writes.
  *
- * A plan function is pure: it reads the pass's version, clock and random generator and adds writes
- * to the pass; it does no I/O. All writes of a pass commit as one transaction together with
- * compares on every object the plan changed or relied upon, so a plan made from a stale version
- * changes nothing.
+ * A reconcile function is pure. It reads the pass's store version, clock and random generator, adds
+ * writes to the pass and does no I/O. The writes commit as one transaction that compares every
+ * object that the pass changed or relied on, so a pass over a stale version changes nothing.
  *
- * Ownership: a pass owns its arena and references its version; views and documents die with it.
- * Thread: one. Errors: TT_EBUSY when the transaction is full, by count or bytes (plan again after
- * the commit: plans are level-triggered), TT_ETOOLARGE when the arena is full, others from decoding
- * stored objects.
- */
+ * Ownership: a pass owns its arena and references its version; views and documents end with it.
+ * Thread: one.
+ * Errors: TT_EBUSY when the transaction is full by count or size (the engine commits it and
+ * reconciles again); TT_ETOOLARGE when the arena is full; errors from decoding stored objects. */
 #ifndef RECONCILER_ENGINE_PASS_H
 #define RECONCILER_ENGINE_PASS_H
 
@@ -24,33 +22,34 @@
 enum {
     TT_PASS_WRITES_MAX = TT_TXN_OPS_MAX - TT_ADMISSION_ALSO_MAX,
     TT_PASS_SIZE_MAX =
-        TT_TXN_SIZE_MAX - (256 << 10), /* of writes; the rest is for rows relied on */
+        TT_TXN_SIZE_MAX - (256 << 10), /* of writes; the rest is for compares */
     TT_PASS_ARENA_MAX = 64 << 20,
-    TT_PASS_EVENTS_MAX = 128, /* what is beyond is not told */
+    TT_PASS_EVENTS_MAX = 128, /* further Events are dropped */
 };
 
-/* How objects that are stored sealed (Secrets) are read and written back: wired by the composition
- * root to the key ring, so that their owners and finalizers count as those of all others do. */
+/* Decrypts and encrypts objects that are encrypted at rest (Secrets), so that their owner
+ * references and finalizers work like those of other objects. The composition root connects it to
+ * the key ring. */
 struct tt_pass_seal {
-    /* The JSON text of a sealed item, in the arena. */
+    /* Decrypts `item` and returns its JSON text in the arena. */
     int (*open)(const struct tt_pass_seal *seal, const struct tt_item *item, struct tt_arena *arena,
                 struct tt_str *ret_text, struct tt_err *err) TT_MUST_USE;
-    /* Seals the plain JSON value of a put in place when what lies under its key is secret. */
+    /* Encrypts the JSON value of a put in place if objects under `key` are encrypted at rest. */
     int (*close)(const struct tt_pass_seal *seal, struct tt_str key, struct tt_value *value,
                  struct tt_arena *arena, struct tt_err *err) TT_MUST_USE;
-    void *ctx; /* of whoever implements it; kept */
+    void *ctx; /* kept; belongs to the implementation */
 };
-/* The text of a stored object: its own bytes, or opened; what was opened is overwritten with the
- * arena's reset or end. False: there is none to be had (no item, no object, no seal, or it does not
- * open). */
+/* Returns the JSON text of a stored object, decrypting it if necessary. Decrypted text is wiped
+ * when the arena is reset or freed. Returns false if item is NULL or not an object, or if it is
+ * encrypted and seal is NULL or fails. */
 bool tt_item_json(const struct tt_pass_seal *seal, const struct tt_item *item,
                   struct tt_arena *arena, struct tt_str *ret_text);
 
-/* A stored object as a plan reads it. */
+/* A read-only view of a stored object. */
 struct tt_view {
-    const struct tt_item *item;   /* borrowed from the version; NULL = there is none */
-    yyjson_val *root;             /* parsed; NULL when it is sealed and does not open */
-    const struct tt_arena *arena; /* that root lies in; NULL: not known */
+    const struct tt_item *item;   /* borrowed from the version; NULL: not found */
+    yyjson_val *root;             /* NULL if the object cannot be decrypted */
+    const struct tt_arena *arena; /* holds `root`; NULL: unknown */
     struct tt_object_ref ref;     /* parts of item->key */
 };
 
@@ -59,55 +58,56 @@ struct tt_pass_write {
     struct tt_str key;        /* in the arena */
     uint64_t mod_revision;    /* compared; 0 = must be absent */
     struct tt_str json;       /* stored form, in the arena; empty for deletes */
-    uint32_t splice;          /* of json */
+    uint32_t splice;          /* splice offset in `json` */
 };
 
-/* What a pass has of chance: with the same again, the same plan makes the same objects. */
+/* The nondeterministic inputs of a pass. Replaying them makes a reconcile function produce the same
+ * objects. */
 struct tt_pass_chance {
-    uint64_t seed;      /* of names */
+    uint64_t seed;      /* for generated names */
     uint64_t now_ms;    /* wall clock */
-    struct tt_rng uids; /* of new objects, as it was before the first; with has_uids */
-    bool has_uids;      /* one was made */
+    struct tt_rng uids; /* initial uid generator; valid if has_uids */
+    bool has_uids;      /* a uid was generated */
 };
 
 struct tt_pass {
     struct tt_version *version;      /* referenced */
     struct tt_kinds *kinds;          /* referenced snapshot */
     struct tt_arena *arena;          /* owned */
-    const struct tt_item *edited;    /* the last one that tt_pass_edit opened; NULL: none */
-    struct tt_str edited_text;       /* of it; in the arena */
-    struct tt_arena *peeked;         /* owned; of tt_pass_peek's view; NULL: none yet */
-    const struct tt_pass_seal *seal; /* kept; NULL: sealed objects are opaque */
+    const struct tt_item *edited;    /* last item that tt_pass_edit decoded; NULL: none */
+    struct tt_str edited_text;       /* its text, in the arena */
+    struct tt_arena *peeked;         /* owned; holds the peeked view; NULL: none yet */
+    const struct tt_pass_seal *seal; /* kept; NULL: encrypted objects are opaque */
     uint64_t now_ms;                 /* wall clock at the start of the pass */
-    uint64_t monotonic_ms;           /* the same moment, for measuring how long something lasts */
+    uint64_t monotonic_ms;           /* monotonic clock at the start, for durations */
     struct tt_rng rng;               /* for names */
-    struct tt_rng uids;              /* for uids; see chance */
-    struct tt_pass_chance chance;    /* as at its start */
-    struct tt_reviews *reviews;      /* borrowed; of webhooks (api/admission/review.h); or NULL */
-    bool is_pending;                 /* webhooks are to be asked: what is planned does not count */
-    uint64_t requeue_after_ms; /* plan again after this long; 0 = only when something changes */
-    /* the plan, in the order of commit; no key twice */
+    struct tt_rng uids;              /* for uids; seeded on first use */
+    struct tt_pass_chance chance;    /* as at the start of the pass */
+    struct tt_reviews *reviews;      /* borrowed; webhook reviews (api/admission/review.h), or NULL */
+    bool is_pending;                 /* webhooks must be called first; discard the writes */
+    uint64_t requeue_after_ms; /* 0: reconcile again only after a change */
+    /* in commit order; each key at most once */
     struct tt_pass_write writes[TT_PASS_WRITES_MAX];
-    size_t write_count;                                                 /* of writes in use */
-    size_t write_size;                                                  /* bytes, about */
+    size_t write_count;
+    size_t write_size;                                                  /* approximate bytes */
     struct tt_compare relied[TT_TXN_COMPARES_MAX - TT_PASS_WRITES_MAX]; /* rows only read */
-    size_t relied_count;                                                /* of relied in use */
-    struct tt_txn_op also[TT_ADMISSION_ALSO_MAX]; /* what admission adds to them; in the arena */
-    size_t also_count;                            /* of also in use */
-    bool ns_is_ending;      /* a create was refused because its namespace is being deleted */
-    const char *controller; /* who plans, for effects; static */
-    struct tt_str key;      /* what it plans; borrowed */
-    uint64_t term;          /* of the leader that plans; 0 in tests of plans */
-    const char *component;  /* who plans, for Events; static */
+    size_t relied_count;
+    struct tt_txn_op also[TT_ADMISSION_ALSO_MAX]; /* writes added by admission; in the arena */
+    size_t also_count;
+    bool ns_is_ending;      /* a create failed: the namespace is terminating */
+    const char *controller; /* static; recorded in effects */
+    struct tt_str key;      /* borrowed; the key being reconciled */
+    uint64_t term;          /* the leader's Raft term; 0 in unit tests */
+    const char *component;  /* static; the source of Events */
     struct tt_event_note events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
     size_t event_count;
     struct tt_arena *event_arena; /* owned; NULL before the first event */
 };
 
-/* refs version and kinds. */
+/* Creates a pass that holds references to `version` and `kinds`. */
 struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
                             const struct tt_clock *clock, uint64_t seed);
-/* Before the plan: it is to come out as that of an earlier pass. */
+/* Restores the time and random state of an earlier pass. Call it before the reconcile function. */
 void tt_pass_repeat(struct tt_pass *pass, const struct tt_pass_chance *chance);
 /* Frees everything except the events, which are recorded after the commit, so that the memory of a
  * large pass is not held until then. */
@@ -115,111 +115,117 @@ void tt_pass_keep_events(struct tt_pass *pass);
 void tt_pass_free(struct tt_pass *pass);
 TT_DEFINE_AUTO(tt_pass)
 
-/* Reading. An absent object gives ret_view->item NULL and TT_OK. */
+/* tt_pass_get reads an object by reference, and tt_pass_view parses a stored item. A missing object
+ * yields TT_OK with ret_view->item NULL. */
 int tt_pass_get(struct tt_pass *pass, const struct tt_object_ref *ref, struct tt_view *ret_view,
                 struct tt_err *err) TT_MUST_USE;
 int tt_pass_view(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err) TT_MUST_USE;
-/* The same, valid until the next peek only: however many objects a pass looks at, it holds one. */
+/* Parses `item` into a view that is valid only until the next peek, so a pass can scan any number
+ * of objects in constant memory. */
 int tt_pass_peek(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err) TT_MUST_USE;
-/* Calls each(ctx, view) for the objects of a list prefix (ref->ns may be empty) in key order; a
- * non-zero result of each ends the scan and is returned. The view is a peek: whoever keeps more of
- * it than its item calls tt_pass_view. */
+/* Calls each(ctx, view) in key order for the objects under a list prefix (prefix->ns may be empty).
+ * A non-zero result ends the scan and is returned. The view is peeked: to keep more than its item,
+ * call tt_pass_view. */
 int tt_pass_each(struct tt_pass *pass, const struct tt_object_ref *prefix,
                  int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err), void *ctx,
                  struct tt_err *err) TT_MUST_USE;
-/* The same for those only whose stored text holds `needle`: the others are not even parsed. What is
- * sealed is visited whatever it holds. */
+/* Arguments of tt_pass_search, which scans like tt_pass_each but skips objects whose stored text
+ * lacks `needle`, without parsing them. Encrypted objects are always visited. */
 struct tt_pass_search {
-    const struct tt_object_ref *prefix; /* where to look; ns may be empty; borrowed */
+    const struct tt_object_ref *prefix; /* borrowed; ns may be empty */
     struct tt_str needle;               /* borrowed; empty: every object is visited */
-    /* As of tt_pass_each. */
     int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err);
-    void *ctx; /* passed to each */
+    void *ctx;
 };
 int tt_pass_search(struct tt_pass *pass, const struct tt_pass_search *search,
                    struct tt_err *err) TT_MUST_USE;
-/* The commit fails when this object changes (or, for a view without item, appears) meanwhile. */
+/* Adds a compare, so that the commit fails if this object has changed or, for a view without an
+ * item, has been created. */
 int tt_pass_rely(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
-/* The object behind a view as a mutable copy. */
+/* Returns a mutable copy of the viewed object. */
 int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_object *ret_object,
                  struct tt_err *err) TT_MUST_USE;
 
-/* Planning writes. `root` of a new object is a document in the pass's arena: apiVersion and kind
- * come from `kind`, metadata.name or generateName from the caller. It passes the admission of what
- * clients create (api/admission/object.h); a plan that is refused because the namespace is being
- * deleted need not tell it apart: the engine lets its key rest. */
+/* Adds the creation of an object to the pass. `doc` is in the pass's arena and has metadata.name or
+ * generateName; apiVersion and kind come from `kind`. The object goes through the same admission as
+ * a client's (api/admission/object.h). If the namespace is terminating, the caller can simply
+ * return the error: the engine does not retry the key. */
 int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
                    yyjson_mut_doc *doc, struct tt_err *err) TT_MUST_USE;
-/* Writes back an edited copy; nothing is planned when it equals what is stored. */
+/* Writes one part of an edited copy. Adds no write if the copy equals the stored object. */
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
-/* The same for the main part of an object that is changed as a user wants it: it passes what the
- * changes of clients pass, without a subject (api/admission). */
+/* Writes the main part of an edited copy on behalf of a user. The update goes through the same
+ * admission as a client's, without a subject (api/admission). */
 int tt_pass_change(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    struct tt_err *err) TT_MUST_USE;
-/* Writes back a changed status; when it did not change and the plan writes other things, relies on
- * the object instead: a plan always commits against the state of its own object. */
+/* Writes the status if it has changed. If it has not and the pass has other writes, relies on the
+ * object instead, so a pass always commits against the current state of its own object. */
 int tt_pass_update_status(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* The same for large objects, of which nothing but the status is copied: an edited one has no other
- * member, and goes back by put. */
+/* Update the status of a large object without copying the rest. tt_pass_edit_status returns an
+ * object that has only `status`; tt_pass_put_status writes it like tt_pass_update_status. */
 int tt_pass_edit_status(struct tt_pass *pass, const struct tt_view *view,
                         struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
                        const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Writes an edited copy of main part and status at once, as only the control plane may (binding a
- * pod sets a field of spec and a condition in one step). The generation stays. */
+/* Writes the main part and the status together, without changing the generation. Only the control
+ * plane may do this: binding a pod sets a spec field and a condition in one step. */
 int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
                     const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Before an object is deleted because a user wants it so: TT_ECONFLICT and why, while others need
- * it. What goes with its owner or its namespace is not asked for. */
+/* Checks whether an object may be deleted on behalf of a user. Returns TT_ECONFLICT with the reason
+ * while other objects need it. Cascading deletion by owner or namespace skips this check. */
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_err *err) TT_MUST_USE;
-/* As a DELETE request would: removes or marks (model/object/deletion.h). */
+/* Deletes an object as a DELETE request does: removes it or marks it for deletion
+ * (model/object/deletion.h). */
 int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
                    struct tt_err *err) TT_MUST_USE;
-/* Takes the object out of the store, whatever it waits for: only after that was decided. */
+/* Removes the object from the store, regardless of finalizers and grace period. The caller must
+ * have decided that this is safe. */
 int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view,
                    struct tt_err *err) TT_MUST_USE;
-/* Rows of tutti itself, t/<table>/<id>. *ret_item is NULL when there is none. */
+/* Reads the internal row t/<table>/<id>. *ret_item is NULL if it does not exist. */
 int tt_pass_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                 const struct tt_item **ret_item, struct tt_err *err) TT_MUST_USE;
-/* Puts JSON text in its place, whatever was there when this version was made. */
+/* Creates or replaces an internal row with JSON text. */
 int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                     const struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
 int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
-                       struct tt_err *err) TT_MUST_USE; /* fine when there is none */
-/* Plans again after this long, or earlier if that was asked for before; 0: no need. */
+                       struct tt_err *err) TT_MUST_USE; /* succeeds if the row does not exist */
+/* Requeues the key after `ms`. The shortest requested delay wins; 0 has no effect. */
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
 /* Records an Event about an object once the pass has committed. The events of a pass whose
  * reconcile function fails are recorded as well. */
 enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
 void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
                    const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
-/* Forgets all writes but the first so many: for those that only make sense together. */
+/* Discards all writes after the first write_count, for a group of writes that must commit
+ * together. */
 void tt_pass_take_back(struct tt_pass *pass, size_t write_count);
-/* The plan has a write of this key: a second one has to wait for the next pass. */
+/* Reports whether the pass already writes `key`. A second write must wait for the next pass. */
 bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
-/* No further write is certain to find room (TT_EBUSY): for plans that must not end between two. */
+/* Reports whether the next write could fail with TT_EBUSY. Use it where a pass must not end between
+ * two writes. */
 bool tt_pass_is_full(const struct tt_pass *pass);
-/* Name of the object that the newest write is about (a create may have made it up). */
+/* Returns the object name of the latest write, which may be a generated name. */
 struct tt_str tt_pass_written_name(const struct tt_pass *pass);
-/* The whole plan as one encoded Command. verb and actor are for audit. */
+/* Encodes the pass's transaction as one Command. `actor` is recorded for audit. */
 int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_bytes **ret_command,
                    struct tt_err *err) TT_MUST_USE;
 
-/* Reading helpers shared by plans. */
+/* Helpers for reading objects. */
 const struct tt_kind *tt_pass_kind(const struct tt_pass *pass, const struct tt_object_ref *ref);
 struct tt_str tt_view_str(const struct tt_view *view, const char *dotted);
 int64_t tt_view_i64(const struct tt_view *view, const char *dotted, int64_t fallback);
-/* Both have an equal value there, or none. */
+/* Reports whether the values at `dotted` are equal or both absent. */
 bool tt_view_has_same(const struct tt_view *a, const struct tt_view *b, const char *dotted);
 bool tt_view_is_deleting(const struct tt_view *view);
 bool tt_view_has_finalizer(const struct tt_view *view, const char *finalizer);
 struct tt_str tt_view_uid(const struct tt_view *view);
-/* The owner reference with controller: true; false when there is none. */
+/* Returns the owner reference with `controller: true`, or false if there is none. */
 bool tt_view_controller(const struct tt_view *view, struct tt_str *ret_kind,
                         struct tt_str *ret_name, struct tt_str *ret_uid);
 

@@ -1,10 +1,10 @@
-/* What a plan means, for people. Texts are copied to where they outlive the rest of the pass: they
- * are told once it is committed. */
+/* The Events of a pass. Their strings are copied to a separate arena that outlives the rest of the
+ * pass, because Events are recorded only after the commit. */
 #include "reconciler/engine/pass.h"
 
 enum { EVENT_ARENA_CHUNK = 4 << 10, EVENT_ARENA_MAX = 1 << 20 /* further events are dropped */ };
 
-/* The text will be there when the rest of the pass is not. */
+/* Copies *text into the event arena. Returns false if the arena is full. */
 static bool keep_text(struct tt_pass *pass, struct tt_str *text)
 {
     text->ptr = tt_arena_strndup(pass->event_arena, text->len > 0 ? text->ptr : "", text->len);
@@ -16,7 +16,7 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
 {
     const struct tt_kind *kind = tt_pass_kind(pass, &about->ref);
     if (kind == NULL || pass->event_count == TT_PASS_EVENTS_MAX) {
-        return; /* nobody depends on it */
+        return; /* Events are best effort */
     }
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, (size_t)4 * TT_EVENT_MESSAGE_MAX);

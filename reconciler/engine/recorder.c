@@ -1,8 +1,9 @@
-/* note → book → (FLUSH_MS later) one transaction of up to BATCH Events → settled
+/* Events pass through the aggregator and are written FLUSH_MS later, up to BATCH per transaction.
  *
- * A conflict (a namespace began to go, an Event was removed or changed by somebody) makes all of a
- * batch wait for the next one. An Event that cannot be planned at all is dropped. Only what was
- * committed is noted by the engine, so an Event never speaks of a change that did not happen. */
+ * A conflict (a namespace began terminating, or an Event was changed or deleted) defers the whole
+ * batch to the next flush. An Event whose write cannot be built is dropped. The engine records the
+ * Events of a successful pass only after its commit, so they never describe a change that did not
+ * happen. */
 #include "reconciler/engine/recorder.h"
 
 #include "base/cell.h"
@@ -12,16 +13,16 @@
 enum { FLUSH_MS = 200, BATCH = 64, TEXT_MAX = 32 << 10 };
 
 struct tt_recorder {
-    struct tt_recorder_config config; /* as given; never changes */
+    struct tt_recorder_config config; /* immutable */
     struct tt_event_book *book;       /* owned */
-    struct tt_cell *stats;            /* owned; of the book, for others */
-    struct tt_timer timer;            /* one shot: FLUSH_MS after something waits */
+    struct tt_cell *stats;            /* owned; aggregator statistics for other threads */
+    struct tt_timer timer;            /* one-shot, FLUSH_MS after an Event is queued */
     struct tt_propose_op op;          /* one at a time */
-    /* Events of the commit that is out, borrowed from the book until settled. */
+    /* Events of the commit in flight, borrowed from the aggregator until settled. */
     const struct tt_event *batch[BATCH];
-    size_t batch_count; /* > 0: a commit is out */
-    bool is_running;    /* between start and stop: the timer may be used */
-    bool is_armed;      /* timer is started and has not fired */
+    size_t batch_count; /* > 0: a commit is in flight */
+    bool is_running;    /* between start and stop */
+    bool is_armed;      /* the timer is started and has not fired */
 };
 
 static void flush(struct tt_recorder *recorder);
@@ -131,7 +132,7 @@ static void committed(struct tt_propose_op *op)
     settle(recorder, op->code == TT_OK ? TT_EVENT_WRITTEN : TT_EVENT_LATER);
 }
 
-/* Into the batch, or dropped when it cannot be planned. */
+/* Adds an Event to the batch, or drops it if its write cannot be built. */
 static void plan_one(struct tt_recorder *recorder, struct tt_pass *pass,
                      const struct tt_event *event)
 {
@@ -169,7 +170,7 @@ static void flush(struct tt_recorder *recorder)
     TT_AUTO(tt_pass) pass = plan_batch(recorder);
     struct tt_bytes *command = NULL;
     if (pass->write_count == 0) {
-        settle(recorder, TT_EVENT_WRITTEN); /* nothing differed */
+        settle(recorder, TT_EVENT_WRITTEN); /* the stored Events are up to date */
         return;
     }
     if (tt_pass_encode(pass, recorder->config.actor, &command, &err) != TT_OK) {
@@ -182,7 +183,7 @@ static void flush(struct tt_recorder *recorder)
                                           .done = committed,
                                           .ctx = recorder};
     if (recorder->config.proposer->propose(recorder->config.proposer, &recorder->op) != TT_OK) {
-        settle(recorder, TT_EVENT_LATER); /* the next one, a moment later */
+        settle(recorder, TT_EVENT_LATER); /* retried at the next flush */
     }
 }
 
@@ -195,7 +196,7 @@ static void timer_fired(struct tt_timer *timer)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct tt_recorder *tt_recorder_new(const struct tt_recorder_config *config)
 {

@@ -1,20 +1,19 @@
-/* LoadBalancer: keeps the servers of a HAProxy's backend section, or of a target group of AWS, as
- * LoadBalancerBackends want them. AWS is told the same and answers the same.
+/* The LoadBalancer controller keeps the servers of a HAProxy backend, or of an AWS target group, in
+ * sync with the LoadBalancerBackends. Both effectors use the same requests and results.
  *
- *   effect "watch"   stands all the time; ends with news of the section, and is begun again
- *   effect "write"   orders, where what is wanted is not what was seen last
+ *   effect "watch"   always running; ends when the backend changes, and is restarted
+ *   effect "write"   commands for servers whose observed state is not the desired state
  *
- * A backend gets a finalizer before its server is added, and loses it when the section does not
- * have the server any more: until then it gets no new requests, and its connections end by
- * themselves or after drainSeconds. So nothing stays behind in the HAProxy, and a server that a
- * restart of it has lost is put back. Servers are called NAMESPACE.NAME there; others are left
- * alone.
+ * A LoadBalancerBackend gets a finalizer before its server is added and keeps it until the server
+ * is removed. In between, the server gets no new requests and its connections close or are cut
+ * after drainSeconds. No server is left behind, and a server lost in a HAProxy restart is added
+ * again. Servers are named NAMESPACE.NAME; other servers are ignored.
  *
- * What was seen lies in the watch: in its result, or while it stands in its request. A write is
- * followed by news; where none come, it was refused, and is tried again after REPEAT_MS.
+ * The observed state is stored in the watch row: in its result or, while it runs, in its request. A
+ * write that causes no observed change is assumed rejected and is retried after REPEAT_MS.
  *
- * Failure: what the HAProxy says stands in the conditions Ready. While it does not answer nobody
- * knows how its servers are: theirs are Unknown. */
+ * HAProxy errors appear in the Ready conditions. While the HAProxy is unreachable, the Ready
+ * condition of its backends is Unknown. */
 #include <arpa/inet.h>
 
 #include "lib/json/build.h"
@@ -26,17 +25,17 @@
 enum {
     WATCH_MS = 60000,
     WRITE_MS = 5000,
-    RETRY_MS = 1000, /* after a watch that failed; longer, the longer there is no answer */
+    RETRY_MS = 1000, /* after a failed watch; grows with the outage */
     RETRY_MS_MAX = 5000,
-    AWS_WRITE_MS = 60000,    /* an order after the other */
-    REPEAT_MS = 1000,        /* of a write without effect */
-    AWS_REPEAT_MS = 3000,    /* which is looked for less often */
-    REFUSED_MS = 3000,       /* the same, if the HAProxy has complained */
-    ORDERS_SIZE_MAX = 12000, /* of a write, about: HAProxy reads 16 KiB as one line */
-    ORDER_SIZE = 400,        /* of one, without the names that it repeats */
-    ORDER_NAMES = 4,         /* how often that is */
+    AWS_WRITE_MS = 60000,    /* commands run sequentially */
+    REPEAT_MS = 1000,        /* retry delay of a write without effect */
+    AWS_REPEAT_MS = 3000,    /* longer, because AWS is polled less often */
+    REFUSED_MS = 3000,       /* retry delay after a HAProxy error */
+    ORDERS_SIZE_MAX = 12000, /* approximate, per write: HAProxy reads 16 KiB lines */
+    ORDER_SIZE = 400,        /* per command, excluding names */
+    ORDER_NAMES = 4,         /* occurrences of the names in a command */
     ADDRESS_TEXT_SIZE = 64,
-    ABANDONED_MS = 300000, /* a deleted balancer that is silent holds nobody for longer */
+    ABANDONED_MS = 300000, /* a deleted, unreachable balancer is released after this */
 };
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/loadbalancer"
@@ -46,30 +45,30 @@ enum {
 
 struct balancer_plan {
     struct tt_pass *pass;       /* borrowed */
-    struct tt_view view;        /* the LoadBalancer; its item is NULL when there is none */
-    struct tt_object object;    /* its copy, for status and finalizers */
-    struct tt_effect_row watch; /* the newest */
-    struct tt_effect_row write; /* the newest */
-    yyjson_val *seen;           /* the section as it was seen last; NULL: nobody knows */
-    uint64_t seen_ms;           /* when it was seen last, known or not; 0: never */
-    yyjson_mut_val *orders;     /* what is to be done about it */
-    size_t order_size;          /* of them, about */
-    size_t mended;              /* servers that are being put back, and others wait for them */
-    size_t attached;            /* backends whose servers are, or may be, in the section */
+    struct tt_view view;        /* the LoadBalancer; item NULL: not found */
+    struct tt_object object;    /* mutable copy */
+    struct tt_effect_row watch;
+    struct tt_effect_row write;
+    yyjson_val *seen;           /* last observed backend; NULL: unknown */
+    uint64_t seen_ms;           /* time of the last successful watch; 0: never */
+    yyjson_mut_val *orders;     /* for the next write */
+    size_t order_size;          /* approximate bytes */
+    size_t mended;              /* servers that hold a repair slot */
+    size_t attached;            /* backends whose servers may be registered */
 };
-/* One of its backends. */
+/* One LoadBalancerBackend. */
 struct server {
     const struct tt_view *view;   /* the LoadBalancerBackend */
-    struct tt_str name;           /* in the section */
-    struct tt_str address;        /* where it should be there; may be empty */
-    yyjson_val *there;            /* as it was seen; NULL: it was not */
+    struct tt_str name;           /* NAMESPACE.NAME */
+    struct tt_str address;        /* desired address; may be empty */
+    yyjson_val *there;            /* NULL: not registered, or unknown */
     bool is_allowed;              /* its namespace may use the balancer */
-    bool is_attached;             /* it has our finalizer */
-    bool is_waiting;              /* others are put back before it */
-    struct balancer_situation is; /* see there */
+    bool is_attached;             /* it has the finalizer */
+    bool is_waiting;              /* it waits for a repair slot */
+    struct balancer_situation is;
 };
 
-/* Milliseconds until `at_ms` of the wall clock; 0: it is over. */
+/* Returns the milliseconds until the wall time at_ms, or 0 if it has passed. */
 static uint64_t left_ms(const struct balancer_plan *plan, uint64_t at_ms)
 {
     return at_ms > plan->pass->now_ms ? at_ms - plan->pass->now_ms : 0;
@@ -103,14 +102,15 @@ static yyjson_val *find_server(const struct balancer_plan *plan, struct tt_str n
     return NULL;
 }
 
-/* Where it should be, as the section writes that; empty: it has no address to compare. */
+/* Formats the desired address as the load balancer reports it. Returns "" if spec.address is not an
+ * IP address. */
 static struct tt_str address_of(const struct balancer_plan *plan, const struct tt_view *view)
 {
     struct tt_str ip = tt_view_str(view, "spec.address");
     char text[ADDRESS_TEXT_SIZE];
     unsigned char binary[16];
     bool is_v6 = tt_str_find(ip, ':') >= 0;
-    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(ip)); /* the schema bounds it */
+    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(ip)); /* the schema bounds its length */
     int family = is_v6 ? AF_INET6 : AF_INET;
     if (inet_pton(family, text, binary) != 1 ||
         inet_ntop(family, binary, text, sizeof text) == NULL) {
@@ -121,7 +121,7 @@ static struct tt_str address_of(const struct balancer_plan *plan, const struct t
     return full != NULL ? tt_str_c(full) : TT_STR("");
 }
 
-/* When its connections have had their time; 0: they end by themselves. */
+/* Returns the wall time at which draining ends, or 0 if there is no deadline. */
 static uint64_t end_ms(const struct server *server)
 {
     uint64_t since_ms = 0;
@@ -142,8 +142,8 @@ static bool has_weight(const struct server *server)
            tt_view_i64(server->view, "spec.weight", 0);
 }
 
-/* A HAProxy that was started anew has lost its servers, which is nobody's wish: they are added
- * again as if they were new. */
+/* Returns the HAProxy's start time, which is part of the desired-state hash. A restart loses all
+ * servers; they are then added as new ones, not treated as drift. */
 static yyjson_val *start_of(const struct balancer_plan *plan)
 {
     return yyjson_obj_get(plan->seen, "started");
@@ -168,7 +168,8 @@ static void judge(struct balancer_plan *plan, struct server *server)
     }
 }
 
-/* Into the next write, if there is room; what is left out follows when that has had its effect. */
+/* Adds the server's command to the next write if it fits. Omitted commands follow in a later
+ * write. */
 static int order(struct balancer_plan *plan, const struct server *server, struct tt_err *err)
 {
     const char *what = balancer_order(balancer_decide(&server->is));
@@ -188,7 +189,7 @@ static int order(struct balancer_plan *plan, const struct server *server, struct
                                                     : TT_TOO_LARGE(err, "the load balancer status");
 }
 
-/* What the HAProxy said when it was last told something about this server. */
+/* Returns the error of the last write if that write included this server. */
 static struct tt_str complaint_of(const struct balancer_plan *plan, const struct server *server)
 {
     size_t i, count;
@@ -270,8 +271,9 @@ static bool list_differences(const struct balancer_plan *plan, const struct serv
                          tt_drift_text(plan->pass, is_weight)));
 }
 
-/* It is put back, unless many others are. One that cannot be put back is tried again and again, but
- * keeps others waiting for some minutes only. */
+/* Acquires a repair slot, or sets is_waiting if all are taken. A server that cannot be repaired is
+ * retried indefinitely, but its slot expires after a few minutes. Returns false if the arena is
+ * full. */
 static bool take_turn(struct balancer_plan *plan, struct server *server, struct tt_object *object)
 {
     char text[TT_TIME_TEXT_SIZE];
@@ -289,14 +291,14 @@ static bool take_turn(struct balancer_plan *plan, struct server *server, struct 
                            tt_str(text, tt_time_format(plan->pass->now_ms, text)));
 }
 
-/* What others have changed since the section had it as wanted. While it is silent nobody knows. */
+/* Writes the server's drift status. Leaves it unchanged while the load balancer is unreachable. */
 static bool tell_drift(struct balancer_plan *plan, struct server *server, struct tt_object *object)
 {
     struct tt_drift drift = {.doc = object->doc};
     enum tt_drift_action action = balancer_judge(&server->is);
     bool is_drift = action != TT_DRIFT_NOTHING && action != TT_DRIFT_APPLY;
     if (plan->view.item == NULL || server->is.is_leaving) {
-        tt_drift_forget_applied(object); /* it may join anew */
+        tt_drift_forget_applied(object); /* it may be added again later */
     } else if (plan->seen == NULL) {
         return true;
     } else if (action == TT_DRIFT_NOTHING &&
@@ -322,7 +324,8 @@ static int tell_server(struct balancer_plan *plan, struct server *server, struct
     return tt_pass_update(plan->pass, server->view, object, TT_PART_STATUS, err);
 }
 
-/* The LoadBalancer was deleted, and its HAProxy has been silent for long: it has gone as well. */
+/* Reports whether the LoadBalancer is being deleted and its HAProxy has been unreachable long
+ * enough to be considered deleted too. */
 static bool is_abandoned(const struct balancer_plan *plan)
 {
     uint64_t since_ms = 0;
@@ -332,8 +335,8 @@ static bool is_abandoned(const struct balancer_plan *plan)
            left_ms(plan, plan->seen_ms + ABANDONED_MS) == 0;
 }
 
-/* The finalizer comes before the server is added, which a HAProxy that does not answer cannot be
- * told, and goes when it is gone, or nobody can tell any more where it was. */
+/* Reconciles one backend. Adds the finalizer before the server, and only while the HAProxy is
+ * reachable. Removes it once the server is removed or the load balancer no longer exists. */
 static int keep_server(struct balancer_plan *plan, struct server *server, struct tt_err *err)
 {
     struct tt_object object;
@@ -402,7 +405,7 @@ static int see_servers(struct balancer_plan *plan, struct tt_err *err)
 
 /* ---- effects ---- */
 
-/* Whom the request is for. */
+/* Adds the target (HAProxy backend or AWS target group) to a request. */
 static bool address_request(const struct balancer_plan *plan, const char *name,
                             yyjson_mut_val *request)
 {
@@ -430,8 +433,8 @@ static bool is_aws(const struct balancer_plan *plan)
     return tt_json_get(plan->view.root, "spec.aws") != NULL;
 }
 
-/* Watches stand all the time: they have room of their own, or enough of them would leave none for
- * anything else. */
+/* Returns the effect class. Watches run constantly, so they have their own class and cannot use up
+ * the slots of writes. */
 static const char *class_of(const struct balancer_plan *plan, const char *name)
 {
     bool is_watch = strcmp(name, WATCH) == 0;
@@ -450,7 +453,7 @@ static int begin(struct balancer_plan *plan, const char *name, uint32_t timeout_
     return tt_effect_begin(plan->pass, &plan->view, &effect, err);
 }
 
-/* Unless the last write is out, or may yet show its effect. */
+/* Begins a write, unless the previous one is running or may still take effect. */
 static int write(struct balancer_plan *plan, struct tt_err *err)
 {
     bool is_refused = tt_json_get_str(plan->write.result, "complaint").len > 0;
@@ -470,7 +473,8 @@ static int write(struct balancer_plan *plan, struct tt_err *err)
     return begin(plan, WRITE, is_aws(plan) ? AWS_WRITE_MS : WRITE_MS, request, err);
 }
 
-/* A HAProxy that is gone for good costs a look every RETRY_MS_MAX. */
+/* Returns the delay after a failed watch. A permanently unreachable HAProxy is probed every
+ * RETRY_MS_MAX. */
 static uint64_t retry_ms(const struct balancer_plan *plan)
 {
     uint64_t since_ms, now = plan->pass->now_ms;
@@ -479,12 +483,12 @@ static uint64_t retry_ms(const struct balancer_plan *plan)
     return silent_ms < RETRY_MS ? RETRY_MS : silent_ms < RETRY_MS_MAX ? silent_ms : RETRY_MS_MAX;
 }
 
-/* Begun again whenever it has ended; after a failure, in a moment. */
+/* Restarts the watch when it has ended, with backoff after a failure. */
 static int watch(struct balancer_plan *plan, struct tt_err *err)
 {
     uint64_t again_ms = plan->watch.code != TT_OK ? plan->watch.ended_ms + retry_ms(plan) : 0;
     if (plan->watch.state == TT_EFFECT_OPEN) {
-        return TT_OK; /* its end wakes this key */
+        return TT_OK; /* its completion enqueues this key */
     }
     if (plan->watch.state == TT_EFFECT_DONE && left_ms(plan, again_ms) > 0) {
         tt_pass_requeue_after(plan->pass, left_ms(plan, again_ms));
@@ -523,7 +527,7 @@ static struct tt_condition balancer_condition(const struct balancer_plan *plan)
     if (plan->watch.state == TT_EFFECT_DONE) {
         return (struct tt_condition){"Ready", "False", "Unreachable", plan->watch.message};
     }
-    yyjson_val *known = tt_view_condition(&plan->view, "Ready"); /* asking again is no news */
+    yyjson_val *known = tt_view_condition(&plan->view, "Ready"); /* a retry keeps the previous failure */
     return tt_str_eq_c(tt_json_get_str(known, "reason"), "Unreachable")
                ? (struct tt_condition){"Ready", "False", "Unreachable",
                                        tt_json_get_str(known, "message")}
@@ -589,7 +593,7 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
     struct balancer_plan plan = {.pass = pass, .view = *view};
     (void)self; /* the controller has no state */
     if (view->item == NULL) {
-        return see_servers(&plan, err); /* there may be some that wait for it */
+        return see_servers(&plan, err); /* backends may refer to it */
     }
     int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
     if (r == TT_OK) {

@@ -1,9 +1,9 @@
-/* S3Bucket: has AWS asked for the bucket (effect class "aws"), and tells what it says.
+/* The S3Bucket controller manages a bucket through effects of class "aws" and reports the results.
  *
- *   apply ──there is none──▶ status.owned, apply again: now it is made ─▶ kept: a look every minute
- *     └──it is somebody's──▶ told, left alone
+ *   apply ──not found──▶ set status.owned, apply again to create it ──▶ refresh every minute
+ *     └──not owned──▶ report it and leave the bucket unchanged
  *
- * Failure: what AWS says stands in the condition Ready; the next try comes after RETRY_MS. */
+ * AWS errors appear in the Ready condition and are retried with backoff, starting at RETRY_MS. */
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -18,11 +18,11 @@ enum { LOOK_AGAIN_MS = 60000, RETRY_MS = 10000, TIMEOUT_MS = 300000 };
 
 struct bucket_plan {
     struct tt_pass *pass;       /* borrowed */
-    struct tt_view view;        /* the object */
-    struct tt_object object;    /* its copy, for status and finalizers */
-    struct tt_effect_row run;   /* the newest */
-    struct bucket_situation is; /* see there */
-    struct tt_drift drift;      /* what somebody else has changed */
+    struct tt_view view;
+    struct tt_object object;    /* mutable copy */
+    struct tt_effect_row run;
+    struct bucket_situation is;
+    struct tt_drift drift;
 };
 
 static bool note_owned(struct bucket_plan *plan)
@@ -31,7 +31,7 @@ static bool note_owned(struct bucket_plan *plan)
     return tt_json_set(doc, plan->object.root, OWNED, yyjson_mut_bool(doc, plan->is.is_owned));
 }
 
-/* ---- what is known ---- */
+/* ---- observed state ---- */
 
 static struct tt_str state_of(const struct bucket_plan *plan)
 {
@@ -48,7 +48,7 @@ static yyjson_val *differs_of(const struct bucket_plan *plan)
     return yyjson_obj_get(plan->run.result, "differs");
 }
 
-/* Milliseconds until the newest look is old. */
+/* Returns the milliseconds until the last result is stale, or 0 if it is stale already. */
 static uint64_t left_ms(const struct bucket_plan *plan)
 {
     uint64_t now = plan->pass->now_ms;
@@ -81,7 +81,7 @@ static void judge(struct bucket_plan *plan)
         .drift = tt_drift_policy_of(plan->view.root)};
 }
 
-/* ---- what is done ---- */
+/* ---- actions ---- */
 
 static int run(struct bucket_plan *plan, const char *what, struct tt_err *err)
 {
@@ -104,7 +104,7 @@ static int run(struct bucket_plan *plan, const char *what, struct tt_err *err)
     return r == TT_OK ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : r;
 }
 
-/* What the run has made or put back: told once, as status.changedTime remembers it. */
+/* Records Events for what the run created or repaired. status.changedTime prevents duplicates. */
 static bool tell_changes(struct bucket_plan *plan)
 {
     yyjson_val *mended = yyjson_obj_get(plan->run.result, "mended"), *aspect;
@@ -200,7 +200,7 @@ static int let_go(struct bucket_plan *plan, struct tt_err *err)
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
 }
 
-/* Puts it back, unless many others are being put back. */
+/* Repairs the bucket if a repair slot is free. */
 static int mend(struct bucket_plan *plan, struct tt_err *err)
 {
     bool is_due = false;
@@ -216,7 +216,7 @@ static int mend(struct bucket_plan *plan, struct tt_err *err)
 static int plan_bucket(struct bucket_plan *plan, struct tt_err *err)
 {
     if (plan->run.state == TT_EFFECT_OPEN) {
-        return TT_OK; /* its end wakes this key */
+        return TT_OK; /* its completion enqueues this key */
     }
     judge(plan);
     switch (bucket_decide(&plan->is)) {

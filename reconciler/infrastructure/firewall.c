@@ -5,8 +5,8 @@
 struct search {
     struct tt_pass *pass;         /* borrowed */
     const struct tt_view *server; /* borrowed */
-    yyjson_mut_doc *doc;          /* of list */
-    yyjson_mut_val *list;         /* NULL: none so far */
+    yyjson_mut_doc *doc;          /* owns list */
+    yyjson_mut_val *list;         /* NULL until a rule matches */
 };
 
 struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule)
@@ -59,12 +59,12 @@ int firewall_of(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_d
     return r;
 }
 
-/* ---- as it was told, and as it is ---- */
+/* ---- applied and observed rules ---- */
 
 static const char *const fields[] = {"protocol", "ports", "from"};
 enum { FIELDS = sizeof fields / sizeof fields[0] };
 
-/* The first rule of this id in a list; NULL: it is not there, or there is no list. */
+/* Returns the first rule with this ID, or NULL. `list` may be NULL. */
 static yyjson_val *find(yyjson_val *list, struct tt_str id)
 {
     size_t i, count;
@@ -78,7 +78,7 @@ static yyjson_val *find(yyjson_val *list, struct tt_str id)
     return NULL;
 }
 
-/* Ids say all that rules say. */
+/* Comparing IDs is sufficient, because an ID contains the hash of its rule. */
 bool firewall_is_same(const struct firewall *is)
 {
     size_t i, count;
@@ -107,7 +107,7 @@ static bool is_rule_same(yyjson_val *rule, yyjson_val *found)
     return is_same;
 }
 
-/* As it is now, also of a rule that was applied under another one. */
+/* Returns the rule's current drift policy, even if it was applied under another one. */
 static enum tt_drift_policy policy_of(const struct firewall *is, struct tt_str id)
 {
     size_t i, count;
@@ -124,11 +124,12 @@ static enum tt_drift_policy policy_of(const struct firewall *is, struct tt_str i
 static bool add_wanted(yyjson_mut_val *wanted, yyjson_mut_doc *doc, yyjson_mut_val *list)
 {
     yyjson_mut_val *rule = tt_json_copy(doc, wanted);
-    (void)tt_json_remove(rule, TT_STR("driftPolicy")); /* no matter of the provider's */
+    (void)tt_json_remove(rule, TT_STR("driftPolicy")); /* not relevant to the provider */
     return yyjson_mut_arr_append(list, rule);
 }
 
-/* As wanted, or as found if it stays so: that may be in parts, or nothing. */
+/* Appends the desired rule or, if its drift is not to be repaired, its observed entries, of which
+ * there may be none or several. */
 static bool tell_rule(const struct firewall *is, yyjson_mut_val *wanted, yyjson_mut_doc *doc,
                       yyjson_mut_val *list)
 {
@@ -171,7 +172,7 @@ yyjson_mut_val *firewall_to_tell(const struct firewall *is, yyjson_mut_doc *doc)
     return ok ? list : NULL;
 }
 
-/* Some of its openings are there, and not as one rule could say it. */
+/* Reports whether the rule is only partly present, so that it takes several entries to describe. */
 static bool is_split(yyjson_val *list, struct tt_str id)
 {
     size_t i, count, parts = 0;
@@ -196,7 +197,7 @@ static bool see_applied(struct tt_pass *pass, const struct firewall *is, yyjson_
         yyjson_val *wanted = yyjson_obj_get(rule, fields[i]);
         bool is_told = found != NULL && !is_in_part
                            ? !is_field_same(rule, found, fields[i])
-                           : strcmp(fields[i], "ports") == 0; /* which stands for all of it */
+                           : strcmp(fields[i], "ports") == 0; /* "ports" represents the whole rule */
         struct tt_str text =
             is_in_part ? TT_STR("in part") : tt_drift_text(pass, yyjson_obj_get(found, fields[i]));
         ok = !is_told ||

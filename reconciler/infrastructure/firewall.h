@@ -1,49 +1,55 @@
-/* What FirewallRules let in to a Server: as its provider is told, and as somebody else has left it.
+/* Computes the firewall that FirewallRules define for a Server, and its drift from the firewall
+ * that the provider observes.
  *
- * Ownership: the list lies in the given document. Thread: the plan's. Errors: those of passes
- * (pass.h). */
+ * Ownership: lists are allocated in the given document.
+ * Thread: the reconciling thread.
+ * Errors: see pass.h. */
 #ifndef RECONCILER_INFRASTRUCTURE_FIREWALL_H
 #define RECONCILER_INFRASTRUCTURE_FIREWALL_H
 
 #include "model/object/selector.h"
 #include "reconciler/engine/drift.h"
 
-/* "NAME/WISH": what is in force is told by it. It stays when only the policy changes. */
+/* Returns the rule's ID, "NAME/HASH", by which Servers report enforced rules. The ID does not
+ * change when only the drift policy changes. */
 struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule);
-/* Of the servers that the rule chooses. It is large: read once a pass for each rule, not for each
- * server. One that cannot be read is an error: without the rule its servers might stand open. */
+/* Parses the rule's server selector. Selectors are large, so call this once per rule and pass, not
+ * once per Server. An invalid selector is an error, because skipping the rule could leave its
+ * Servers open. */
 int firewall_selector(struct tt_pass *pass, const struct tt_view *rule,
                       const struct tt_label_selector **ret_selector,
                       struct tt_err *err) TT_MUST_USE;
 bool firewall_chooses(const struct tt_label_selector *selector, const struct tt_view *server);
-/* {rule, protocol, ports, from, driftPolicy} each, by name; *ret_list is NULL when no rule chooses
- * it, and then everything is let in. */
+/* Lists the rules that select the Server, sorted by name, each as {rule, protocol, ports, from,
+ * driftPolicy}. *ret_list is NULL if no rule selects it, which allows all traffic. */
 int firewall_of(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
                 yyjson_mut_val **ret_list, struct tt_err *err) TT_MUST_USE;
 
-/* What is known of a server's firewall; lists as those of firewall_of. */
+/* The desired, applied and observed firewall of a Server, as lists in the format of
+ * firewall_desired_rules. */
 struct firewall {
-    yyjson_mut_val *wanted; /* now */
-    yyjson_val *applied;    /* what was wanted when its provider was told last */
-    yyjson_val *found;      /* what it lets in; no list: everything. A rule that is there in part
-                               may be several, of the same id */
-    bool is_known;          /* found is so: the provider has a firewall, and says what is in it */
+    yyjson_mut_val *wanted;
+    yyjson_val *applied;    /* desired rules at the last apply */
+    yyjson_val *found;      /* Observed rules; all traffic is allowed if this is not a list. A partly present rule may appear as several entries with the same ID. */
+    bool is_known;          /* the provider reports its firewall: observed is valid */
 };
-/* What is wanted now has been applied, or tried. */
+/* Reports whether the desired rules equal those of the last apply, even a failed one. */
 bool firewall_is_same(const struct firewall *is);
-/* What is wanted, to be known as applied later. Without policies: those of now count. NULL as
- * below. */
+/* Copies the desired rules, to be recorded as applied. Omits drift policies, because the current
+ * ones always apply. Returns NULL if fw->desired is NULL or the size limit is exceeded. */
 yyjson_mut_val *firewall_wish(const struct firewall *is, yyjson_mut_doc *doc);
-/* What the provider is to let in: what is wanted, but for rules that others have changed and whose
- * policy is to leave them so. NULL: everything, or there is no room (is->wanted tells). */
+/* Returns the rules to send to the provider: the desired ones, except that a drifted rule whose
+ * policy is not Repair is sent as observed. Returns NULL if fw->desired is NULL (allow all traffic)
+ * or the size limit is exceeded. */
 yyjson_mut_val *firewall_to_tell(const struct firewall *is, yyjson_mut_doc *doc);
-/* How the provider has what it was told. */
+/* The result of comparing the applied rules with the observed ones. */
 struct firewall_state {
-    yyjson_mut_val *in_force; /* ids of the rules that are */
-    yyjson_mut_val *drift;    /* {rule, field, wanted, found} of those that others have changed */
-    bool is_mended;           /* some of these are to be put back */
+    yyjson_mut_val *in_force; /* IDs of the enforced rules */
+    yyjson_mut_val *drift;    /* {rule, field, desired, actual} per difference */
+    bool is_mended;           /* a drifted rule has the policy Repair */
 };
-/* What no rule is about goes into `own`. False: no room. */
+/* Compares the applied rules with the observed ones. Adds drift that belongs to no rule to `own`.
+ * Returns false if the size limit is exceeded. */
 bool firewall_see(struct tt_pass *pass, const struct firewall *is, struct tt_drift *own,
                   struct firewall_state *ret) TT_MUST_USE;
 

@@ -1,24 +1,25 @@
-/* FirewallRule: tells whether it is in force. Putting it in force is the providers' work, who are
- * told with each run what their server lets in (server_plan.c) and say that they have done it.
+/* The FirewallRule controller reports whether each rule is enforced. Providers do the enforcing:
+ * every run receives the Server's rules (server_controller.c) and confirms them.
  *
- * The key is a namespace: its rules and servers are few, and each server may concern each rule. */
+ * The key is a namespace, because it has few rules and Servers, and any Server may affect any rule.
+ */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/firewall.h"
 #include "reconciler/infrastructure/infrastructure.h"
 
 #define GROUP "infra.tutti.dev"
-enum { FIELD_SIZE_MAX = 1024 }; /* with the name of a server */
+enum { FIELD_SIZE_MAX = 1024 }; /* including a Server's name */
 
 struct rule {
     struct tt_pass *pass;                     /* borrowed */
     struct tt_view view;                      /* the FirewallRule */
-    struct tt_str id;                         /* as servers name it */
-    const struct tt_label_selector *selector; /* of its servers; in the arena */
-    int64_t chosen;                           /* servers that it chooses */
-    int64_t in_force;                         /* those of them whose provider says so */
-    int64_t changed;                          /* those on which others have changed it */
-    struct tt_object object;                  /* its copy, for the status */
-    struct tt_drift drift;                    /* what they have changed */
+    struct tt_str id;                         /* as listed in a Server's status */
+    const struct tt_label_selector *selector; /* selects Servers; in the arena */
+    int64_t chosen;                           /* number of selected Servers */
+    int64_t in_force;                         /* selected Servers that enforce the rule */
+    int64_t changed;                          /* selected Servers on which it has drifted */
+    struct tt_object object;                  /* mutable copy, for the status */
+    struct tt_drift drift;                    /* differences on all selected Servers */
 };
 
 static int see_drift(struct rule *rule, const struct tt_view *server, struct tt_err *err)
@@ -59,7 +60,7 @@ static int see_server(void *ctx, const struct tt_view *server, struct tt_err *er
     return see_drift(rule, server, err);
 }
 
-/* What others have changed counts as in force when that is to be ignored. */
+/* Returns the Ready condition. A drifted rule counts as enforced if its policy is Ignore. */
 static struct tt_condition condition_of(const struct rule *rule)
 {
     bool is_ignored = tt_drift_policy_of(rule->view.root) == TT_DRIFT_IGNORE;

@@ -1,8 +1,9 @@
-/* The reconcilers of infrastructure: what exists outside of the store and is kept as objects want
- * it. README.md says what each decides; reconciler/provider/README.md how to add one.
+/* Controllers that reconcile external infrastructure with its desired state. README.md describes
+ * each one; reconciler/provider/README.md explains how to add one.
  *
- * Ownership: controllers are the caller's until tt_controller_free. Thread: the engine's loop.
- * Errors: told by the engine, which plans again. */
+ * Ownership: the caller frees a controller with tt_controller_free.
+ * Thread: the engine's loop.
+ * Errors: reported and retried by the engine. */
 #ifndef RECONCILER_INFRASTRUCTURE_INFRASTRUCTURE_H
 #define RECONCILER_INFRASTRUCTURE_INFRASTRUCTURE_H
 

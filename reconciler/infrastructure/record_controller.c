@@ -1,19 +1,22 @@
-/* DNSRecordSet: asks the name server what it has, decides, writes, asks again.
+/* The DNSRecordSet controller reads the records from the name server, decides, writes and reads
+ * again.
  *
- *   no answer yet, or one that is old → effect "look"
- *   answer → record_decide → in place: status, and look again in LOOK_AGAIN_MS
- *                          → write or remove: effect "write", which holds only if the server still
- * has what we saw; then the answer is forgotten, so that the next pass looks
+ *   no response, or a stale one → REFRESH effect
+ *   response → record_decide → in sync: update the status, refresh in REFRESH_MS
+ *                            → write or remove: WRITE effect
  *
- * status.owned and status.appliedValues remember whose the records are: set when a write has
- * succeeded (or may have, and a look finds the values it asked for, where they were not before),
- * they decide what may be overwritten and removed. A write takes the place of the one before, so
- * what that one proved is saved with it, and what it left open is handed on (`unanswered`).
- * A finalizer keeps the object until its records are gone, or retained.
+ * A write is conditional on the observed records. It discards the last response, so the next pass
+ * refreshes.
  *
- * Failure: what the server says stands in the condition Ready and in an Event; the next try comes
- * after LOOK_AGAIN_MS, after a growing pause when there was no answer or one conflict after
- * another, or at once when the object changes. */
+ * status.owned and status.appliedValues record ownership, which determines what may be overwritten
+ * or removed. They are set when a write succeeds, or when its outcome is unknown and a refresh
+ * finds its values where they did not exist before. Each write replaces the previous effect row, so
+ * it saves the ownership that the previous write established and inherits the writes of unknown
+ * outcome (`unanswered`). A finalizer keeps the object until its records are deleted or retained.
+ *
+ * Failure: the server's error appears in the Ready condition and in an Event. The controller
+ * retries after REFRESH_MS, with backoff after a timeout or repeated conflicts, or immediately when
+ * the object changes. */
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -22,10 +25,10 @@
 
 enum {
     LOOK_AGAIN_MS = 30000,
-    RETRY_MS = 5000, /* the first of the pauses that grow */
+    RETRY_MS = 5000, /* initial backoff */
     TIMEOUT_MS = 10000,
-    CONFLICTS_FREE = 2, /* in a row without a pause: that is how wildcards are found out */
-    UNANSWERED_MAX = 4, /* sets of values that may still arrive, and are remembered */
+    CONFLICTS_FREE = 2, /* retried without backoff, to detect wildcards */
+    UNANSWERED_MAX = 4, /* tracked writes of unknown outcome */
 };
 #define GROUP     "dns.tutti.dev"
 #define FINALIZER "dns.tutti.dev/records"
@@ -34,13 +37,13 @@ enum {
 
 struct record_plan {
     struct tt_pass *pass;       /* borrowed */
-    struct tt_view view;        /* the object */
-    struct tt_object object;    /* its copy, for status and finalizers */
-    struct tt_effect_row look;  /* the newest answer */
-    struct tt_effect_row write; /* the newest write */
-    struct record_situation is; /* valid once there is an answer */
-    yyjson_val *applied;        /* the values that were last ours there; NULL: not known */
-    int64_t generation;         /* of the object */
+    struct tt_view view;
+    struct tt_object object;    /* mutable copy, for status and finalizers */
+    struct tt_effect_row look;  /* latest refresh */
+    struct tt_effect_row write; /* latest write */
+    struct record_situation is; /* valid once there is a response */
+    yyjson_val *applied;        /* last applied values; NULL if unknown */
+    int64_t generation;
 };
 
 static bool says(const struct record_plan *plan, const char *field, const char *value)
@@ -48,7 +51,7 @@ static bool says(const struct record_plan *plan, const char *field, const char *
     return tt_str_eq_c(tt_view_str(&plan->view, field), value);
 }
 
-/* ---- whose they are ---- */
+/* ---- ownership ---- */
 
 static yyjson_val *seen(const struct record_plan *plan, const char *field)
 {
@@ -73,7 +76,7 @@ static bool is_among(yyjson_val *value, yyjson_val *list)
     return false;
 }
 
-/* The values of the spec, written as the server would. */
+/* Returns the spec's values in the server's canonical form. */
 static yyjson_val *wanted_values(const struct record_plan *plan)
 {
     yyjson_val *wanted = seen(plan, "wanted");
@@ -85,8 +88,9 @@ static bool was_removal(const struct record_plan *plan)
     return tt_str_starts(tt_json_str_of(asked(plan, "do")), TT_STR("remove"));
 }
 
-/* The values of the newest write, if nobody knows whether it was done and finding them would tell.
- * A failure says nothing of the try of an earlier leader. */
+/* Returns the values of the latest write if its outcome is unknown and observing them would prove
+ * that it succeeded; otherwise NULL. A failed repeat reveals nothing about a previous leader's
+ * attempt. */
 static yyjson_val *values_in_doubt(const struct record_plan *plan)
 {
     const struct tt_effect_row *write = &plan->write;
@@ -96,7 +100,8 @@ static yyjson_val *values_in_doubt(const struct record_plan *plan)
                : NULL;
 }
 
-/* Sets is.is_owned and applied: by the status, the newest write, and what has arrived since. */
+/* Derives state.is_owned and `applied` from the status, the latest write and the observed
+ * values. */
 static void recall(struct record_plan *plan)
 {
     yyjson_val *values = seen(plan, "values");
@@ -115,7 +120,8 @@ static void recall(struct record_plan *plan)
     }
 }
 
-/* For the next write: the values of those before it that may still arrive, the newest first. */
+/* Lists the values of earlier writes that may still take effect, newest first, for the next
+ * write. */
 static yyjson_mut_val *unanswered(const struct record_plan *plan)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -135,7 +141,7 @@ static yyjson_mut_val *unanswered(const struct record_plan *plan)
 
 /* ---- status ---- */
 
-/* In the condition Ready, and once in an Event. */
+/* Sets the Ready condition, and records an Event if it changes. */
 static int tell(struct record_plan *plan, const char *status, const char *reason,
                 struct tt_str message, struct tt_err *err)
 {
@@ -149,7 +155,7 @@ static int tell(struct record_plan *plan, const char *status, const char *reason
     return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
-/* What the server has, as it said. */
+/* Copies the observed values and TTL to the status. */
 static int set_seen(struct record_plan *plan, struct tt_err *err)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -160,7 +166,7 @@ static int set_seen(struct record_plan *plan, struct tt_err *err)
     return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
-/* The status, with whose the records are. */
+/* Writes the status, including ownership. */
 static int save(struct record_plan *plan, struct tt_err *err)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -179,7 +185,7 @@ static yyjson_val *aws_of(const struct record_plan *plan)
     return tt_json_get(plan->view.root, "spec.aws");
 }
 
-/* The same for a zone of Route 53, which an effector of its own asks. */
+/* Adapts the request for the AWS effector if the zone is in Route 53. */
 static bool name_zone(const struct record_plan *plan, yyjson_mut_val *request, const char *what)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -193,7 +199,7 @@ static bool name_zone(const struct record_plan *plan, yyjson_mut_val *request, c
                             tt_json_get_str(aws, "credentialsSecretRef.name")));
 }
 
-/* What the effector needs to know of the object; `do`: look, write or remove. */
+/* Builds the effector's request. `verb` selects a refresh, a write or a removal. */
 static yyjson_mut_val *request_of(const struct record_plan *plan, const char *what)
 {
     yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
@@ -220,15 +226,15 @@ static int begin(struct record_plan *plan, const char *name, yyjson_mut_val *req
                            : TT_TOO_LARGE(err, "the record set status");
 }
 
-/* Relies on the object, so that a write never serves a wish that has changed meanwhile. */
+/* Starts a refresh. The pass relies on the object, so a write never applies an outdated spec. */
 static int look(struct record_plan *plan, struct tt_err *err)
 {
     int r = begin(plan, LOOK, request_of(plan, "look"), err);
     return r == TT_OK ? tt_pass_rely(plan->pass, &plan->view, err) : r;
 }
 
-/* Writes of this wish in a row, up to the newest, for which the server did not have what they
- * expected. Their requests differ, so the engine does not count them. */
+/* Counts this generation's consecutive writes, up to the latest, whose precondition failed. The
+ * engine does not count them, because their requests differ. */
 static int64_t conflict_count(const struct record_plan *plan)
 {
     yyjson_val *request = plan->write.request;
@@ -237,8 +243,9 @@ static int64_t conflict_count(const struct record_plan *plan)
     return is_conflict ? tt_json_get_i64(request, "conflicts", 0) + 1 : 0;
 }
 
-/* What is not ours is never overwritten: then the server must have none. When others have just what
- * we want (wasThere), finding it later does not tell that the write was done. */
+/* Starts a write or removal. Records that the object does not own are never overwritten: the write
+ * then requires that none exist. If such records already have the desired values (wasThere),
+ * observing them later does not prove that the write succeeded. */
 static int write(struct record_plan *plan, const char *what, struct tt_err *err)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -262,8 +269,8 @@ static int write(struct record_plan *plan, const char *what, struct tt_err *err)
     return r == TT_OK ? tt_pass_rely(plan->pass, &plan->view, err) : r;
 }
 
-/* How long an answer stands until the server is asked again. One that hangs takes the room of
- * others for TIMEOUT_MS each time, so it is asked ever more rarely. */
+/* Returns how long a response remains valid. Timeouts back off, because an unresponsive server
+ * occupies an effect slot for TIMEOUT_MS each time. */
 static uint64_t pause_ms(const struct record_plan *plan, const struct tt_effect_row *row)
 {
     if (row == &plan->write && row->code == TT_ECONFLICT) {
@@ -274,7 +281,8 @@ static uint64_t pause_ms(const struct record_plan *plan, const struct tt_effect_
     return row->code == TT_ETIMEOUT ? tt_effect_pause_ms(row, RETRY_MS) : LOOK_AGAIN_MS;
 }
 
-/* Milliseconds that an answer is still good for; 0: none, too old, or about another wish. */
+/* Returns the response's remaining validity in milliseconds, or 0 if it is missing, expired or for
+ * another generation. */
 static uint64_t left_ms(const struct record_plan *plan, const struct tt_effect_row *row)
 {
     uint64_t now = plan->pass->now_ms;
@@ -286,7 +294,7 @@ static uint64_t left_ms(const struct record_plan *plan, const struct tt_effect_r
 
 /* ---- decisions ---- */
 
-/* It answers with what it does not have under this name: a wildcard's records. */
+/* Reports whether the server returned a wildcard's records rather than records of this name. */
 static bool is_wildcard(const struct record_plan *plan)
 {
     return conflict_count(plan) > 0 && yyjson_equals(asked(plan, "expected"), seen(plan, "rdata"));
@@ -314,7 +322,7 @@ static void judge(struct record_plan *plan)
     }
 }
 
-/* Without its finalizer and its effects the object goes. */
+/* Removes the finalizer and the effect rows, so that the object is deleted. */
 static int let_go(struct record_plan *plan, struct tt_err *err)
 {
     int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
@@ -338,21 +346,22 @@ static int in_place(struct record_plan *plan, struct tt_err *err)
     return r == TT_OK ? save(plan, err) : r;
 }
 
-/* The server took our records a moment ago and has others, or none. */
+/* Reports whether the server recently accepted a write but returns other records, or none. */
 static bool was_in_vain(const struct record_plan *plan)
 {
     return !plan->is.matches && !plan->is.is_going && plan->write.code == TT_OK &&
            left_ms(plan, &plan->write) > 0;
 }
 
-/* Milliseconds until the next write, after one without an answer or too many conflicts. */
+/* Returns the backoff in milliseconds before the next write, after a timeout or repeated
+ * conflicts. */
 static uint64_t write_waits_ms(const struct record_plan *plan)
 {
     bool is_open = plan->write.code == TT_ETIMEOUT || plan->write.code == TT_ECONFLICT;
     return is_open ? left_ms(plan, &plan->write) : 0;
 }
 
-/* The server refused, did not answer, or never has what it said it had. */
+/* Reports a rejection, a timeout or persistent conflicts in the status. */
 static int failed(struct record_plan *plan, const struct tt_effect_row *row, struct tt_err *err)
 {
     const char *reason = row->code == TT_ETIMEOUT    ? "Unreachable"
@@ -378,7 +387,7 @@ static bool add_difference(const struct record_plan *plan, const char *field,
                         tt_drift_text(plan->pass, found));
 }
 
-/* In what the server differs, as long as that is nobody's wish here. */
+/* Writes status.drift. Differences caused by a spec change or by deletion are not drift. */
 static bool tell_drift(struct record_plan *plan)
 {
     struct tt_drift drift = {.doc = plan->object.doc};
@@ -397,7 +406,7 @@ static bool tell_drift(struct record_plan *plan)
     return ok && tt_drift_write(plan->pass, &plan->view, &plan->object, &drift);
 }
 
-/* Puts them back, unless many others are being put back. */
+/* Repairs drifted records, subject to the limit on concurrent repairs. */
 static int mend(struct record_plan *plan, struct tt_err *err)
 {
     bool is_due = false;
@@ -427,7 +436,7 @@ static int carry_out(struct record_plan *plan, enum record_action action, struct
     case RECORD_WRITE:
         r = write(plan, action == RECORD_REMOVE ? "remove" : "write", err);
         if (!plan->is.is_owned) {
-            return r; /* there is nothing to remember */
+            return r; /* no ownership to save */
         }
         break;
     case RECORD_MEND:
@@ -469,10 +478,10 @@ static int act(struct record_plan *plan, struct tt_err *err)
     return carry_out(plan, action, err);
 }
 
-/* ---- the plan ---- */
+/* ---- reconciling ---- */
 
-/* An object that goes and leaves nothing of its own on the server needs no answer of it: it must
- * not wait for a server that is gone for good. */
+/* Reports whether a deleted object has no records to remove. Such an object must not wait for a
+ * server that may no longer exist. */
 static bool may_go(const struct record_plan *plan)
 {
     bool has_written = plan->is.is_owned || values_in_doubt(plan) != NULL ||
@@ -481,7 +490,7 @@ static bool may_go(const struct record_plan *plan)
            (!has_written || says(plan, "spec.deletionPolicy", "Retain"));
 }
 
-/* By the newest answer: of the last look, or of a write that was refused since. */
+/* Reconciles from the latest response: the last refresh, or a write that was rejected since. */
 static int plan_by_answer(struct record_plan *plan, struct tt_err *err)
 {
     const struct tt_effect_row *write = &plan->write;
@@ -508,7 +517,7 @@ static int plan_by_answer(struct record_plan *plan, struct tt_err *err)
 static int plan_record_set(struct record_plan *plan, struct tt_err *err)
 {
     if (plan->look.state == TT_EFFECT_OPEN || plan->write.state == TT_EFFECT_OPEN) {
-        return TT_OK; /* its end wakes this key */
+        return TT_OK; /* completion requeues this key */
     }
     recall(plan);
     if (may_go(plan)) {

@@ -1,6 +1,7 @@
 #include "reconciler/infrastructure/record_decide.h"
 
-/* What others added to ours goes with them only where it would have been put back anyway. */
+/* Externally added values are removed along with the applied ones only under the Repair policy,
+ * which would have removed them anyway. */
 static enum record_action decide_going(const struct record_situation *is)
 {
     if (!is->exists || !is->is_owned || is->keeps_records) {

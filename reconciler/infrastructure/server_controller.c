@@ -1,19 +1,19 @@
-/* Server: has its provider's program run (effect class "program"), or has AWS asked (class "aws",
- * which is told the same and answers the same), and tells what it says.
+/* The Server controller runs the provider executable (effect class "program") or calls AWS (class
+ * "aws", with the same input and result), and reports the result.
  *
- *   no run yet, or another wish → effect "run": apply, which makes the machine unless it is there
- *   an old run → look, which changes nothing → as it was left
- *                                            → drift: apply, if its policy is to put it back
- *   deleted → effect "run": delete → the finalizer goes, and with it the object
+ *   no run yet, or a new desired state → apply, which creates the machine if it is missing
+ *   the last run is stale → refresh (read-only) → no drift
+ *                                               → drift: apply, if the policy is Repair
+ *   deleted → delete → remove the finalizer
  *
- * What FirewallRules let in is part of what the program is told: a change of it has the program run
- * at once. One that does not know `look` is told to apply instead, unless drift is to be left as it
- * is: then nobody looks.
+ * The provider's input includes the FirewallRules, so a rule change triggers a run immediately. A
+ * provider that cannot refresh is run with apply instead, but only under the Repair policy;
+ * otherwise the machine is not checked again.
  *
- * Failure: what the program says stands in the condition Ready and in an Event; the next try comes
- * after RETRY_MS, later the more have failed. status.made remembers that there may be a machine,
- * also after a run that was cut short: then it is deleted before the object goes. One that never
- * ran, for lack of its program, keeps nobody waiting. */
+ * Failure: the provider's error appears in the Ready condition and in an Event. Retries back off
+ * from RETRY_MS. status.provisioned records that a machine may exist, even after an interrupted
+ * run, so that it is deleted before the object. A Server whose provider never ran, because it is
+ * not installed, is deleted immediately. */
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -24,26 +24,26 @@
 enum {
     LOOK_AGAIN_MS = 30000,
     RETRY_MS = 10000,
-    TIMEOUT_S = 600,         /* machines take their time */
-    LOOK_TIMEOUT_MS = 60000, /* a look does not: one that hangs hides what becomes of a machine */
+    TIMEOUT_S = 600,         /* provisioning is slow */
+    LOOK_TIMEOUT_MS = 60000, /* short: a hung refresh hides the machine's state */
 };
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/server"
 #define RUN       "run"
 #define MADE      "status.provisioned"
 #define REFRESHES "refreshes"
-#define MACHINE   "machine" /* what differs when it does not run */
+#define MACHINE   "machine" /* drift field of a machine that is not running */
 
 struct server_plan {
     struct tt_pass *pass;       /* borrowed */
-    struct tt_view view;        /* the object */
-    struct tt_object object;    /* its copy, for status and finalizers */
-    struct tt_effect_row run;   /* the newest */
-    struct server_situation is; /* see there */
-    struct firewall firewall;   /* what is let in */
-    struct firewall_state seen; /* of it; valid if it is known */
-    struct tt_drift drift;      /* of the machine, and of what no FirewallRule is about */
-    struct tt_str down;         /* it does not run any more: what the last look found */
+    struct tt_view view;
+    struct tt_object object;    /* mutable copy, for status and finalizers */
+    struct tt_effect_row run;   /* latest run */
+    struct server_situation is;
+    struct firewall firewall;   /* desired, applied and observed rules */
+    struct firewall_state seen; /* valid if firewall.is_known */
+    struct tt_drift drift;      /* drift that belongs to no FirewallRule */
+    struct tt_str down;         /* why the last refresh found it not running */
 };
 
 static bool note_made(struct server_plan *plan)
@@ -68,8 +68,9 @@ static bool knows_refresh(const struct server_plan *plan)
         yyjson_obj_get(is_applied ? plan->run.result : plan->run.request, REFRESHES));
 }
 
-/* `input` is what the program is told, on its standard input; `what`: apply, look or delete. A look
- * is told the rules as they were applied, whatever has become of them: it says what is left. */
+/* Builds the request for `verb`: apply, refresh or delete. The provider reads `input` on standard
+ * input. A refresh receives the applied rules, not the current ones, and reports which of them
+ * remain. */
 static yyjson_mut_val *request_of(const struct server_plan *plan, const char *what)
 {
     yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec"), *aws = aws_of(plan);
@@ -102,7 +103,8 @@ static yyjson_mut_val *request_of(const struct server_plan *plan, const char *wh
                          TT_IN(tt_json_get(aws, "credentialsSecretRef.name")), TT_IN(input));
 }
 
-/* Beside what the program is told: which wish for the firewall that serves. A look serves none. */
+/* Records in the request, outside the provider's input, which rules this run applies. A refresh
+ * carries the applied rules forward. */
 static bool note_firewall(const struct server_plan *plan, yyjson_mut_val *request, bool is_look)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -118,8 +120,9 @@ static uint32_t timeout_ms(const struct server_plan *plan, bool is_look)
     return is_look && all_ms > LOOK_TIMEOUT_MS ? LOOK_TIMEOUT_MS : all_ms;
 }
 
-/* The row of the last run is replaced: that it may have made something stays in the status. Relies
- * on the object at least: a machine is not made for one that is being deleted meanwhile. */
+/* Starts a run, replacing the previous effect row; the status preserves whether a machine may
+ * exist. The pass relies on the object, so no machine is created for a Server that is deleted
+ * concurrently. */
 static int run(struct server_plan *plan, const char *what, struct tt_err *err)
 {
     bool is_look = strcmp(what, "look") == 0;
@@ -135,9 +138,9 @@ static int run(struct server_plan *plan, const char *what, struct tt_err *err)
     return r == TT_OK ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : r;
 }
 
-/* ---- what is known ---- */
+/* ---- observed state ---- */
 
-/* Milliseconds until the newest run is old. */
+/* Returns the milliseconds until the latest run becomes stale. */
 static uint64_t left_ms(const struct server_plan *plan)
 {
     uint64_t now = plan->pass->now_ms;
@@ -156,7 +159,7 @@ static enum server_run last_run(const struct server_plan *plan)
                                                    : SERVER_RUN_APPLY;
 }
 
-/* A look says what there is; after apply there is what it was told. */
+/* Loads the observed rules: the result of a refresh, or the input of an apply. */
 static void read_firewall(struct server_plan *plan)
 {
     yyjson_val *said = yyjson_obj_get(plan->run.result, "firewall");
@@ -167,7 +170,8 @@ static void read_firewall(struct server_plan *plan)
         plan->is.has_succeeded && (is_look ? said != NULL : yyjson_is_true(said));
 }
 
-/* The last answer that there was: a run that failed has learnt nothing. */
+/* Reports whether the machine was last known to be down, if the latest run failed and so observed
+ * nothing. */
 static bool was_down(const struct server_plan *plan)
 {
     yyjson_val *first =
@@ -175,7 +179,7 @@ static bool was_down(const struct server_plan *plan)
     return !plan->is.has_succeeded && tt_str_eq_c(tt_json_get_str(first, "field"), MACHINE);
 }
 
-/* What others have changed. False: no room. */
+/* Computes the drift. Returns false if the size limit is exceeded. */
 static bool judge_drift(struct server_plan *plan)
 {
     struct server_situation *is = &plan->is;
@@ -216,9 +220,9 @@ static bool judge(struct server_plan *plan)
     return ok;
 }
 
-/* ---- what is done ---- */
+/* ---- actions and status ---- */
 
-/* The program has made a machine, for the first time or because it was gone: told once. */
+/* Records, once, that the provider created or recreated the machine. */
 static bool tell_made(struct server_plan *plan, struct tt_str address)
 {
     char text[TT_TIME_TEXT_SIZE];
@@ -247,17 +251,17 @@ static bool tell_host_keys(struct server_plan *plan)
            tt_json_set(doc, plan->object.root, "status.hostKeys", yyjson_val_mut_copy(doc, keys));
 }
 
-/* An empty list says nothing, and goes. */
+/* Sets a list in the status, or removes the field if the list is empty. */
 static bool tell_list(struct server_plan *plan, const char *where, yyjson_mut_val *list)
 {
     if (yyjson_mut_arr_size(list) == 0) {
-        (void)tt_json_remove_path(plan->object.root, where); /* if there */
+        (void)tt_json_remove_path(plan->object.root, where); /* may be absent */
         return true;
     }
     return tt_json_set(plan->object.doc, plan->object.root, where, list);
 }
 
-/* Which rules are in force, if the provider says that they are, and which others have changed. */
+/* Writes which rules the provider enforces and which have drifted. */
 static bool tell_firewall(struct server_plan *plan)
 {
     return tell_list(plan, "status.firewallRules", plan->seen.in_force) &&
@@ -295,7 +299,7 @@ static bool tell_running(struct server_plan *plan)
            tt_json_set_str(plan->object.doc, plan->object.root, "status.address", address);
 }
 
-/* Somebody has ended it, and it stays so, or waits for its turn. */
+/* Reports an externally terminated machine that is not repaired, or whose repair is queued. */
 static bool tell_down(struct server_plan *plan)
 {
     char *message = tt_arena_printf(plan->pass->arena, "%.*s%s", TT_STR_ARG(plan->down),
@@ -310,7 +314,7 @@ static bool tell_down(struct server_plan *plan)
            tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
 }
 
-/* Unknown: whoever relies on the machine takes it to be as it was. */
+/* Reports a failed run. With Ready=Unknown, dependents assume that the machine is unchanged. */
 static bool tell_failure(struct server_plan *plan)
 {
     yyjson_val *known = tt_view_condition(&plan->view, "Ready");
@@ -350,7 +354,7 @@ static int let_go(struct server_plan *plan, struct tt_err *err)
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
 }
 
-/* Puts back what others have changed, unless many servers are being put back. */
+/* Repairs drift, subject to the limit on concurrent repairs. */
 static int mend(struct server_plan *plan, struct tt_err *err)
 {
     bool is_due = false;
@@ -360,8 +364,8 @@ static int mend(struct server_plan *plan, struct tt_err *err)
     if (r != TT_OK || !is_due) {
         return r == TT_OK ? tell(plan, err) : r;
     }
-    /* Where only FirewallRules are concerned there is no drift of its own to tell; writing that
-     * would end its turn. */
+    /* If only FirewallRules have drifted, the Server has no drift of its own. Writing empty drift
+     * would release its repair slot. */
     bool ok = tell_firewall(plan) &&
               (plan->drift.differences == NULL ||
                tt_drift_write(plan->pass, &plan->view, &plan->object, &plan->drift));
@@ -371,7 +375,7 @@ static int mend(struct server_plan *plan, struct tt_err *err)
 static int plan_server(struct server_plan *plan, struct tt_err *err)
 {
     if (plan->run.state == TT_EFFECT_OPEN) {
-        return TT_OK; /* its end wakes this key */
+        return TT_OK; /* completion requeues this key */
     }
     if (!judge(plan)) {
         return TT_TOO_LARGE(err, "the server status");

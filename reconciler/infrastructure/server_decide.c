@@ -11,7 +11,7 @@ static enum server_action decide_going(const struct server_situation *is)
     return is->last == SERVER_RUN_DELETE && is->is_recent ? SERVER_TELL : SERVER_DELETE;
 }
 
-/* A machine that stays as others have left it is not made anew for any other reason, either. */
+/* If the drift policy leaves a terminated machine down, no other change recreates it either. */
 enum server_action server_decide(const struct server_situation *is)
 {
     bool stays_down = is->is_down && is->drift != TT_DRIFT_REPAIR;
@@ -19,7 +19,7 @@ enum server_action server_decide(const struct server_situation *is)
     if (is->is_going) {
         return decide_going(is);
     }
-    if (!has_run || (!is->is_same && !is->is_down)) { /* one that is lost waits for its turn */
+    if (!has_run || (!is->is_same && !is->is_down)) { /* a lost machine waits for a repair slot */
         return SERVER_APPLY;
     }
     if (is->is_recent) {

@@ -1,7 +1,9 @@
-/* What to do about a Server, from what is wanted and how the last run of its provider went: the
- * core of its plan. Golden cases: tests/unit/reconciler/infrastructure.
+/* Chooses the action for a Server from its desired state and its provider's last run. The functions
+ * are pure; golden cases are in tests/unit/reconciler/infrastructure.
  *
- * Ownership: plain values. Thread: any. Errors: none. */
+ * Ownership: plain values.
+ * Thread: any.
+ * Errors: none. */
 #ifndef RECONCILER_INFRASTRUCTURE_SERVER_DECIDE_H
 #define RECONCILER_INFRASTRUCTURE_SERVER_DECIDE_H
 
@@ -10,33 +12,32 @@
 enum server_run { SERVER_RUN_NONE, SERVER_RUN_APPLY, SERVER_RUN_LOOK, SERVER_RUN_DELETE };
 
 struct server_situation {
-    bool is_going;              /* the object is being deleted */
-    bool may_exist;             /* there is, or may be, a machine */
-    enum server_run last;       /* what the provider did last */
-    bool has_succeeded;         /* and it says that it is done */
-    bool is_recent;             /* and that was not long ago */
-    bool is_same;               /* what is wanted now has been applied, or tried */
-    bool can_look;              /* its provider can say how the machine is, and leave it so */
-    bool is_down;               /* it was found gone, or stopped, after it had run */
-    bool is_mended;             /* some of what was found is to be put back */
-    enum tt_drift_policy drift; /* what becomes of a machine that others have ended */
+    bool is_going;
+    bool may_exist;             /* a machine exists, or may exist */
+    enum server_run last;       /* the provider's last operation */
+    bool has_succeeded;         /* the last run succeeded */
+    bool is_recent;             /* the last run is not stale yet */
+    bool is_same;               /* the desired state was applied, or attempted */
+    bool can_look;              /* the provider has a read-only refresh */
+    bool is_down;               /* found deleted or stopped after it had run */
+    bool is_mended;             /* some drift has the policy Repair */
+    enum tt_drift_policy drift; /* policy for an externally terminated machine */
 };
 
 enum server_action {
-    SERVER_APPLY,  /* make it, or see that it is there */
-    SERVER_LOOK,   /* see how it is, and leave it so */
-    SERVER_MEND,   /* the same as APPLY, as somebody has changed something */
-    SERVER_DELETE, /* end it */
-    SERVER_TELL,   /* nothing now: say how the last run went */
-    SERVER_LET_GO, /* the object may go */
+    SERVER_APPLY,  /* create the machine unless it exists */
+    SERVER_LOOK,   /* read its state without changing it */
+    SERVER_MEND,   /* apply, to repair drift */
+    SERVER_DELETE,
+    SERVER_TELL,   /* only report the last run's result */
+    SERVER_LET_GO, /* remove the finalizer */
 };
 enum server_action server_decide(const struct server_situation *is);
 
-/* Does a run that failed with `code` leave it open how the machine is, which ran before? One that
- * could not ask, for lack of an answer, of a right or of its program, has not learnt that a machine
- * is gone; nor has one that was ended since it hung. is_certain: the provider has answered, if only
- * that it failed, and this is what it answered; what an earlier leader had begun ends as
- * TT_ETIMEOUT whatever went wrong. */
+/* Reports whether a run that failed with `code` leaves the state of a previously running machine
+ * unknown. A run that got no response, lacked permission, lacked its executable or was killed on
+ * timeout does not show that the machine is lost. `is_certain` means that `code` is the provider's
+ * own response: a run started by a previous leader ends with TT_ETIMEOUT whatever the cause. */
 bool server_is_in_doubt(int code, bool is_certain);
 
 #endif

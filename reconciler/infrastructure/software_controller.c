@@ -1,15 +1,16 @@
-/* Software: has its provider's program (Ansible) run against its Server, and tells how that went.
+/* The Software controller runs the provider executable (Ansible) against the Server and reports the
+ * result.
  *
- *   the Server is ready → effect "run": the program installs it, unless what it installed last has
- *   the same hash → once in a while, and whenever the object or the machine changes, again
+ * Once the Server is ready, the effect "run" installs the software, unless the last installation
+ * has the same hash. The run repeats periodically and whenever the object or the machine changes.
+ * Installers have their own effect class, so hung ones cannot block the creation of machines.
  *
- * Programs that install have a class of their own: those that hang keep no machine from being made.
- * The key is the Server: two programs that change one machine would be in each other's way, so its
- * software is installed one after the other, by name. A deleted object goes at once: what it has
- * installed stays, and a run that is under way is ended.
+ * The key is the Server: concurrent installers on one machine would conflict, so its Software
+ * objects are installed one at a time, in name order. A deleted object is removed immediately; its
+ * run is cancelled and the installed software remains.
  *
- * Failure: what the program says stands in the condition Ready and in an Event; the next try comes
- * after RETRY_MS, later the more have failed, or at once when the object or the machine changes. */
+ * Failure: the provider's error appears in the Ready condition and in an Event. Retries back off
+ * from RETRY_MS, or start immediately when the object or the machine changes. */
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -23,15 +24,15 @@ enum { LOOK_AGAIN_MS = 300000, RETRY_MS = 10000, OUTPUT_SIZE_MAX = 16 << 10 };
 
 struct software_plan {
     struct tt_pass *pass;  /* borrowed */
-    struct tt_view server; /* its item is NULL when there is none */
-    bool is_busy;          /* something is being installed there */
+    struct tt_view server; /* item is NULL if the Server does not exist */
+    bool is_busy;          /* an installation is running on the Server */
 };
-/* One of those that want to be on the server. */
+/* One Software object that targets the Server. */
 struct software {
-    struct tt_view view;          /* the object */
-    struct tt_object object;      /* its copy, for status and finalizers */
-    struct tt_effect_row run;     /* the newest */
-    struct software_situation is; /* see there */
+    struct tt_view view;
+    struct tt_object object;      /* mutable copy, for status and finalizers */
+    struct tt_effect_row run;     /* latest run */
+    struct software_situation is;
 };
 
 static int save(struct software_plan *plan, struct software *software, struct tt_err *err)
@@ -41,8 +42,9 @@ static int save(struct software_plan *plan, struct software *software, struct tt
 
 /* ---- the run ---- */
 
-/* The hash of what is on the machine for certain; "": nobody knows. A run that failed may have
- * changed it, and one whose wish was changed meanwhile was never told of in the status. */
+/* Returns the hash of what is certainly installed, or "" if unknown. The effect row takes
+ * precedence over the status: a failed run may have changed the machine, and a run for a superseded
+ * spec never reaches the status. */
 static struct tt_str installed_hash(const struct software *software)
 {
     const struct tt_effect_row *last = &software->run;
@@ -52,8 +54,8 @@ static struct tt_str installed_hash(const struct software *software)
     return last->code == TT_OK ? tt_json_get_str(last->result, "hash") : TT_STR("");
 }
 
-/* `input` is what the program is told, on its standard input; `files` are Secrets that it finds in
- * its directory. */
+/* Builds the request. The provider reads `input` on standard input and finds the Secrets in `files`
+ * in its directory. */
 static yyjson_mut_val *request_of(const struct software_plan *plan, const struct software *software)
 {
     yyjson_mut_doc *doc = software->object.doc;
@@ -79,7 +81,7 @@ static yyjson_mut_val *request_of(const struct software_plan *plan, const struct
     return key.len == 0 || tt_json_put(doc, request, TT_STR("files"), files) ? request : NULL;
 }
 
-/* It counts as ready while it is only looked after. */
+/* Sets Ready=False, except during a periodic rerun with an unchanged spec and machine. */
 static bool tell_installing(struct software_plan *plan, struct software *software)
 {
     const struct tt_condition ready = {"Ready", "False", "Installing",
@@ -88,7 +90,7 @@ static bool tell_installing(struct software_plan *plan, struct software *softwar
            tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready);
 }
 
-/* Relies on both objects: nothing is installed for a wish that changes meanwhile. */
+/* Starts a run. The pass relies on both objects, so an outdated spec is never installed. */
 static int run(struct software_plan *plan, struct software *software, struct tt_err *err)
 {
     int64_t timeout_s = tt_view_i64(&software->view, "spec.timeoutSeconds", 1);
@@ -108,9 +110,9 @@ static int run(struct software_plan *plan, struct software *software, struct tt_
                       : r;
 }
 
-/* ---- what is known ---- */
+/* ---- observed state ---- */
 
-/* Milliseconds until the newest run is old. */
+/* Returns the milliseconds until the latest run becomes stale. */
 static uint64_t left_ms(const struct software_plan *plan, const struct software *software)
 {
     uint64_t now = plan->pass->now_ms;
@@ -130,7 +132,7 @@ static bool is_of_this_machine(const struct software_plan *plan, const struct so
                      tt_view_str(&plan->server, "status.address"));
 }
 
-/* One that its provider cannot ask about counts as it was: only what ran is in doubt. */
+/* Ready=Unknown counts as usable, because only a previously running machine has that status. */
 static bool is_usable(const struct tt_view *server)
 {
     yyjson_val *ready = tt_view_condition(server, "Ready");
@@ -151,9 +153,9 @@ static void judge(struct software_plan *plan, struct software *software)
         .is_server_busy = plan->is_busy};
 }
 
-/* ---- what is told ---- */
+/* ---- status ---- */
 
-/* The program has done something, rather than found all as it should be: told once. */
+/* Records, once, that the run changed something on the machine. */
 static bool tell_anew(struct software_plan *plan, struct software *software)
 {
     struct tt_object *object = &software->object;
@@ -168,7 +170,7 @@ static bool tell_anew(struct software_plan *plan, struct software *software)
     return tt_json_set_str(object->doc, object->root, "status.installedTime", when);
 }
 
-/* Of what a program wrote, without a part of a character before it. */
+/* Returns the tail of the output, starting at a UTF-8 character boundary. */
 static struct tt_str end_of(struct tt_str output)
 {
     struct tt_str end =
@@ -179,7 +181,7 @@ static struct tt_str end_of(struct tt_str output)
     return end;
 }
 
-/* What the program's last run wrote; one that found all as it should be writes nothing. */
+/* Stores the last run's output. A run that changed nothing has no output. */
 static bool tell_output(struct software *software)
 {
     struct tt_object *object = &software->object;
@@ -220,7 +222,7 @@ static int tell_no_server(struct software_plan *plan, struct software *software,
                : TT_TOO_LARGE(err, "the software status");
 }
 
-/* ---- the plan ---- */
+/* ---- reconciling ---- */
 
 static int let_go(struct software_plan *plan, struct software *software, struct tt_err *err)
 {
@@ -248,7 +250,7 @@ static int plan_software(struct software_plan *plan, struct software *software, 
     case SOFTWARE_WAIT:
         break;
     }
-    return TT_OK; /* the end of a run wakes this key */
+    return TT_OK; /* completion of a run requeues this key */
 }
 
 static bool is_ours(const struct software_plan *plan, const struct tt_view *view)

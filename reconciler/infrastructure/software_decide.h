@@ -1,27 +1,29 @@
-/* What to do about one Software, from what is wanted and how its last run went: the core of its
- * plan. Golden cases: tests/unit/reconciler/infrastructure.
+/* Chooses the action for a Software object from its desired state and its last run. The function is
+ * pure; golden cases are in tests/unit/reconciler/infrastructure.
  *
- * Ownership: plain values. Thread: any. Errors: none. */
+ * Ownership: plain values.
+ * Thread: any.
+ * Errors: none. */
 #ifndef RECONCILER_INFRASTRUCTURE_SOFTWARE_DECIDE_H
 #define RECONCILER_INFRASTRUCTURE_SOFTWARE_DECIDE_H
 
 #include <stdbool.h>
 
 struct software_situation {
-    bool is_going;        /* the object is being deleted */
-    bool is_running;      /* its provider's program is at it */
-    bool is_same;         /* the last run was for this wish, on this machine */
-    bool is_recent;       /* and that was not long ago */
-    bool is_server_ready; /* it can be logged in to */
-    bool is_server_busy;  /* other software is being installed there */
+    bool is_going;
+    bool is_running;      /* its provider is running */
+    bool is_same;         /* the last run was for this spec and machine */
+    bool is_recent;       /* the last run is not stale yet */
+    bool is_server_ready; /* the Server accepts logins */
+    bool is_server_busy;  /* other Software is being installed on it */
 };
 
 enum software_action {
-    SOFTWARE_RUN,       /* installs it, or sees that it is there */
-    SOFTWARE_TELL,      /* nothing now: say how the last run went */
-    SOFTWARE_WAIT,      /* for the end of its run, or for its turn */
-    SOFTWARE_NO_SERVER, /* say that it waits for its server */
-    SOFTWARE_LET_GO,    /* the object may go; what is installed stays */
+    SOFTWARE_RUN,       /* install unless already installed */
+    SOFTWARE_TELL,      /* only report the last run's result */
+    SOFTWARE_WAIT,      /* wait for its own run or another one to end */
+    SOFTWARE_NO_SERVER, /* report that the Server is not ready */
+    SOFTWARE_LET_GO,    /* remove the finalizer; nothing is uninstalled */
 };
 enum software_action software_decide(const struct software_situation *is);
 

@@ -1,23 +1,23 @@
-/* The effector of health checks: asks servers again and again whether they answer, and ends when
- * one does that did not before, or the other way round; else when its time is over. So a server
- * that fails is known at once, and nothing is written while all is well. It changes nothing.
+/* The health check effector probes servers periodically and completes when the health of one
+ * changes, or on timeout. A failure is therefore reported immediately, and nothing is written while
+ * health is stable. It has no side effects.
  *
- * Every period a round begins. Who has not answered the last one by then has failed it. What has
- * changed is told at the end of a round, since others may change in the same one. The first round
- * begins at once: what has changed again by then waits a moment, or a server that answers every
- * other time would keep the cluster writing. */
+ * A round starts every period, and a probe that is still pending then has failed. Changes are
+ * reported at the end of a round, to include others in the same round. The first round starts
+ * immediately; a change in it is delayed briefly, or a flapping server would cause continuous
+ * writes. */
 #include "base/json.h"
 #include "reconciler/provider/probe.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/web_effector.h"
 
 enum {
-    RUNNING_MAX = 1024, /* one for each pool; they stand all the time */
+    RUNNING_MAX = 1024, /* one long-running check per pool */
     SHARE_MAX = 512,
     STARTS_PER_S = 1000,
     SERVERS_MAX = 256,
-    REQUESTS_MAX = 4096, /* of all checks at a time; who would be one more is asked next time */
-    PAUSE_MS = 1000,     /* before what has changed again at once is told */
+    REQUESTS_MAX = 4096, /* across all checks; excess probes skip the round */
+    PAUSE_MS = 1000,     /* delay for a change in the first round */
     WHY_SIZE = 200,
 };
 #define HEALTHY   "Healthy"
@@ -25,29 +25,29 @@ enum {
 
 struct check_effector {
     struct tt_web_effector web;
-    size_t out_count; /* probes of all calls that are under way */
+    size_t out_count; /* pending probes of all calls */
 };
 struct work;
 struct target {
-    struct work *work;      /* it belongs to */
-    yyjson_val *server;     /* of the request: name, address, perhaps port and path */
-    const char *health;     /* static; NULL: not known yet */
-    uint32_t good, bad;     /* answers, and failures, in a row */
-    struct tt_probe *probe; /* under way */
-    bool is_late;           /* its round is over: it counts as failed */
-    char why[WHY_SIZE];     /* it failed the last time that it did */
+    struct work *work;
+    yyjson_val *server;     /* from the request: name, address, optional port and path */
+    const char *health;     /* static; NULL if unknown */
+    uint32_t good, bad;     /* consecutive successes and failures */
+    struct tt_probe *probe; /* pending probe, or NULL */
+    bool is_late;           /* its round has ended: counts as failed */
+    char why[WHY_SIZE];     /* the last failure */
 };
 struct work {
-    struct tt_effect_call *call;     /* the dispatcher's, until we say done */
+    struct tt_effect_call *call;     /* the dispatcher's, until tt_effect_done */
     struct check_effector *effector; /* borrowed */
-    struct tt_timer round;           /* the next one */
+    struct tt_timer round;           /* starts the next round */
     struct target *targets;          /* in the call's arena */
-    size_t count;                    /* of targets */
-    size_t out_count;                /* probes that are under way */
-    unsigned rounds;                 /* begun so far */
-    bool has_news;                   /* somebody's health has changed */
-    bool is_hasty;                   /* in the first round, and it was known before */
-    bool is_ending;                  /* nobody is asked any more */
+    size_t count;
+    size_t out_count;                /* pending probes */
+    unsigned rounds;                 /* started so far */
+    bool has_news;                   /* a server's health has changed */
+    bool is_hasty;                   /* a known health changed in the first round */
+    bool is_ending;                  /* no new probes are started */
 };
 
 static int64_t option(const struct work *work, const char *name)
@@ -55,7 +55,7 @@ static int64_t option(const struct work *work, const char *name)
     return tt_json_get_i64(work->call->request, name, 1);
 }
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void write_result(const struct work *work, struct tt_buf *text)
 {
@@ -88,7 +88,7 @@ static void round_closed(struct tt_timer *timer)
     tt_free(work);
 }
 
-/* Once no probe is left. */
+/* Cancels pending probes, and completes the call once none remain. */
 static void finish(struct work *work)
 {
     for (size_t i = 0; !work->is_ending && i < work->count; i++) {
@@ -112,7 +112,7 @@ static void judge(struct target *target, const char *why)
     target->good = why == NULL ? target->good + 1 : 0;
     target->bad = why == NULL ? 0 : target->bad + 1;
     if (why != NULL) {
-        (void)snprintf(target->why, sizeof target->why, "%s", why); /* a long one may be cut */
+        (void)snprintf(target->why, sizeof target->why, "%s", why); /* may truncate */
     }
     if (target->good >= option(work, "successThreshold")) {
         health = HEALTHY;
@@ -125,11 +125,11 @@ static void judge(struct target *target, const char *why)
     target->health = health;
 }
 
-/* Once nobody is being asked. */
+/* Reports the changes once no probe is pending. */
 static void tell_news(struct work *work)
 {
     if (work->out_count == 0 && work->is_hasty && work->rounds == 1) {
-        tt_timer_start(&work->round, PAUSE_MS, 0); /* asks nobody: there are news */
+        tt_timer_start(&work->round, PAUSE_MS, 0); /* the next round only reports */
     } else if (work->out_count == 0) {
         finish(work);
     }
@@ -157,7 +157,7 @@ static void probe(struct target *target)
     if (r == TT_OK) {
         work->out_count++;
         work->effector->out_count++;
-    } else if (r != TT_EBUSY) { /* that we have no room or descriptors says nothing of it */
+    } else if (r != TT_EBUSY) { /* a local resource limit is not the server's failure */
         judge(target, tt_err_cause(&err));
     }
 }
@@ -175,7 +175,7 @@ static void probed(void *ctx, const char *why)
         judge(target, was_late ? "it does not answer in time" : why);
     }
     if (was_late && !work->has_news && !work->is_ending) {
-        probe(target); /* its round has begun */
+        probe(target); /* the next round has already started */
     }
     if (work->is_ending && work->out_count == 0) {
         finish(work);
@@ -237,7 +237,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     tt_timer_start(&work->round, 0, (uint64_t)option(work, "periodSeconds") * 1000);
 }
 
-/* Its time is over: it ends with what is known. */
+/* Completes the call with the current results when it times out. */
 static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 {
     struct work *work = call->work;

@@ -1,42 +1,43 @@
-/* The effector of record sets, over TCP (RFC 7766): one connection a call, one or two messages.
+/* The DNS effector reads and writes record sets over TCP (RFC 7766), with one connection and one or
+ * two messages per call.
  *
- *   DIALLING → ASKING ──answer──▶ CLOSING → done
- *                ▲  └─ look first, then write ─┘
+ *   DIALLING → ASKING ──response──▶ CLOSING → done
+ *                ▲  └─ query first, then write ─┘
  *
- * A write names what it expects to find, so the server itself sees to it that records of others are
- * not overwritten, whoever writes and however late. A write that is repeated looks first: when the
- * records are as it would make them, it has been done; unless they were before it, when only the
- * server can tell.
+ * A write lists the expected records as prerequisites, so the server itself prevents overwriting
+ * foreign records, even if the write is delayed. A repeated write queries first: if the records
+ * already have the desired values, it has succeeded. If they had those values before the first
+ * attempt, only the server can decide, and the write is sent.
  *
- * Whatever goes wrong is said once, when the socket is closed. Before the write was sent nothing
- * has happened; after it, only an answer can tell: TT_ETIMEOUT. */
+ * An error is reported once, when the socket is closed. Before the write is sent, nothing has
+ * changed. Afterwards, the outcome is unknown without a response: TT_ETIMEOUT. */
 #include "base/sm.h"
 #include "lib/curl/dial.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/record_set.h"
 
 enum { RUNNING_MAX = 64, SHARE_MAX = 16, STARTS_PER_S = 500, READ_SIZE = 4096, DNS_PORT = 53 };
-enum { PREFIX_SIZE = 2 }; /* of a message over TCP: its size */
+enum { PREFIX_SIZE = 2 }; /* length prefix of a message over TCP */
 enum state { DIALLING, ASKING, CLOSING };
 
 struct work {
-    struct tt_effect_call *call;    /* the dispatcher's, until we say done */
+    struct tt_effect_call *call;    /* the dispatcher's, until tt_effect_done */
     struct tt_sm sm;                /* enum state */
-    struct tt_dial *dial;           /* state DIALLING, once it has begun */
-    uv_tcp_t socket;                /* open from start to closed */
-    uv_write_t write;               /* of the message that is out */
-    struct dns_record_set set;      /* as wanted; in the call's arena */
-    struct dns_record_set expected; /* what a write wants to find */
+    struct tt_dial *dial;           /* while DIALLING */
+    uv_tcp_t socket;                /* open from start() until closed() */
+    uv_write_t write;               /* of the pending message */
+    struct dns_record_set set;      /* desired records; in the call's arena */
+    struct dns_record_set expected; /* a write's prerequisites */
     struct dns_key key;             /* in the call's arena */
-    bool is_look;                   /* the message that is out is a question */
-    bool wants_write;               /* one is to follow, or is out */
-    bool is_written;                /* it may have arrived */
-    struct dns_message asked;       /* that is out */
-    uint8_t prefix[PREFIX_SIZE];    /* its size */
-    struct tt_buf received;         /* of the answer, with its size */
-    int code;                       /* what will be said */
-    struct tt_buf result;           /* likewise */
-    struct tt_err err;              /* likewise: the message */
+    bool is_look;                   /* the pending message is a query */
+    bool wants_write;               /* an update follows or is pending */
+    bool is_written;                /* the update may have reached the server */
+    struct dns_message asked;       /* the pending message */
+    uint8_t prefix[PREFIX_SIZE];    /* its length */
+    struct tt_buf received;         /* the response, with its length prefix */
+    int code;                       /* outcome of the call */
+    struct tt_buf result;           /* result of the call */
+    struct tt_err err;              /* error of the call */
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -51,7 +52,7 @@ static const struct tt_sm_state states[] = {
 };
 static const struct tt_sm_def machine = {"dns", states, 3, is_sane};
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void say(struct tt_effect_call *call, int code, struct tt_str result,
                 const struct tt_err *err)
@@ -83,7 +84,7 @@ static void closed(uv_handle_t *handle)
 static void finish(struct work *work, int code)
 {
     if (tt_sm_state(&work->sm) == CLOSING) {
-        return; /* the first reason counts */
+        return; /* the first outcome wins */
     }
     work->code = code != TT_OK && work->is_written && code != TT_ECONFLICT && code != TT_EFORBIDDEN
                      ? TT_ETIMEOUT
@@ -95,7 +96,7 @@ static void finish(struct work *work, int code)
     uv_close((uv_handle_t *)&work->socket, closed);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void ask(struct work *work, bool is_look);
 
@@ -113,7 +114,7 @@ static void answered(struct work *work, const struct dns_answer *answer)
                          ? TT_OK
                          : TT_FAIL(&work->err, TT_ETOOLARGE, "more records than we can hold"));
     } else if (record_set_fits(&work->set, answer, work->call->arena)) {
-        finish(work, TT_OK); /* an earlier try has done it */
+        finish(work, TT_OK); /* an earlier attempt succeeded */
     } else {
         ask(work, false);
     }
@@ -125,7 +126,7 @@ static void read_answer(struct work *work)
     const uint8_t *bytes = (const uint8_t *)work->received.ptr;
     size_t size = work->received.len >= PREFIX_SIZE ? (size_t)bytes[0] << 8 | bytes[1] : SIZE_MAX;
     if (size == SIZE_MAX || work->received.len < PREFIX_SIZE + size) {
-        return; /* more is to come */
+        return; /* incomplete */
     }
     struct tt_str message = tt_str(work->received.ptr + PREFIX_SIZE, size);
     int r = dns_answer(&work->asked, message, work->call->arena, &answer, &work->err);
@@ -269,7 +270,7 @@ static void start(struct tt_effector *self, struct tt_effect_call *call)
     tt_buf_init(&work->result, TT_EFFECT_RESULT_SIZE_MAX);
     tt_sm_init(&work->sm, &machine, DIALLING);
     int r = uv_tcp_init(tt_loop_uv(self->loop), &work->socket);
-    TT_ASSERT(r == 0); /* no socket is made yet */
+    TT_ASSERT(r == 0); /* does not create a socket yet */
     work->socket.data = work;
     r = read_request(work);
     if (r == TT_OK) {

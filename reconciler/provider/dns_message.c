@@ -1,10 +1,10 @@
-/* Records are made from the text of one zone-file line each, so that libldns checks them; what
- * comes back is written the same way, in lower case where DNS does not care. Texts of TXT records
- * are cut into strings of 255 bytes for the wire and joined again. As that loses something, what an
- * update expects is never made from such a text, but from the bytes that were seen.
+/* Each record is parsed from a zone file line, so that libldns validates it. Records in responses
+ * are formatted the same way, in lower case where DNS is case-insensitive. TXT values are split
+ * into 255-byte strings for the wire and joined again. That is lossy, so an update's prerequisites
+ * always use the observed bytes.
  *
- * An update's sections (RFC 2136): what must be there (class IN with data, or class NONE: no such
- * set), then the removal of the whole set (class ANY), then each new record. */
+ * An update (RFC 2136) consists of the prerequisites (class IN with data, or class NONE for no such
+ * set), the deletion of the whole set (class ANY), and the new records. */
 #include "reconciler/provider/dns_message.h"
 
 #include <ldns/ldns.h>
@@ -72,7 +72,7 @@ static int parse_record(const struct dns_record_set *set, const char *name, stru
     } else {
         tt_buf_str(&line, value);
     }
-    ldns_rdf *origin = ldns_dname_new_frm_str(set->zone); /* completes names in values */
+    ldns_rdf *origin = ldns_dname_new_frm_str(set->zone); /* origin for relative names in values */
     ldns_status status = tt_buf_ok(&line)
                              ? ldns_rr_new_frm_str(ret, line.ptr, set->ttl, origin, NULL)
                              : LDNS_STATUS_ERR;
@@ -85,7 +85,7 @@ static int parse_record(const struct dns_record_set *set, const char *name, stru
     return TT_OK;
 }
 
-/* A record that only says its name and type. */
+/* Creates a record without data. */
 static ldns_rr *bare_record(const char *name, ldns_rr_type type, ldns_rr_class class)
 {
     ldns_rr *rr = ldns_rr_new();
@@ -137,7 +137,7 @@ static int check_type(const struct dns_record_set *set, ldns_rr_type *ret, struc
     return *ret != 0 ? TT_OK : TT_FAIL(err, TT_EINVALID, "%s is no type of records", set->type);
 }
 
-/* Signs the packet and puts it on the wire; the packet is freed in any case. */
+/* Signs and serializes the packet. Always frees it. */
 static int finish(ldns_pkt *packet, const struct dns_record_set *about, const struct dns_key *key,
                   struct dns_message *ret_message, struct tt_err *err)
 {
@@ -184,7 +184,7 @@ int dns_query(const struct dns_record_set *about, const struct dns_key *key,
     if (owner == NULL) {
         return TT_FAIL(err, TT_EINVALID, "%s is no name", name);
     }
-    ldns_pkt *packet = ldns_pkt_query_new(owner, type, LDNS_RR_CLASS_IN, 0); /* takes the name */
+    ldns_pkt *packet = ldns_pkt_query_new(owner, type, LDNS_RR_CLASS_IN, 0); /* takes ownership of the name */
     return packet != NULL ? finish(packet, about, key, ret_message, err)
                           : TT_FAIL(err, TT_EINVALID, "no question can be made for %s", name);
 }
@@ -210,7 +210,7 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
     ldns_rdf *zone = r == TT_OK ? ldns_dname_new_frm_str(set->zone) : NULL;
     ldns_pkt *packet = zone != NULL
                            ? ldns_update_pkt_new(zone, LDNS_RR_CLASS_IN, conditions, changes, NULL)
-                           : NULL; /* takes the zone, copies the lists */
+                           : NULL; /* takes ownership of the zone; copies the lists */
     ldns_rr_list_deep_free(conditions);
     ldns_rr_list_deep_free(changes);
     if (r != TT_OK) {
@@ -222,13 +222,13 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
 
 /* ---- reading ---- */
 
-/* "v=spf1" "-all" → v=spf1-all. No object can hold a NUL: it is shown as bytes that are not UTF-8
- * are, by U+FFFD. */
+/* Joins a TXT record's strings: "v=spf1" "-all" becomes v=spf1-all. Objects cannot contain NUL, so
+ * it becomes U+FFFD, like invalid UTF-8. */
 static void join_texts(const ldns_rr *rr, struct tt_buf *out)
 {
     for (size_t i = 0; i < ldns_rr_rd_count(rr); i++) {
         const ldns_rdf *part = ldns_rr_rdf(rr, i);
-        const uint8_t *data = ldns_rdf_data(part); /* its size, then the bytes */
+        const uint8_t *data = ldns_rdf_data(part); /* a length byte, then the data */
         size_t size = ldns_rdf_size(part) > 0 ? data[0] : 0;
         for (size_t k = 1; k <= size && k < ldns_rdf_size(part); k++) {
             tt_buf_str(out,
@@ -253,7 +253,7 @@ static bool write_value(const ldns_rr *rr, struct tt_arena *arena, struct tt_str
         join_texts(rr, &text);
     } else {
         ldns_rr *plain = ldns_rr_clone(rr);
-        ldns_rr2canonical(plain); /* names in lower case */
+        ldns_rr2canonical(plain); /* lower-cases names */
         for (size_t i = 0; i < ldns_rr_rd_count(plain); i++) {
             char *part = ldns_rdf2str(ldns_rr_rdf(plain, i));
             tt_buf_printf(&text, "%s%s", i > 0 ? " " : "", part != NULL ? part : "");
@@ -283,7 +283,7 @@ static int by_text(const void *a, const void *b)
     return tt_str_cmp(*first, *second);
 }
 
-/* Sorted, each once: sets have no order, and wishes may say a value twice. How many are left. */
+/* Sorts and deduplicates the strings, because a spec may repeat a value. Returns the new count. */
 static size_t make_set(struct tt_str *texts, size_t count)
 {
     size_t kept = 0;
@@ -296,7 +296,7 @@ static size_t make_set(struct tt_str *texts, size_t count)
     return kept;
 }
 
-/* The values of those records of a list that have this name and type. */
+/* Reads the values of the records in `list` that have this name and type. */
 static int read_values(const ldns_rr_list *list, const char *name, ldns_rr_type type,
                        struct tt_arena *arena, struct dns_answer *answer, struct tt_err *err)
 {
@@ -389,8 +389,8 @@ static int check_answer(const struct dns_message *asked, struct tt_str bytes, ld
     if (ldns_pkt_id(packet) != asked->id || !ldns_pkt_qr(packet)) {
         return TT_FAIL(err, TT_EPROTO, "the name server answers something else");
     }
-    /* An error may come unsigned, because the server did not accept the signature. That there is no
-     * such name is an answer like others. */
+    /* An error response may be unsigned, because the server may have rejected the signature.
+     * NXDOMAIN is a normal response and must be signed. */
     ldns_pkt_rcode code = ldns_pkt_get_rcode(packet);
     bool is_error = code != LDNS_RCODE_NOERROR && code != LDNS_RCODE_NXDOMAIN;
     bool is_signed = ldns_pkt_tsig(packet) != NULL;
@@ -402,9 +402,9 @@ static int check_answer(const struct dns_message *asked, struct tt_str bytes, ld
     return TT_FAIL(err, TT_EPROTO, "the answer is not signed with the key %s", key->name);
 }
 
-/* Of a name that it has delegated a zone says nothing with authority, but refers to others: then
- * its NS records stand in the authority section, and their addresses (glue) in the additional one
- * (RFC 1034, 4.3.2). */
+/* Returns the section that holds the records. For a delegated name the server returns a referral,
+ * with the NS records in the authority section and their glue in the additional section (RFC 1034,
+ * 4.3.2). */
 static const ldns_rr_list *section_of(const ldns_pkt *packet, ldns_rr_type type)
 {
     if (ldns_pkt_aa(packet) || ldns_pkt_ancount(packet) > 0) {

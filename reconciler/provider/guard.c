@@ -1,11 +1,13 @@
-/*   RUNNING ──time over, SIGTERM──▶ ENDING (SIGTERM to the group) ──grace──▶ SIGKILL to the group
- *      │                              │
- *      └──────── it has ended ◀───────┘   whatever the group still has: SIGKILL, wait
+/* Supervises one process group.
+ *
+ *   RUNNING ──timeout, SIGTERM──▶ ENDING (SIGTERM to the group) ──grace──▶ SIGKILL to the group
+ *      │                             │
+ *      └──────── leader exited ◀─────┘   SIGKILL the rest of the group, wait
  *                     └─▶ remove the directory, report
  *
- * The group is the program's, not ours. Its number cannot be taken by others while we have not
- * waited for the program, so signals go where they should. The server's end of the report's pipe is
- * watched: when it closes, the server has died, and the group is killed at once. */
+ * The executable has its own process group. Its ID cannot be reused until the guard reaps the
+ * leader, so signals always reach the right processes. If the server's end of the report pipe
+ * closes, the server has died, and the group is killed immediately. */
 #include "reconciler/provider/guard.h"
 
 #include <errno.h>
@@ -26,22 +28,22 @@
 enum { GRACE_MS = 5000, ARGUMENTS_MIN = 5 };
 
 struct guard {
-    const char *dir;      /* of the program, removed at the end */
+    const char *dir;      /* working directory, removed on exit */
     uint64_t timeout_ms;  /* until SIGTERM */
     uint64_t cpu_s;       /* 0: no limit */
-    uint64_t memory_size; /* likewise */
-    char **program;       /* its arguments, ending with NULL */
-    pid_t pid;            /* of the program, and its group */
-    int signals;          /* descriptor: SIGCHLD and SIGTERM */
-    uint64_t deadline_ms; /* monotonic: of the next step */
-    enum guard_how ended; /* GUARD_EXITED as long as we have not ended it */
+    uint64_t memory_size; /* 0: no limit */
+    char **program;       /* argv, NULL-terminated */
+    pid_t pid;            /* the child and its process group */
+    int signals;          /* signalfd for SIGCHLD and SIGTERM */
+    uint64_t deadline_ms; /* monotonic time of the next signal */
+    enum guard_how ended; /* GUARD_EXITED unless the guard terminated it */
     bool is_alone;        /* the server has died */
 };
 
 static void report(enum guard_how how, int value)
 {
     const struct guard_report said = {.how = (int32_t)how, .value = value};
-    TT_IGNORE(write(TT_GUARD_REPORT_FD, &said, sizeof said) < 0); /* nobody there: nobody asks */
+    TT_IGNORE(write(TT_GUARD_REPORT_FD, &said, sizeof said) < 0); /* fails only if the server has died */
 }
 
 static void limit(int resource, uint64_t value)
@@ -59,9 +61,9 @@ _Noreturn static void become_program(const struct guard *guard)
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     (void)signal(SIGPIPE, SIG_DFL);
-    (void)setpgid(0, 0); /* as our parent does: whoever comes first */
+    (void)setpgid(0, 0); /* the parent does the same, to avoid a race */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-    limit(RLIMIT_CORE, 0); /* it may hold Secrets */
+    limit(RLIMIT_CORE, 0); /* a core dump may contain Secrets */
     if (guard->cpu_s > 0) {
         limit(RLIMIT_CPU, guard->cpu_s);
     }
@@ -81,7 +83,7 @@ static void end_group(struct guard *guard, enum guard_how why)
     guard->deadline_ms = tt_clock_ms(tt_clock_real()) + GRACE_MS;
 }
 
-/* The program has ended, and nobody has waited for it yet. */
+/* Reports whether the child has exited, without reaping it. */
 static bool has_ended(const struct guard *guard)
 {
     siginfo_t info = {.si_pid = 0};
@@ -118,12 +120,13 @@ static void watch(struct guard *guard)
     }
 }
 
-/* Orphans of the group are our children now. */
+/* Kills and reaps the group, whose orphans are the guard's children. Returns the leader's wait
+ * status. */
 static int bury(const struct guard *guard)
 {
     int status = 0;
     pid_t waited;
-    (void)kill(-guard->pid, SIGKILL); /* what it has left running */
+    (void)kill(-guard->pid, SIGKILL); /* leftover processes */
     while (waitpid(guard->pid, &status, 0) < 0 && errno == EINTR) {
     }
     do {
@@ -143,7 +146,7 @@ static bool read_arguments(int argc, char **argv, struct guard *ret)
 static int open_signals(void)
 {
     sigset_t set;
-    (void)sigemptyset(&set); /* cannot fail with signals that exist */
+    (void)sigemptyset(&set); /* cannot fail for valid signals */
     (void)sigaddset(&set, SIGCHLD);
     (void)sigaddset(&set, SIGTERM);
     (void)sigprocmask(SIG_SETMASK, &set, NULL);
@@ -154,10 +157,10 @@ int tt_guard_run(int argc, char **argv)
 {
     struct guard guard;
     if (!read_arguments(argc, argv, &guard) || fcntl(TT_GUARD_REPORT_FD, F_SETFD, FD_CLOEXEC) < 0) {
-        return EXIT_FAILURE; /* nobody but process.c starts it */
+        return EXIT_FAILURE; /* only process.c starts the guard */
     }
-    (void)close_range(TT_GUARD_REPORT_FD + 1, UINT32_MAX, 0); /* the server's, if any */
-    (void)signal(SIGPIPE, SIG_IGN); /* a report to a server that has died */
+    (void)close_range(TT_GUARD_REPORT_FD + 1, UINT32_MAX, 0); /* descriptors inherited from the server */
+    (void)signal(SIGPIPE, SIG_IGN); /* the server may die before the report */
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     guard.signals = open_signals();
     guard.ended = GUARD_EXITED;
@@ -169,8 +172,8 @@ int tt_guard_run(int argc, char **argv)
     if (guard.pid < 0) {
         report(GUARD_NOT_STARTED, errno);
     } else {
-        (void)setpgid(guard.pid, guard.pid); /* refused when it has begun, and has done it itself */
-        (void)close_range(STDIN_FILENO, STDERR_FILENO, 0); /* the program's alone */
+        (void)setpgid(guard.pid, guard.pid); /* fails after exec, but the child has set it then */
+        (void)close_range(STDIN_FILENO, STDERR_FILENO, 0); /* only the child keeps these open */
         watch(&guard);
         int status = bury(&guard);
         if (guard.ended != GUARD_EXITED) {
@@ -181,6 +184,6 @@ int tt_guard_run(int argc, char **argv)
             report(GUARD_EXITED, WEXITSTATUS(status));
         }
     }
-    TT_IGNORE(tt_dir_remove_tree(guard.dir, NULL)); /* the server tries again */
+    TT_IGNORE(tt_dir_remove_tree(guard.dir, NULL)); /* the server retries */
     return EXIT_SUCCESS;
 }

@@ -1,14 +1,14 @@
-/* The effector of load balancers: talks to the runtime API of a HAProxy, which takes one line and
- * hangs up after its answer.
+/* The HAProxy effector uses the runtime API, which accepts one line per connection and closes it
+ * after the response.
  *
  *   write   DIALLING → TALKING → HANGING_UP → done
- *   watch   DIALLING → TALKING → HANGING_UP ─▶ as it was seen last: RESTING ─▶ DIALLING …
- *                                          └─▶ something has changed → done
+ *   watch   DIALLING → TALKING → HANGING_UP ─▶ unchanged: RESTING ─▶ DIALLING ...
+ *                                          └─▶ changed → done
  *
- * A watch lasts until there is news or its time is over, so that a failed server is known at once
- * and nothing is written while all is well. It changes nothing. Writes are short and can be
- * repeated: to add a server that is there, or to remove one that is not, only makes HAProxy
- * complain, and the next look tells what is true. */
+ * A watch is read-only and polls until something changes or it times out, so a failed server is
+ * reported immediately and nothing is written while the state is stable. Writes are short and safe
+ * to repeat: adding an existing server or removing a missing one only yields an error message, and
+ * the next watch reports the actual state. */
 #include "base/json.h"
 #include "base/sm.h"
 #include "lib/curl/dial.h"
@@ -16,33 +16,33 @@
 #include "reconciler/provider/provider.h"
 
 enum {
-    RUNNING_MAX = 512, /* a watch for each balancer */
-    SHARE_MAX = 512,   /* balancers belong to no namespace */
+    RUNNING_MAX = 512, /* one watch per load balancer */
+    SHARE_MAX = 512,   /* load balancers are cluster-scoped */
     STARTS_PER_S = 1000,
     LOOK_EVERY_MS = 250,
     TALK_MS_MAX = 2000,
     ARENA_CHUNK = 16 << 10,
     READ_SIZE = 16 << 10,
     ANSWER_SIZE_MAX = 2 << 20,
-    ORDERS_SIZE_MAX = 15 << 10, /* what HAProxy reads as one line */
+    ORDERS_SIZE_MAX = 15 << 10, /* HAProxy's maximum line length */
 };
 enum state { DIALLING, TALKING, HANGING_UP, RESTING, ENDING };
 
 struct work {
-    struct tt_effect_call *call; /* the dispatcher's, until we say done */
+    struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
     struct tt_loop *loop;        /* borrowed */
     struct tt_sm sm;             /* enum state */
-    bool is_watch;               /* else a write */
-    bool is_over;                /* cancelled: it ends with what is known */
-    struct tt_timer timer; /* of a rest, and of a conversation that hangs; open all the time */
-    struct tt_dial *dial;  /* state DIALLING */
+    bool is_watch;               /* otherwise a write */
+    bool is_over;                /* completes with the current state */
+    struct tt_timer timer; /* poll interval and exchange timeout; always open */
+    struct tt_dial *dial;  /* while DIALLING */
     uv_tcp_t socket;       /* open from DIALLING to HANGING_UP */
-    uv_write_t write;      /* of the line */
-    struct tt_buf line;    /* what is said */
-    struct tt_buf answer;  /* so far */
-    struct tt_buf now;     /* a watch: how it is; a write: its result */
-    int code;              /* what will be said */
-    struct tt_err err;     /* likewise: the message */
+    uv_write_t write;
+    struct tt_buf line;    /* the commands to send */
+    struct tt_buf answer;  /* received so far */
+    struct tt_buf now;     /* a watch's observed state, or a write's result */
+    int code;              /* outcome of the call */
+    struct tt_err err;     /* error of the call */
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -60,7 +60,7 @@ static const struct tt_sm_state states[] = {
 };
 static const struct tt_sm_def machine = {"haproxy", states, 5, is_sane};
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void timer_closed(struct tt_timer *timer)
 {
@@ -84,11 +84,11 @@ static void finish(struct work *work, int code)
     tt_timer_close(&work->timer, timer_closed);
 }
 
-/* ---- a conversation ---- */
+/* ---- one exchange ---- */
 
 static void begin(struct work *work);
 
-/* Is it as it was when the watch began? */
+/* Reports whether the state equals the request's `seen`. */
 static bool is_as_seen(const struct work *work)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ANSWER_SIZE_MAX);
@@ -98,7 +98,7 @@ static bool is_as_seen(const struct work *work)
            yyjson_equals(yyjson_doc_get_root(now), seen);
 }
 
-/* What was said, once the line is free again. */
+/* Processes the response after the connection is closed. */
 static void heard(struct work *work)
 {
     struct tt_str answer = tt_buf_view(&work->answer);
@@ -137,7 +137,7 @@ static void hung_up(uv_handle_t *handle)
 static void hang_up(struct work *work, int code)
 {
     if (tt_sm_state(&work->sm) == HANGING_UP) {
-        return; /* the first reason counts */
+        return; /* the first outcome wins */
     }
     if (work->dial != NULL) {
         tt_dial_cancel(work->dial);
@@ -205,7 +205,7 @@ static void begin(struct work *work)
                                          .done = dialled,
                                          .ctx = work};
     int r = uv_tcp_init(tt_loop_uv(work->loop), &work->socket);
-    TT_ASSERT(r == 0); /* no socket is made yet */
+    TT_ASSERT(r == 0); /* does not create a socket yet */
     work->socket.data = work;
     tt_buf_reset(&work->answer);
     tt_timer_start(&work->timer, TALK_MS_MAX, 0);
@@ -257,7 +257,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     }
 }
 
-/* A watch whose time is over ends with what it sees; a write is not waited for. */
+/* Completes a watch with its current state, and aborts a write. */
 static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 {
     struct work *work = call->work;

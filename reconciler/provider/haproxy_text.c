@@ -1,15 +1,14 @@
-/* Little is to be read: "show stat" answers with a table (CSV, whose first line names the columns)
- * and an empty line, "show info" with a line for each of its facts, and orders answer with a line
- * each, empty where nothing is to be said.
- * Checked against HAProxy 2.6; its management guide, "Unix Socket commands", describes both. */
+/* "show stat" returns CSV with a header line, followed by an empty line. "show info" returns one
+ * line per value. Other commands return one line each, which may be empty. Tested against HAProxy
+ * 2.6; see "Unix Socket commands" in its management guide. */
 #include "reconciler/provider/haproxy_text.h"
 
 #include <stdarg.h>
 
 #include "base/json.h"
 
-#define TYPE_SERVER "4"    /* of "show stat": servers, without the sums of the section */
-enum { DOUBT_FACTOR = 4 }; /* how much more often a server is checked then */
+#define TYPE_SERVER "4"    /* "show stat" filter: servers only, no totals */
+enum { DOUBT_FACTOR = 4 }; /* check frequency multiplier for a suspect server */
 
 /* ---- the table ---- */
 
@@ -21,11 +20,12 @@ static const char *const titles[COLUMNS] = {
 enum { CELLS_MAX = 256 };
 
 struct table {
-    enum column columns[CELLS_MAX]; /* what each cell of a line is; COLUMNS: nothing we need */
-    size_t count;                   /* of columns in use */
+    enum column columns[CELLS_MAX]; /* column of each cell; COLUMNS: ignored */
+    size_t count;
 };
 
-/* Cuts a cell off the line; one in quotes may hold commas. False: there is none left. */
+/* Removes the next cell from the line; a quoted cell may contain commas. Returns false at the
+ * end. */
 static bool cut_cell(struct tt_str *line, struct tt_str *ret)
 {
     if (!tt_str_starts(*line, TT_STR("\""))) {
@@ -38,7 +38,7 @@ static bool cut_cell(struct tt_str *line, struct tt_str *ret)
     return tt_str_cut(line, ',', &behind) || ret->len > 0;
 }
 
-/* All that we need must be there. */
+/* Parses the header line. Returns false if a required column is missing. */
 static bool read_titles(struct tt_str line, struct table *table)
 {
     struct tt_str cell;
@@ -59,14 +59,15 @@ static bool is_zero(struct tt_str cell)
     return cell.len == 0 || tt_str_eq_c(cell, "0");
 }
 
-/* "UP", "UP 1/3", "DOWN", "DOWN 1/2", "MAINT (resolution)", "DRAIN", "no check" … */
+/* Maps HAProxy's status ("UP", "UP 1/3", "DOWN", "DOWN 1/2", "MAINT (resolution)", "DRAIN", "no
+ * check") to a state. */
 static const char *state_of(const struct tt_str cells[COLUMNS])
 {
     if (tt_str_starts(cells[STATUS], TT_STR("UP"))) {
         return "Up";
     }
     if (tt_str_starts(cells[STATUS], TT_STR("DOWN"))) {
-        /* A star: a check is under way, here the first one. */
+        /* An asterisk marks a check in progress, here the first one. */
         bool is_rising = cells[STATUS].len > 4 || tt_str_eq_c(cells[CHECK], "INI") ||
                          tt_str_eq_c(cells[CHECK], "* INI");
         return is_rising ? "Starting" : "Down";
@@ -79,7 +80,7 @@ static void write_server(struct tt_json_writer *w, const struct tt_str cells[COL
     uint64_t weight = 0;
     const char *state = state_of(cells);
     bool is_out = strcmp(state, "Out") == 0;
-    (void)tt_str_to_u64(cells[WEIGHT], &weight); /* else it has none: as 0 */
+    (void)tt_str_to_u64(cells[WEIGHT], &weight); /* 0 if absent */
     tt_json_object(w, NULL);
     tt_json_str(w, "name", cells[NAME]);
     tt_json_str(w, "address", cells[ADDRESS]);
@@ -95,7 +96,7 @@ static void write_server(struct tt_json_writer *w, const struct tt_str cells[COL
     tt_json_object_end(w);
 }
 
-/* Of the process, in what it says of itself. */
+/* Writes the process's start time from "show info". */
 static void write_start(struct tt_json_writer *w, struct tt_str info)
 {
     const struct tt_str title = TT_STR("Start_time_sec: ");
@@ -139,9 +140,10 @@ int haproxy_read(struct tt_str answer, struct tt_buf *json, struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- what is said ---- */
+/* ---- commands ---- */
 
-/* Neither a blank nor what ends an order: nothing that would begin another one. */
+/* Reports whether the argument is safe: it has no space or separator that could inject a
+ * command. */
 static bool is_word(struct tt_str word)
 {
     for (size_t i = 0; i < word.len; i++) {
@@ -161,12 +163,12 @@ bool haproxy_ask(struct tt_buf *buf, struct tt_str section)
 }
 
 struct target {
-    struct tt_buf *buf;    /* what is written to */
-    struct tt_str section; /* of the server */
-    struct tt_str name;    /* the server's */
+    struct tt_buf *buf;
+    struct tt_str section;
+    struct tt_str name;
 };
 
-/* A command about the server, with what comes behind its name. */
+/* Appends a command for the server; `fmt` formats the arguments after its name. */
 static void say(const struct target *to, const char *command, const char *fmt, ...) TT_PRINTF(3, 4);
 static void say(const struct target *to, const char *command, const char *fmt, ...)
 {
@@ -178,8 +180,8 @@ static void say(const struct target *to, const char *command, const char *fmt, .
     va_end(args);
 }
 
-/* A server that is told to be ready counts as up until a check fails; so it is told that it is down
- * until they succeed. */
+/* Enables the server. HAProxy treats a ready server as up until a check fails, so its health is set
+ * to down until checks succeed. */
 static void enter(const struct target *to)
 {
     say(to, "enable health", "%s", "");
@@ -193,8 +195,8 @@ static void leave(const struct target *to)
     say(to, "del server", "%s", "");
 }
 
-/* In doubt a server is checked more often: once a check has told something new, as long as it is
- * down, and as soon as a request does not reach it. */
+/* Adds the server. It is checked more often while a transition is pending, while it is down, and
+ * after a connection error. */
 static void add(const struct target *to, yyjson_val *order, struct tt_str ip)
 {
     bool is_v6 = tt_str_find(ip, ':') >= 0;
@@ -252,7 +254,7 @@ bool haproxy_order(struct tt_buf *buf, struct tt_str section, yyjson_val *orders
     return tt_buf_ok(buf);
 }
 
-/* What is said of orders that were obeyed. */
+/* Reports whether the line is a success message. */
 static bool is_praise(struct tt_str line)
 {
     static const char *const praise[] = {"New server registered", "Server deleted", "IP changed",

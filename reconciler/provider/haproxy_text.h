@@ -1,41 +1,41 @@
-/* What is said to a HAProxy's runtime API, and what its answers mean. Pure: no socket, no clock.
+/* Formats commands for HAProxy's runtime API and parses its responses. All functions are pure.
  *
- * Ownership: views borrow from the text that was read. Thread: any. Errors: TT_EPROTO for an answer
- * that is not HAProxy's, TT_ENOTFOUND for a section that it does not have. */
+ * Ownership: views borrow from the parsed text.
+ * Thread: any.
+ * Errors: TT_EPROTO for a response that is not HAProxy's, TT_ENOTFOUND for an unknown backend. */
 #ifndef RECONCILER_PROVIDER_HAPROXY_TEXT_H
 #define RECONCILER_PROVIDER_HAPROXY_TEXT_H
 
 #include "base/buf.h"
 #include "lib/json/json.h"
 
-/* Asks for the servers of a backend section. False: no section can be called so. */
+/* Appends the query for a backend's servers. Returns false if the backend name is invalid. */
 bool haproxy_ask(struct tt_buf *buf, struct tt_str section) TT_MUST_USE;
-/* The answer as JSON, a server each:
+/* Converts the response to JSON:
  *
- *   {"servers": [{"name": …, "address": "10.0.0.1:80", "weight": 100, "state": …, "check": …,
- *                 "busy": true}],
+ *   {"servers": [{"name": ..., "address": "10.0.0.1:80", "weight": 100, "state": ...,
+ *                 "check": ..., "busy": true}],
  *    "started": 1798113943}
  *
- * state: Up, Down, Starting (its checks have not succeeded yet) or Out (it gets no requests,
- * because somebody said so). check: why it is Down, for people. busy: it is Out and has connections
- * left. started: when the process was, which tells one that has lost its servers; a HAProxy before
- * 2.6 may not say it. What changes with each request is left out, so that equal texts mean that
- * nothing happened.
- */
+ * state is Up, Down, Starting (checks have not succeeded yet) or Out (administratively disabled).
+ * check is the reason for Down. busy means Out with open connections. started is the process's
+ * start time, which reveals a restart that lost the servers; HAProxy before 2.6 may omit it.
+ * Traffic counters are omitted, so equal output means that nothing has changed. */
 int haproxy_read(struct tt_str answer, struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
 
-/* Orders for servers of a section, as one line. An order is an object: `do`, `name` and
+/* Appends commands for a backend's servers as one line. Each command is an object with `do`, `name`
+ * and these fields:
  *
- *   add      ip, port, weight, check {periodSeconds, failureThreshold, successThreshold}: a new
- * one, which gets requests once its checks succeed set      ip, port, weight: of one that is there
- *   enter    it gets requests again, once its checks succeed
- *   leave    it gets no more requests, and goes if it has no connections
- *   cut      the same, and its connections end
+ *   add    ip, port, weight, check {periodSeconds, failureThreshold, successThreshold}:
+ *          adds a server, which receives traffic once its checks succeed
+ *   set    ip, port, weight: updates an existing server
+ *   enter  re-enables the server once its checks succeed
+ *   leave  disables the server, and deletes it if it has no connections
+ *   cut    closes its connections first, then acts like leave
  *
- * False: one of them is none, or has a word that cannot stand in an order, or there are too many
- * for the buffer. */
+ * Returns false if a command is unknown or has an unsafe argument, or the buffer overflows. */
 bool haproxy_order(struct tt_buf *buf, struct tt_str section, yyjson_val *orders) TT_MUST_USE;
-/* The first complaint in the answer to orders; empty when there is none. */
+/* Returns the first error in the response to commands, or an empty string. */
 struct tt_str haproxy_complaint(struct tt_str answer);
 
 #endif

@@ -1,10 +1,10 @@
-/* The effector of HTTP tasks: one request of a workflow to a host that the operator allows.
+/* The HTTP effector sends one request of a workflow task to a host that the operator allows.
  *
- * The request has the members that Step Functions knows for `http:invoke`. Who may write a workflow
- * says where it goes, so the host is checked here, against a list that only the operator can
- * change; web.h sees to TLS, and to addresses that nobody may ask. Credentials are read from a
- * Secret of the workflow's namespace, and stand nowhere else. Functions have a class of their own,
- * as theirs may take many minutes. */
+ * The request has the fields of Step Functions' `http:invoke`. Workflow authors choose the URL, so
+ * the host is checked against a list that only the operator can change; web.h handles TLS and
+ * forbidden addresses. Credentials are read from a Secret in the workflow's namespace and are not
+ * stored elsewhere. Functions use a separate effect class, because they may run for many minutes.
+ */
 #include "base/egress.h"
 #include "base/json.h"
 #include "lib/curl/client.h"
@@ -16,21 +16,21 @@ enum {
     RUNNING_MAX = 256,
     SHARE_MAX = 64,
     STARTS_PER_S = 1000,
-    ANSWER_SIZE_MAX = 256 << 10, /* a payload */
-    ANSWERS_SIZE_MAX = 32 << 20, /* of all answers that are being read */
+    ANSWER_SIZE_MAX = 256 << 10, /* the payload limit */
+    ANSWERS_SIZE_MAX = 32 << 20, /* total of all responses being read */
     URL_SIZE_MAX = 8 << 10,
-    BODY_SIZE_MAX = TT_EFFECT_REQUEST_SIZE_MAX, /* it is a part of that */
+    BODY_SIZE_MAX = TT_EFFECT_REQUEST_SIZE_MAX, /* the body is part of the effect's request */
     SCRATCH_CHUNK = 16 << 10,
-    SCRATCH_MAX = 8 << 20, /* bytes of memory that an answer may take as JSON */
+    SCRATCH_MAX = 8 << 20, /* memory for parsing a response as JSON */
 };
 
 struct work {
-    struct tt_effect_call *call; /* the dispatcher's, until we say done */
-    struct tt_web_call *request; /* while it runs */
+    struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
+    struct tt_web_call *request; /* while in flight */
     struct tt_buf url, body;     /* of the request */
 };
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void finish(struct work *work, const struct tt_effect_end *end)
 {
@@ -41,7 +41,7 @@ static void finish(struct work *work, const struct tt_effect_end *end)
     tt_free(work);
 }
 
-/* The others are for those who carried the answer. */
+/* Writes the response headers that tasks need. Transport headers are omitted. */
 static void tell_headers(struct tt_json_writer *w, const struct tt_web_end *end)
 {
     static const char *const names[] = {"content-type", "x-amz-executed-version",
@@ -58,7 +58,8 @@ static void tell_headers(struct tt_json_writer *w, const struct tt_web_end *end)
     tt_json_object_end(w);
 }
 
-/* As Step Functions tells it: a body that is JSON as a value, any other as a text. */
+/* Builds the result as Step Functions does: a JSON body becomes a value, any other body a
+ * string. */
 static void done(void *ctx, const struct tt_web_end *end)
 {
     struct work *work = ctx;
@@ -90,7 +91,7 @@ static void done(void *ctx, const struct tt_web_end *end)
 
 /* ---- the request ---- */
 
-/* A text as it is, anything else as JSON. */
+/* Returns a string unchanged, and any other value as JSON. */
 static struct tt_str text_of(struct tt_arena *arena, yyjson_val *value)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -103,7 +104,7 @@ static struct tt_str text_of(struct tt_arena *arena, yyjson_val *value)
     return tt_str(copy, copy != NULL ? text.len : 0);
 }
 
-/* isJson: a text, too, is sent as JSON. */
+/* Writes the body. With isJson, a string is JSON-encoded too. */
 static void write_body(struct work *work, yyjson_val *body)
 {
     if (yyjson_is_true(yyjson_obj_get(work->call->request, "isJson"))) {
@@ -151,7 +152,7 @@ static size_t take_headers(struct work *work, yyjson_val *input,
     return taken;
 }
 
-/* An entry that may miss. */
+/* Returns an optional key of the Secret, or "". */
 static struct tt_str entry(struct tt_effect_call *call, struct tt_str secret, const char *name)
 {
     struct tt_str value = TT_STR(""), ns = tt_json_get_str(call->request, "namespace");
@@ -159,7 +160,8 @@ static struct tt_str entry(struct tt_effect_call *call, struct tt_str secret, co
                                                                                      : TT_STR("");
 }
 
-/* Of what the Secret has; signed requests are never sent with less. */
+/* Chooses the authentication scheme from the Secret's keys. A signed request never falls back to
+ * another scheme. */
 static enum tt_web_auth auth_of(const struct tt_web_request *request)
 {
     bool has_user = request->user.len > 0, has_secret = request->secret.len > 0;
@@ -169,7 +171,7 @@ static enum tt_web_auth auth_of(const struct tt_web_request *request)
     return has_user ? TT_WEB_AUTH_BASIC : has_secret ? TT_WEB_AUTH_BEARER : TT_WEB_AUTH_NONE;
 }
 
-/* "arn:…:connection/NAME/…", or the name of the Secret itself. */
+/* Loads the credentials. ConnectionArn is "arn:...:connection/NAME/..." or the Secret's name. */
 static int take_credentials(struct tt_effect_call *call, yyjson_val *input,
                             struct tt_web_request *request, struct tt_err *err)
 {
@@ -177,7 +179,7 @@ static int take_credentials(struct tt_effect_call *call, yyjson_val *input,
     ptrdiff_t slash = tt_str_find(name, '/');
     if (slash >= 0) {
         name = tt_str_skip(name, (size_t)slash + 1);
-        (void)tt_str_cut(&name, '/', &part); /* never NULL here */
+        (void)tt_str_cut(&name, '/', &part); /* cannot fail here */
         name = part;
     }
     bool is_signed = request->scope.len > 0;

@@ -1,4 +1,5 @@
-/* The name is checked as well as the file: an object must not lead anywhere else. */
+/* The name is validated as well as the file, so that an object cannot refer to a path outside the
+ * directory. */
 #include "reconciler/provider/installed.h"
 
 #include <sys/stat.h>
@@ -6,7 +7,8 @@
 
 enum { NAME_SIZE_MAX = 63 };
 
-/* Only its owner may change what lies at `path`, and that is somebody we trust. */
+/* Reports whether `path` has the given type, has a trusted owner and is writable only by that
+ * owner. */
 static bool is_trusted(const char *path, mode_t kind)
 {
     struct stat info;

@@ -1,16 +1,19 @@
-/* Programs that an operator has installed for objects to name.
+/* Finds the provider executables that an operator has installed. An executable must be directly in
+ * the providers directory. Both must be owned by root or the server's user, and be writable only by
+ * their owner.
  *
- * A program lies in the operator's folder itself, and nobody but its owner (root, or who runs the
- * server) can have put it there or changed it.
- * Ownership: the path lies in the arena. Thread: any. Errors: TT_ENOTFOUND, TT_EFORBIDDEN when
- * others can change it; the message says what to do. */
+ * Ownership: the path is allocated in the arena.
+ * Thread: any.
+ * Errors: TT_ENOTFOUND; TT_EFORBIDDEN if others can modify the executable. Messages include the
+ * remedy. */
 #ifndef RECONCILER_PROVIDER_INSTALLED_H
 #define RECONCILER_PROVIDER_INSTALLED_H
 
 #include "base/mem.h"
 #include "base/str.h"
 
-/* dir: the operator's folder; NULL: there is none. */
+/* Returns the path of the executable `name` in `dir`, which is NULL if no directory is
+ * configured. */
 int tt_installed_find(const char *dir, struct tt_str name, struct tt_arena *arena,
                       const char **ret_path, struct tt_err *err) TT_MUST_USE;
 

@@ -1,4 +1,5 @@
-/* How it went is told when its socket is closed, or its request has ended: then nothing is left. */
+/* The result is reported after the socket is closed or the request has ended, when no resources
+ * remain. */
 #include "reconciler/provider/probe.h"
 
 #include <stdio.h>
@@ -10,16 +11,16 @@
 enum { URL_SIZE_MAX = 4096, ANSWER_SIZE_MAX = 1 << 20, WHY_SIZE = 200 };
 
 struct tt_probe {
-    void (*done)(void *ctx, const char *why); /* see there */
-    void *ctx;                                /* passed to done */
-    struct tt_web_call *call;                 /* of a probe with a path */
-    struct tt_dial *dial;                     /* else, while it connects */
-    uv_tcp_t socket;                          /* likewise, until it is closed */
-    bool is_answered;                         /* it has connected */
-    char why[WHY_SIZE];                       /* if not */
+    void (*done)(void *ctx, const char *why);
+    void *ctx;
+    struct tt_web_call *call;                 /* HTTP probe */
+    struct tt_dial *dial;                     /* TCP probe, while connecting */
+    uv_tcp_t socket;                          /* TCP probe, until closed */
+    bool is_answered;                         /* the TCP probe succeeded */
+    char why[WHY_SIZE];                       /* the failure message */
 };
 
-/* ---- connections ---- */
+/* ---- TCP probes ---- */
 
 static void socket_closed(uv_handle_t *handle)
 {
@@ -34,7 +35,7 @@ static void connected(void *ctx, int code, const struct tt_err *err)
     probe->dial = NULL;
     probe->is_answered = code == TT_OK;
     if (code != TT_OK) {
-        (void)snprintf(probe->why, sizeof probe->why, "%s", tt_err_cause(err)); /* may be cut */
+        (void)snprintf(probe->why, sizeof probe->why, "%s", tt_err_cause(err)); /* may truncate */
     }
     uv_close((uv_handle_t *)&probe->socket, socket_closed);
 }
@@ -53,7 +54,7 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
                                          .done = connected,
                                          .ctx = probe};
     int r = uv_tcp_init(tt_loop_uv(request->loop), &probe->socket);
-    TT_ASSERT(r == 0); /* no socket is made yet */
+    TT_ASSERT(r == 0); /* does not create a socket yet */
     probe->socket.data = probe;
     r = tt_dial_start(request->loop, &dial, &probe->dial, err);
     if (r != TT_OK) {
@@ -62,7 +63,7 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
     return r;
 }
 
-/* ---- requests ---- */
+/* ---- HTTP probes ---- */
 
 static void answered(void *ctx, const struct tt_web_end *end)
 {
@@ -94,7 +95,7 @@ static int ask(struct tt_probe *probe, const struct tt_probe_request *request, s
     return r;
 }
 
-/* ---- all of them ---- */
+/* ---- API ---- */
 
 int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret_probe,
                    struct tt_err *err)
@@ -111,7 +112,7 @@ void tt_probe_cancel(struct tt_probe *probe)
 {
     if (probe->call != NULL) {
         tt_web_cancel(probe->call);
-    } else if (probe->dial != NULL) { /* else its end is on the way */
+    } else if (probe->dial != NULL) { /* otherwise it is already completing */
         tt_dial_cancel(probe->dial);
         probe->dial = NULL;
         uv_close((uv_handle_t *)&probe->socket, socket_closed);

@@ -1,7 +1,9 @@
-/* One look at whether a server answers: a connection, or an HTTP GET that ends with a status from
- * 200 to 399. What dial.h and web.h never call is not called here either.
+/* A single health probe: a TCP connection, or an HTTP GET that must return a status from 200 to
+ * 399. The addresses that dial.h and web.h forbid are forbidden here too.
  *
- * Ownership: a probe frees itself. Thread: the loop's. Errors: told as a reason, for people. */
+ * Ownership: a probe frees itself.
+ * Thread: the loop's.
+ * Errors: passed to `done` as a message. */
 #ifndef RECONCILER_PROVIDER_PROBE_H
 #define RECONCILER_PROVIDER_PROBE_H
 
@@ -10,15 +12,15 @@
 struct tt_probe;
 struct tt_probe_request {
     struct tt_loop *loop;      /* borrowed */
-    struct tt_web_client *web; /* likewise; of requests with a path */
-    struct tt_str host;        /* an address or a name */
-    uint16_t port;             /* where it should answer */
-    struct tt_str path;        /* of the request, with its query; "": to connect is enough */
-    void (*done)(void *ctx, const char *why); /* once, in a later turn; why not; NULL: it answers */
-    void *ctx;                                /* kept until done */
+    struct tt_web_client *web; /* borrowed; for HTTP probes */
+    struct tt_str host;        /* an IP address or host name */
+    uint16_t port;
+    struct tt_str path;        /* HTTP path and query; "": a TCP probe */
+    void (*done)(void *ctx, const char *why); /* called once, asynchronously; why is NULL on success */
+    void *ctx;                                /* must stay valid until done */
 };
 int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret_probe,
                    struct tt_err *err) TT_MUST_USE;
-void tt_probe_cancel(struct tt_probe *probe); /* before done, which comes soon: nobody knows */
+void tt_probe_cancel(struct tt_probe *probe); /* only before done, which still follows */
 
 #endif

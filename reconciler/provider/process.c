@@ -1,10 +1,9 @@
-/* Our side of a guarded program (guard.h has the other):
+/* The server's side of a guarded process (see guard.h for the guard):
  *
- *   RUNNING ──the guard has ended──▶ CLOSING ──all handles closed──▶ done
+ *   RUNNING ──the guard exits──▶ CLOSING ──all handles closed──▶ done
  *
- * When the guard has ended, so have the program and all of its group, and what they wrote lies in
- * the pipes: it is read to the end there and then. Waiting for the pipes to close instead would
- * wait for daemons that keep them open. */
+ * When the guard exits, the whole process group has exited and its output is in the pipes, which
+ * are drained immediately. Waiting for EOF instead would block on daemons that keep them open. */
 #include "reconciler/provider/process.h"
 
 #include <errno.h>
@@ -23,9 +22,9 @@
 
 enum {
     READ_SIZE = 16 << 10,
-    DRAIN_READS_MAX = 64, /* more than a pipe holds */
+    DRAIN_READS_MAX = 64, /* more than a pipe's capacity */
     NUMBER_SIZE = 24,
-    GUARD_WORDS = 6, /* before the program's own */
+    GUARD_WORDS = 6, /* arguments before the executable's */
     OWN_ENV = 4,
 };
 enum state { RUNNING, CLOSING };
@@ -34,26 +33,26 @@ enum pipe_of { PIPE_IN, PIPE_OUT, PIPE_LOG, PIPE_REPORT, PIPES };
 struct tt_process_runner {
     struct tt_loop *loop; /* borrowed */
     char *dir;            /* owned copy */
-    size_t calls_max;     /* as given */
-    size_t call_count;    /* started and not done */
+    size_t calls_max;
+    size_t call_count;    /* running calls */
 };
 
 struct tt_process_call {
     struct tt_sm sm;                  /* enum state */
     struct tt_process_runner *runner; /* borrowed */
-    char *dir;                        /* owned: the path of the program's directory */
-    uv_process_t guard;               /* closed in state CLOSING */
-    uv_pipe_t pipes[PIPES];           /* likewise */
-    size_t handle_count;              /* still open */
-    uv_write_t write;                 /* of the input */
-    struct tt_buf texts[PIPES];       /* what came: PIPE_OUT, PIPE_LOG and PIPE_REPORT */
+    char *dir;                        /* owned; the process's directory */
+    uv_process_t guard;               /* closed in CLOSING */
+    uv_pipe_t pipes[PIPES];           /* closed in CLOSING */
+    size_t handle_count;              /* open handles */
+    uv_write_t write;
+    struct tt_buf texts[PIPES];       /* data read from PIPE_OUT, PIPE_LOG, PIPE_REPORT */
     bool is_cut[PIPES];               /* the beginning was dropped */
-    size_t output_size_max;           /* of the first two */
-    bool is_cancelled;                /* the guard was told, maybe before it could listen */
-    struct tt_err err;                /* it could not be started: why */
-    void (*heard)(void *ctx, struct tt_str out);               /* the caller's; may be NULL */
-    void (*done)(void *ctx, const struct tt_process_end *end); /* likewise */
-    void *ctx;                                                 /* likewise */
+    size_t output_size_max;           /* for PIPE_OUT and PIPE_LOG */
+    bool is_cancelled;                /* SIGTERM was sent, possibly before the guard was ready */
+    struct tt_err err;                /* why the guard could not be started */
+    void (*heard)(void *ctx, struct tt_str out);               /* may be NULL */
+    void (*done)(void *ctx, const struct tt_process_end *end);
+    void *ctx;
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -87,7 +86,7 @@ void tt_process_runner_close(struct tt_process_runner *runner)
     tt_free(runner);
 }
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void call_free(struct tt_process_call *call)
 {
@@ -98,7 +97,7 @@ static void call_free(struct tt_process_call *call)
     tt_free(call);
 }
 
-/* The last `size_max` bytes. */
+/* Returns the last output_size_max bytes of a pipe's data. */
 static struct tt_str tail_of(struct tt_process_call *call, enum pipe_of which)
 {
     struct tt_str text = tt_buf_view(&call->texts[which]);
@@ -122,7 +121,7 @@ static int explain(const struct tt_process_call *call, const struct guard_report
     case GUARD_NOT_STARTED:
         return TT_FAIL_ERRNO(err, report->value, "the program cannot be started");
     default:
-        break; /* the guard has said nothing */
+        break; /* the guard wrote no report */
     }
     if (call->err.code != TT_OK) {
         return TT_FAIL(err, call->err.code, "%s", tt_err_cause(&call->err));
@@ -139,7 +138,7 @@ static void say(struct tt_process_call *call)
     struct tt_str said = tt_buf_view(&call->texts[PIPE_REPORT]);
     tt_err_init(&err);
     if (said.len >= sizeof report) {
-        memcpy(&report, said.ptr, sizeof report); /* the first is the true one */
+        memcpy(&report, said.ptr, sizeof report); /* only the first report counts */
     }
     struct tt_process_end end = {.code = explain(call, &report, &err),
                                  .exit_status = report.value,
@@ -147,7 +146,7 @@ static void say(struct tt_process_call *call)
                                  .log = tail_of(call, PIPE_LOG),
                                  .message = tt_err_cause(&err)};
     end.is_out_cut = call->is_cut[PIPE_OUT];
-    TT_IGNORE(tt_dir_remove_tree(call->dir, NULL)); /* the guard has, unless it was killed */
+    TT_IGNORE(tt_dir_remove_tree(call->dir, NULL)); /* in case the guard was killed */
     call->runner->call_count--;
     call->done(call->ctx, &end);
     tt_sm_fini(&call->sm);
@@ -175,13 +174,13 @@ static void close_all(struct tt_process_call *call)
     }
 }
 
-/* ---- what it writes ---- */
+/* ---- output ---- */
 
 static void keep(struct tt_process_call *call, enum pipe_of which, size_t size)
 {
     struct tt_buf *text = &call->texts[which];
     text->len += size;
-    if (text->len > 2 * call->output_size_max + READ_SIZE) { /* now and then: it moves the rest */
+    if (text->len > 2 * call->output_size_max + READ_SIZE) { /* rarely, because it moves the data */
         tt_buf_consume(text, text->len - call->output_size_max);
         call->is_cut[which] = true;
     }
@@ -192,7 +191,7 @@ static void give_room(uv_handle_t *handle, size_t wanted, uv_buf_t *ret)
     struct tt_process_call *call = handle->data;
     (void)wanted;
     char *at = tt_buf_reserve(&call->texts[(uv_pipe_t *)handle - call->pipes], READ_SIZE);
-    TT_ASSERT(at != NULL); /* keep() leaves room */
+    TT_ASSERT(at != NULL); /* keep_output() leaves enough space */
     *ret = uv_buf_init(at, READ_SIZE);
 }
 
@@ -207,7 +206,7 @@ static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
             call->heard(call->ctx, tt_buf_view(&call->texts[which]));
         }
     } else if (size < 0) {
-        (void)uv_read_stop(stream); /* it has closed it; the guard tells when it has ended */
+        (void)uv_read_stop(stream); /* EOF; wait for the guard to exit */
     }
 }
 
@@ -231,7 +230,7 @@ static void drain(struct tt_process_call *call, enum pipe_of which)
 static void guard_ended(uv_process_t *guard, int64_t status, int signal)
 {
     struct tt_process_call *call = guard->data;
-    (void)status; /* the report says more */
+    (void)status; /* the report has the details */
     (void)signal;
     drain(call, PIPE_OUT);
     drain(call, PIPE_LOG);
@@ -239,7 +238,7 @@ static void guard_ended(uv_process_t *guard, int64_t status, int signal)
     close_all(call);
 }
 
-/* ---- what it is told ---- */
+/* ---- input ---- */
 
 static void close_input(struct tt_process_call *call)
 {
@@ -248,7 +247,7 @@ static void close_input(struct tt_process_call *call)
     }
 }
 
-/* A program need not read what it is told: how the write went says nothing. */
+/* Ignores the write's status, because a process need not read its input. */
 static void input_sent(uv_write_t *write, int status)
 {
     (void)status;
@@ -258,7 +257,7 @@ static void input_sent(uv_write_t *write, int status)
 static void send_input(struct tt_process_call *call, struct tt_str input)
 {
     uv_buf_t buf = uv_buf_init(NULL, (unsigned)input.len);
-    memcpy(&buf.base, &input.ptr, sizeof buf.base); /* not written to */
+    memcpy(&buf.base, &input.ptr, sizeof buf.base); /* libuv does not modify it */
     call->write.data = call;
     if (input.len == 0 ||
         uv_write(&call->write, (uv_stream_t *)&call->pipes[PIPE_IN], &buf, 1, input_sent) != 0) {
@@ -266,7 +265,7 @@ static void send_input(struct tt_process_call *call, struct tt_str input)
     }
 }
 
-/* ---- the start ---- */
+/* ---- starting ---- */
 
 static int make_dir(struct tt_process_call *call, const struct tt_process_request *request,
                     struct tt_err *err)
@@ -287,7 +286,7 @@ static int make_dir(struct tt_process_call *call, const struct tt_process_reques
         tt_free(path);
     }
     if (r != TT_OK) {
-        TT_IGNORE(tt_dir_remove_tree(dir, NULL)); /* told by what failed before */
+        TT_IGNORE(tt_dir_remove_tree(dir, NULL)); /* the earlier error is reported */
     }
     return r;
 }
@@ -301,7 +300,8 @@ static size_t count_words(const char *const *words)
     return count;
 }
 
-/* Pointers to constant text in the form that libuv wants; it does not write there. */
+/* Copies the string pointers into a non-const array, as libuv requires. It does not modify the
+ * strings. */
 static void put_words(char **to, const char *const *words, size_t count)
 {
     if (count > 0) {
@@ -310,7 +310,8 @@ static void put_words(char **to, const char *const *words, size_t count)
     to[count] = NULL;
 }
 
-/* Real pipes: a program cannot open /dev/stderr when that is one of libuv's own socket pairs. */
+/* Opens a real pipe, because a process cannot open /dev/stderr if that is one of libuv's socket
+ * pairs. */
 static int open_pipe(struct tt_process_call *call, enum pipe_of which, uv_file *ret_theirs)
 {
     uv_file ends[2];
@@ -321,7 +322,7 @@ static int open_pipe(struct tt_process_call *call, enum pipe_of which, uv_file *
     }
     *ret_theirs = ends[is_input ? 0 : 1];
     r = uv_pipe_open(&call->pipes[which], ends[is_input ? 1 : 0]);
-    TT_ASSERT(r == 0); /* a pipe of our own */
+    TT_ASSERT(r == 0); /* cannot fail for a new pipe */
     return 0;
 }
 
@@ -344,11 +345,11 @@ static int spawn_guard(struct tt_process_call *call, char **words, char **env)
                                           .stdio_count = PIPES,
                                           .stdio = stdio};
     if (r == 0) {
-        call->handle_count++; /* to be closed, also when this fails */
+        call->handle_count++; /* must be closed even if spawning fails */
         r = uv_spawn(tt_loop_uv(call->runner->loop), &call->guard, &options);
     }
     for (size_t i = 0; i < opened; i++) {
-        (void)close(stdio[i].data.fd); /* the guard has its own */
+        (void)close(stdio[i].data.fd); /* the guard has its own copies */
     }
     return r;
 }
@@ -397,7 +398,7 @@ static void open_handles(struct tt_process_call *call)
     call->guard.data = call;
     for (size_t i = 0; i < PIPES; i++) {
         int r = uv_pipe_init(loop, &call->pipes[i], 0);
-        TT_ASSERT(r == 0); /* nothing is opened yet */
+        TT_ASSERT(r == 0); /* opens nothing yet */
         call->pipes[i].data = call;
     }
     call->handle_count = PIPES;
@@ -427,7 +428,7 @@ int tt_process_start(struct tt_process_runner *runner, const struct tt_process_r
     tt_sm_init(&call->sm, &machine, RUNNING);
     r = spawn(call, request);
     if (r != 0) {
-        TT_IGNORE(TT_FAIL_UV(&call->err, r, "start the program's guard")); /* told by done */
+        TT_IGNORE(TT_FAIL_UV(&call->err, r, "start the program's guard")); /* reported through done */
         close_all(call);
     } else {
         for (size_t i = PIPE_OUT; i < PIPES; i++) {
@@ -443,6 +444,6 @@ void tt_process_cancel(struct tt_process_call *call)
 {
     if (tt_sm_state(&call->sm) == RUNNING) {
         call->is_cancelled = true;
-        (void)uv_process_kill(&call->guard, SIGTERM); /* it has ended: so does the call */
+        (void)uv_process_kill(&call->guard, SIGTERM); /* fails only if it has already exited */
     }
 }

@@ -1,10 +1,11 @@
-/* The effector of programs that an operator has installed (installed.h): one program a call, under
- * the guard of process.h.
+/* The program effector runs one installed provider executable (installed.h) per call, under a guard
+ * (process.h).
  *
- * What it is told comes on stdin. Its answer is one JSON object, also where it fails and has
- * something to say that is longer than a reason; its last words on stderr are the reason. Whoever
- * has ended by itself has a result, if only an empty one: so plans tell it from one that hung.
- * Programs are asked to be idempotent (docs/guides/infrastructure/servers.md), so a repeated call is just another one. */
+ * The input is written to stdin. The response is one JSON object on stdout, which may carry details
+ * even on failure; the last line of stderr is the error message. A process that exits by itself
+ * always has a result, possibly empty, so controllers can distinguish it from one that hung.
+ * Providers must be idempotent (docs/guides/infrastructure/servers.md), so a repeated call needs no
+ * special handling. */
 #include "base/json.h"
 #include "reconciler/provider/installed.h"
 #include "reconciler/provider/process.h"
@@ -18,24 +19,25 @@ enum {
     REASON_SIZE_MAX = 400,
     FILES_MAX = 4,
 };
-/* In memory: nothing of what programs are told reaches a disk. */
+/* In memory, so that a provider's input never reaches a disk. */
 #define WORK_DIR "/dev/shm"
 
 struct program_effector {
-    struct tt_effector base;          /* what the dispatcher holds */
-    const char *dir;                  /* the operator's folder; NULL: none */
-    struct tt_process_runner *runner; /* from open to close */
+    struct tt_effector base;
+    const char *dir;                  /* the providers directory, or NULL */
+    struct tt_process_runner *runner; /* valid from open to close */
 };
 struct work {
-    struct tt_effect_call *call;   /* the dispatcher's, until we say done */
-    struct tt_process_call *child; /* while it runs */
-    bool is_cancelled;   /* its time is over; or its leadership, and then nobody reads why */
-    struct tt_buf input; /* what it is told */
-    struct tt_process_file files[FILES_MAX]; /* Secrets for it, in the call's arena */
-    size_t file_count;                       /* of files in use */
+    struct tt_effect_call *call;   /* the dispatcher's, until tt_effect_done */
+    struct tt_process_call *child; /* while running */
+    bool is_cancelled;   /* timed out, or leadership was lost */
+    struct tt_buf input; /* for stdin */
+    struct tt_process_file files[FILES_MAX]; /* Secret files, in the call's arena */
+    size_t file_count;
 };
 
-/* What an earlier leader had begun may have been done, whatever becomes of this try. */
+/* Maps any failure of a repeated call to TT_ETIMEOUT, because a previous leader's attempt may have
+ * succeeded. */
 static int code_of(const struct tt_effect_call *call, int code)
 {
     return code != TT_OK && call->is_repeated ? TT_ETIMEOUT : code;
@@ -48,9 +50,9 @@ static void refuse(struct tt_effect_call *call, const struct tt_err *err)
     tt_effect_done(call, &end);
 }
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
-/* The last line that says something. */
+/* Returns the last non-empty line. */
 static struct tt_str last_line(struct tt_str text)
 {
     struct tt_str line, last = TT_STR_NONE;
@@ -100,7 +102,7 @@ static void done(void *ctx, const struct tt_process_end *end)
     tt_err_init(&err);
     bool has_answer = is_answer(work, end);
     int r = judge(end, has_answer, work->is_cancelled && end->code == TT_ETIMEOUT, &err);
-    struct tt_str nothing = end->code == TT_OK ? TT_STR("{}") : TT_STR_NONE; /* it has ended */
+    struct tt_str nothing = end->code == TT_OK ? TT_STR("{}") : TT_STR_NONE; /* it exited by itself */
     const struct tt_effect_end answer = {.code = code_of(work->call, r),
                                          .result = has_answer ? end->out : nothing,
                                          .message = tt_str_c(r ? tt_err_cause(&err) : "")};
@@ -111,7 +113,7 @@ static void done(void *ctx, const struct tt_process_end *end)
 
 /* ---- the program ---- */
 
-/* Each of `files` names an entry of a Secret. */
+/* Loads the request's `files`, each of which names a key of a Secret. */
 static int read_files(struct work *work, struct tt_err *err)
 {
     size_t i, count;
@@ -168,7 +170,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
                                                    .files = work->files,
                                                    .file_count = work->file_count,
                                                    .input = tt_buf_view(&work->input),
-                                                   .timeout_ms = UINT32_MAX, /* it is cancelled */
+                                                   .timeout_ms = UINT32_MAX, /* the dispatcher cancels it */
                                                    .output_size_max = ANSWER_SIZE_MAX,
                                                    .done = done,
                                                    .ctx = work};

@@ -1,8 +1,8 @@
-/* The effectors that tutti brings along. README.md explains how one is written, with DNS as the
- * example.
+/* The built-in effectors. README.md explains how to write one, using DNS as the example.
  *
- * Ownership: an effector is the caller's until it gives it to a dispatcher (engine/effects.h).
- * Thread: the dispatcher's loop. Errors: told in the results of effects. */
+ * Ownership: the caller owns an effector until it passes it to a dispatcher (effects.h).
+ * Thread: the dispatcher's loop.
+ * Errors: reported in the results of effects. */
 #ifndef RECONCILER_PROVIDER_PROVIDER_H
 #define RECONCILER_PROVIDER_PROVIDER_H
 
@@ -11,42 +11,54 @@
 
 extern const struct tt_domain tt_provider_domain; /* defined in domain.c */
 
-/* Class "dns": looks at, writes and removes record sets on name servers. Request: do (look, write
- * or remove), server, zone, name, type, ttl, values, expected (write, remove: the values that the
- * server must have), secret {namespace, name}. Result: values and ttl of the server, matches. */
+/* Creates the effector of class "dns", which reads, writes and removes record sets on name servers.
+ *
+ * Request: do ("look", "write" or "remove"), server, zone, name, type, ttl, values, expected (the
+ * prerequisite of a write or removal), secret {namespace, name}.
+ * Result: the server's values and ttl, and matches. */
 struct tt_effector *tt_dns_effector_new(const char *class, const struct tt_domain_env *env);
-/* Runs programs of the operator's. Each class has room of its own: "program" makes machines,
- * "installer" changes what is on them, which may take long. Request: program (its file name), do
- * (its only argument), input (any value, on its stdin), files (a list of {name, secret {namespace,
- * name, entry}}: what it finds in its directory). Result: the JSON object that it writes to stdout.
- * A program that ran and did not answer so is TT_ETIMEOUT: it may have done its work. The programs
- * are in env->providers_dir. */
+/* Creates an effector that runs the executables in env->providers_dir. Each class has its own
+ * concurrency limit: "program" provisions machines, and "installer" installs software, which may be
+ * slow.
+ *
+ * Request: program (file name), do (its only argument), input (any value, for stdin), files (a list
+ * of {name, secret {namespace, name, entry}}, created in its directory).
+ * Result: the JSON object on stdout. A process that ran without writing one yields TT_ETIMEOUT,
+ * because it may have had side effects. */
 struct tt_effector *tt_program_effector_new(const char *class, const struct tt_domain_env *env);
-/* Class "haproxy", and "haproxy-watch", where what lasts has room of its own: the servers of a
- * backend section, by HAProxy's runtime API. Request: do, server (HOST:PORT of that API), section.
- * do "watch" answers when something is not as in `seen`, an earlier answer, or when its time is
- * over; haproxy_text.h has the form of answers. do "write" gives `orders`, as they stand there,
- * too, and answers with HAProxy's complaint, if it has one. */
+/* Creates an effector that manages a backend's servers through HAProxy's runtime API. The classes
+ * are "haproxy" and, with its own concurrency limit for long calls, "haproxy-watch".
+ *
+ * Request: do, server (HOST:PORT of the API), section (the backend). "watch" completes when the
+ * state differs from `seen`, an earlier result, or on timeout. "write" sends the commands in
+ * `orders` and returns HAProxy's first error, if any. haproxy_text.h describes both formats. */
 struct tt_effector *tt_haproxy_effector_new(const char *class, const struct tt_domain_env *env);
-/* Class "check": asks servers whether they answer, until the health of one changes. Request:
- * servers, a list of {name, address, health: "Healthy", "Unhealthy" or none}; port; path, of an
- * HTTP request, or none; periodSeconds, failureThreshold, successThreshold. A server that has a
- * port is asked there, with its own path or none. Result: servers, a list of {name, health,
- * failure} of those whose health is known. */
+/* Creates the effector of class "check", which probes servers until the health of one changes.
+ *
+ * Request: servers, a list of {name, address, health: "Healthy", "Unhealthy" or absent}; port; an
+ * optional HTTP path; periodSeconds, failureThreshold, successThreshold. A server with its own port
+ * also uses its own path, if any.
+ * Result: servers, a list of {name, health, failure} for those whose health is known. */
 struct tt_effector *tt_check_effector_new(const char *class, const struct tt_domain_env *env);
-/* Class "http", and "function", where what takes long has room of its own: requests of workflows.
- * Request: namespace, input: ApiEndpoint, Method, Headers, QueryParameters, RequestBody,
- * Authentication.ConnectionArn; scope: as tt_web_request has it, for requests that are signed.
- * Result: StatusCode, Headers, ResponseBody. Only env->egress_hosts may be called. */
+/* Creates an effector for the HTTP requests of workflows, which may call only env->egress_hosts.
+ * The classes are "http" and, with its own concurrency limit for long calls, "function".
+ *
+ * Request: namespace; input with ApiEndpoint, Method, Headers, QueryParameters, RequestBody and
+ * Authentication.ConnectionArn; scope (see tt_web_request) for signed requests.
+ * Result: StatusCode, Headers, ResponseBody. */
 struct tt_effector *tt_http_effector_new(const char *class, const struct tt_domain_env *env);
-/* Class "aws", and likewise "aws-watch": things in an account of AWS, found by the uid of the
- * object that they are for. Request: do, region, secret {namespace, name} with accessKeyId and
- * secretAccessKey, input. do "apply server", "look server" and "delete server": an EC2 instance and
- * its security group; input as a program that makes machines has it, with the Server's `aws` and
- * `machine`, the id of the last one. "apply bucket", "look bucket" and "delete bucket": input has
- * uid, spec, and owned: only then it is made. "look records", "write records" and "remove records":
- * as class "dns" has it, with hostedZoneId in place of server. An endpoint in a Secret must be one
- * of env->egress_hosts. */
+/* Creates an effector of class "aws" or "aws-watch" for AWS resources, which are found by their
+ * object's UID. An endpoint in the Secret must be in env->egress_hosts.
+ *
+ * Request: do, region, secret {namespace, name} with accessKeyId and secretAccessKey, input. `do`
+ * is one of:
+ *   "apply server", "look server", "delete server": an EC2 instance and its security group.
+ *       The input is that of a provider executable, plus `aws` and `machine` (the last ID).
+ *   "apply bucket", "look bucket", "delete bucket": the input has uid, spec and owned.
+ *       The bucket is created only if owned is set.
+ *   "look records", "write records", "remove records": as for class "dns", with
+ *       hostedZoneId instead of server.
+ */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
 
 #endif

@@ -1,22 +1,23 @@
-/* Record sets as effects ask for them and tell them, whoever keeps the zone.
+/* The request and result format of record set effects, shared by all DNS providers.
  *
- * Ownership: texts borrow from the request, or lie in the arena. Thread: any. Errors: TT_EINVALID
- * for more values than a set may have. */
+ * Ownership: strings are borrowed from the request or allocated in the arena.
+ * Thread: any.
+ * Errors: TT_EINVALID for too many values. */
 #ifndef RECONCILER_PROVIDER_RECORD_SET_H
 #define RECONCILER_PROVIDER_RECORD_SET_H
 
 #include "reconciler/engine/effects/effector.h"
 #include "reconciler/provider/dns_message.h"
 
-/* zone, name, type and ttl of the request, with the values in its field `values`. */
+/* Reads the request's zone, name, type and ttl, and the list in the field named by `values`. */
 int record_set_read(struct tt_effect_call *call, const char *values, struct dns_record_set *ret,
                     struct tt_err *err) TT_MUST_USE;
-/* What is there is as the set wants it. */
+/* Reports whether the observed records match the set. */
 bool record_set_fits(const struct dns_record_set *set, const struct dns_answer *there,
                      struct tt_arena *arena);
-/* The result of a look: {"values": […], "rdata": […], "ttl": 300, "wanted": […], "matches": true}.
- * A write gives `rdata` back as `expected`. `wanted`: the set's values as `values` would have them,
- * so that plans can compare the two; not there when they are none of their type. */
+/* Writes the result of a refresh: {"values": [...], "rdata": [...], "ttl": 300, "wanted": [...],
+ * "matches": true}. A write passes `rdata` back as `expected`. `wanted` holds the desired values in
+ * canonical form, for comparison with `values`; it is absent if they are invalid. */
 void record_set_tell(const struct dns_record_set *set, const struct dns_answer *there,
                      struct tt_arena *arena, struct tt_buf *json);
 

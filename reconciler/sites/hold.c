@@ -8,7 +8,7 @@
 
 enum { LOST_MAX = 10, SHARE = 4 };
 
-/* before, now: resources of a Stack. */
+/* Reports whether a resource in the Stack's list `before` is missing from `now`. */
 static bool is_part_gone(yyjson_val *before, yyjson_mut_val *now)
 {
     struct tt_map *names = tt_map_new(yyjson_mut_arr_size(now) + 1, NULL);
@@ -31,7 +31,7 @@ static bool is_part_gone(yyjson_val *before, yyjson_mut_val *now)
 
 bool hold_ends(yyjson_val *before, yyjson_mut_val *now)
 {
-    bool had_pods = tt_json_get_i64(before, "spec.replicas", 1) > 0; /* absent: 1 */
+    bool had_pods = tt_json_get_i64(before, "spec.replicas", 1) > 0; /* defaults to 1 */
     return (had_pods && tt_json_mut_get_i64(now, "spec.replicas", 1) == 0) ||
            is_part_gone(tt_json_get(before, "spec.resources"),
                         tt_json_mut_get(now, "spec.resources"));

@@ -1,9 +1,13 @@
-/* So much of what a site runs would change at once that people have to confirm it first.
+/* Holds a mass change at a site until a user confirms it.
  *
- * Counted is the work of one namespace at one site: what is to go or to end there, and what is to
- * have its pods replaced. What is confirmed is all that the site is to have of the namespace then,
- * by its sign: a plan that commits in several parts stays confirmed, and another wish does not.
- * Ownership: values. Thread: any. Errors: none. */
+ * The count covers the works of one namespace at one site that would be deleted, stopped or have
+ * their pods replaced. The user confirms a checksum of the site's whole desired state for the
+ * namespace, so a change that commits in several passes stays confirmed, and a different change
+ * does not.
+ *
+ * Ownership: plain values.
+ * Thread: any.
+ * Errors: none. */
 #ifndef RECONCILER_SITES_HOLD_H
 #define RECONCILER_SITES_HOLD_H
 
@@ -13,23 +17,24 @@
 
 enum { HOLD_SIGN_SIZE = 9 };
 struct hold {
-    struct tt_str site;        /* its name; borrowed */
-    uint32_t had;              /* works it was given */
-    uint32_t lost;             /* of these: to go or to end, or their pods replaced */
-    uint32_t sum;              /* of what it is to have; only once that is needed */
-    char sign[HOLD_SIGN_SIZE]; /* the same for people */
-    bool is_held;              /* nothing of it is changed now */
+    struct tt_str site;        /* the site's name; borrowed */
+    uint32_t had;              /* works that the site has */
+    uint32_t lost;             /* those to be deleted, stopped or replaced */
+    uint32_t sum;              /* of the desired state; computed only if needed */
+    char sign[HOLD_SIGN_SIZE]; /* the checksum as text */
+    bool is_held;              /* nothing is changed in this pass */
 };
-/* Manifests of the same work, as the site has it and as it is to be: would its last pods go, or
- * something that a Stack made? */
+/* Reports whether updating a work's manifest from `before` to `now` would remove its last pods or a
+ * resource of a Stack. */
 bool hold_ends(yyjson_val *before, yyjson_mut_val *now);
-/* More than 10, and more than a quarter. */
+/* Reports whether more than 10 works, and more than a quarter of all, are disrupted. */
 bool hold_is_mass(const struct hold *hold);
-/* One more thing that the site is to have, in the order of the wishes. */
+/* Adds an item of the desired state to the checksum. The order matters. */
 void hold_want(struct hold *hold, struct tt_str what);
-/* What a Stack is to make, by name: all else of it is secret, and the sign is shown. */
+/* Adds the names of a Stack's resources to the checksum. The rest may be secret, and the checksum
+ * is public. */
 void hold_want_parts(struct hold *hold, yyjson_mut_val *stack);
-/* After all of them: is_held unless this sign was confirmed. */
+/* Finishes the checksum, and sets is_held unless it equals `confirmed`. */
 void hold_judge(struct hold *hold, struct tt_str confirmed);
 
 #endif

@@ -1,6 +1,6 @@
-/* A Stack is read twice: first which ConfigMaps and Secrets it makes itself, then which ones its
- * texts refer to. A Stack inside of it is read with it, as the same site makes both; of one for
- * another namespace only the parameters are, which are filled in here. */
+/* A Stack is walked twice: first for the ConfigMaps and Secrets that it creates, then for those
+ * that it references. A nested Stack is included, because the same site applies both. For a nested
+ * Stack in another namespace only the parameters count, because the parent interpolates them. */
 #include "reconciler/sites/named.h"
 
 #include "base/map.h"
@@ -12,7 +12,7 @@ enum { MADE_MAX = 65536 };
 
 struct reader {
     struct tt_str ns;                /* of the Stack */
-    struct tt_map *made[2];          /* names, by index of data_kinds; owned */
+    struct tt_map *made[2];          /* owned; names, indexed like data_kinds */
     const struct named_visit *visit; /* borrowed */
     struct tt_err *err;              /* may be NULL */
 };
@@ -20,7 +20,7 @@ static const struct {
     const char *kind, *plural; /* static */
 } data_kinds[2] = {{"ConfigMap", "configmaps"}, {"Secret", "secrets"}};
 
-/* What a pass does with each value. */
+/* Called for each value of a walk. */
 typedef int take_fn(struct reader *reader, yyjson_mut_val *val);
 
 static bool is_elsewhere(const struct reader *reader, yyjson_mut_val *object)
@@ -29,7 +29,7 @@ static bool is_elsewhere(const struct reader *reader, yyjson_mut_val *object)
     return ns.len > 0 && !tt_str_eq(ns, reader->ns);
 }
 
-/* Its depth is that of a document. */
+/* The document's depth bounds the recursion. */
 static int walk(struct reader *reader, yyjson_mut_val *val, take_fn *take)
 {
     yyjson_mut_val *key, *item;
@@ -65,7 +65,7 @@ static int note_made(struct reader *reader, yyjson_mut_val *val)
     return r == TT_OK ? r : TT_FAIL(reader->err, TT_ETOOLARGE, "a Stack makes too much");
 }
 
-/* What is no name names nothing. */
+/* Visits the name, unless it is not a valid object name. */
 static int tell(const struct named_visit *visit, const char *resource, struct tt_str name)
 {
     return format_dns1123_subdomain(name) == NULL ? visit->each(visit->ctx, resource, name) : TT_OK;
@@ -114,11 +114,11 @@ int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit, struc
     return r;
 }
 
-/* How definitions name objects. What they say is looked through as a text: to read each one for
- * each site would be slow. */
+/* Markers of object names in a definition. Definitions are searched as text, because parsing each
+ * one for every site would be slow. */
 static const struct {
-    const char *mark, *resource; /* static; the name stands behind the mark */
-    bool is_member;              /* it is the value of that member */
+    const char *mark, *resource; /* static; the name follows the marker */
+    bool is_member;              /* the name is that JSON member's value */
 } marks[] = {{"\"ConnectionArn", "secrets", true},
              {"\"FunctionName", "functions", true},
              {":function:", "functions", false}};
@@ -126,12 +126,12 @@ static const struct {
 static struct tt_str until_quote(struct tt_str text)
 {
     struct tt_str part = TT_STR_NONE;
-    (void)tt_str_cut(&text, '"', &part); /* nothing is no name */
+    (void)tt_str_cut(&text, '"', &part); /* an empty name is ignored */
     return part;
 }
 
-/* What stands behind the member's name: `": "payments"`. Empty: no text, or one that is known only
- * when the machine runs. */
+/* Returns the string after a member's name, as in `": "payments"`. The result is empty if the value
+ * is not a string or is known only at run time. */
 static struct tt_str value_of(struct tt_str text, bool *ret_is_open)
 {
     struct tt_str part = TT_STR_NONE;
@@ -143,18 +143,20 @@ static struct tt_str value_of(struct tt_str text, bool *ret_is_open)
     return until_quote(text);
 }
 
-/* "payments", or "arn:…:connection/payments/…", as reconciler/provider/http.c reads it. */
+/* Visits "payments" or "arn:...:connection/payments/...", parsed as in
+ * reconciler/provider/http.c. */
 static int tell_connection(const struct named_visit *visit, struct tt_str text)
 {
     struct tt_str name = text, part;
     if (tt_str_find(text, '/') >= 0) {
-        (void)tt_str_cut(&text, '/', &part); /* there is one */
+        (void)tt_str_cut(&text, '/', &part); /* known to contain a slash */
         (void)tt_str_cut(&text, '/', &name);
     }
     return tell(visit, "secrets", name);
 }
 
-/* "Charge_Card", maybe with a qualifier; an ARN has a mark of its own. */
+/* Visits a function name such as "Charge_Card", with an optional qualifier. ARNs have their own
+ * marker. */
 static int tell_function(const struct named_visit *visit, struct tt_str text)
 {
     char object[TT_FUNCTION_NAME_SIZE];
@@ -176,7 +178,8 @@ int named_by_machine(yyjson_mut_val *machine, const struct named_visit *visit, b
         ptrdiff_t at;
         while (r == TT_OK && (at = tt_str_find_str(rest, mark)) >= 0) {
             rest = tt_str_skip(rest, (size_t)at + mark.len);
-            /* Members end where the next mark begins; others may come without a quote between. */
+            /* A member's value ends before the next marker. ARNs can repeat without a quote, so
+             * that scan is bounded. */
             name = marks[i].is_member ? value_of(rest, &is_open)
                                       : until_quote(tt_str_head(rest, TT_FUNCTION_NAME_SIZE));
             r = strcmp(marks[i].resource, "secrets") == 0 ? tell_connection(visit, name)

@@ -1,5 +1,5 @@
-/* Which changes make which namespaces plan what they place: those of what is placed, its own; those
- * of a site, all that have Placements. */
+/* The Placement controller's watches. A change to a placed object enqueues its namespace, and a
+ * change to a Site enqueues every namespace that has Placements. */
 #include "base/intmath.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
@@ -12,18 +12,19 @@
 enum {
     PLACEMENTS_MAX = 1 << 16,
     SIGN_SIZE_MAX = 64 << 10,
-    GATHER_MS = 500, /* what sites say comes in many pieces, and each plan looks at all */
+    GATHER_MS = 500, /* batches site reports: each pass checks everything */
     PAUSE_MS_MAX = 50,
 };
 #define GROUP "site.tutti.dev"
-#define ALL   TT_STR("*") /* term of the index: no namespace is called so */
+#define ALL   TT_STR("*") /* index key that no namespace can have */
 
 struct placement_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    /* Owned: from a namespace to its Placements, and from ALL to "namespace/name" of each. */
+    struct tt_controller base; /* the embedded engine controller */
+    /* Owned. Maps a namespace to its Placements, and ALL to the "namespace/name" of every
+     * Placement. */
     struct tt_index *placements;
     struct placement_memory memory; /* `settled` is owned */
-    uint64_t pause_ms;              /* how long a change waits for others to come with it */
+    uint64_t pause_ms;              /* delay for batching changes */
 };
 
 static void wake(void *ctx, struct tt_str key)
@@ -36,11 +37,12 @@ static void wake(void *ctx, struct tt_str key)
 
 static void see(void *ctx, struct tt_str key)
 {
-    (void)key; /* that there is one is enough */
+    (void)key; /* only existence matters */
     *(bool *)ctx = true;
 }
 
-/* What of a Site counts here: its labels, what was confirmed, and whether it is heard. */
+/* Writes the parts of a Site that affect placement: its readiness, labels and annotations
+ * (confirmations). */
 static void sign(struct tt_observer *observer, const struct tt_item *item, struct tt_buf *buf)
 {
     struct tt_view view;
@@ -69,7 +71,8 @@ static bool is_another_site(const struct tt_change *change, struct tt_observer *
     return !tt_str_eq(tt_buf_view(&now), tt_buf_view(&before));
 }
 
-/* What it is like is told by the plan itself, which need not look at that again at once. */
+/* Reports whether the spec or the deletion state has changed. Status changes come from this
+ * controller and need no immediate pass. */
 static bool is_another_wish(const struct tt_change *change, struct tt_observer *observer)
 {
     struct tt_view now, before;
@@ -95,8 +98,8 @@ static void observe_placement(struct placement_controller *self, const struct tt
     tt_observe_add(observer, ref->ns, is_another_wish(change, observer) ? 0 : GATHER_MS);
 }
 
-/* The Delivery's name begins with the namespace that it comes from. What the site is to do is not
- * waited for here: only Placements' status, the next wave and the end of a Delivery are. */
+/* Enqueues the source namespace, which prefixes the Delivery's name. The delay affects only
+ * Placement status, the next wave and the deletion of Deliveries, not the site's work. */
 static void observe_delivery(struct placement_controller *self, const struct tt_change *change,
                              const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -132,7 +135,7 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
     }
 }
 
-/* Time in which no server ran, or another led, is not held against a site. */
+/* Time before this server became the leader does not count toward a site's unreachability. */
 static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                                struct tt_err *err)
 {
@@ -140,8 +143,8 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
     struct placement_memory *memory = &self->memory;
     memory->since_ms = memory->since_ms > 0 ? memory->since_ms : pass->now_ms;
     int r = placement_reconcile(memory, pass, key, err);
-    /* Behind a change of many sites others often follow: they reach each site together, and cost it
-     * one commit. The last plan of a series has only its end to tell. */
+    /* A change to many sites is often followed by others. Delaying those lets each site apply them
+     * in one commit. The last pass of a series writes little, which shortens the delay again. */
     self->pause_ms = tt_u64_min(pass->write_count, PAUSE_MS_MAX);
     return r;
 }

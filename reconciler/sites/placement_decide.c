@@ -1,15 +1,15 @@
-/* For each Placement, by name: its sites, by name → all work that it selects and no earlier
- * one did → who of them runs it → the manifest for each site: replicas, then overrides → what that
- * names.
+/* For each Placement, in name order: select its sites → select the workloads that no earlier
+ * Placement has claimed → choose the sites that run each → build each site's manifest (replicas,
+ * then overrides) → add its dependencies.
  *
- * Who has one more when replicas do not divide evenly keeps it; else names decide, so that equal
- * input gives equal shares. A site that is lost keeps what it had, to the pod, and the others share
- * all of the work: so nothing there changes when it comes back, and they hand its part back. Where
- * some sites are enough, those that have it longest keep it: a substitute gives way, and nothing
- * else moves.
+ * When replicas do not divide evenly, a site that has an extra one keeps it; otherwise names
+ * decide, so the result is deterministic. A lost site keeps its exact assignment while the others
+ * share all replicas, so nothing changes there when it returns, and the others scale back down.
+ * With spec.count, the sites that were assigned first keep the workload: a substitute is released
+ * and nothing else moves.
  *
- * A Placement has the work that it selects for itself; one that names its sites has it only there,
- * and for the others it is as if those sites were not among theirs. */
+ * A Placement claims the workloads that it selects. One with spec.siteNames claims them only at
+ * those sites, which later Placements then skip. */
 #include "reconciler/sites/placement_decide.h"
 
 #include "base/intmath.h"
@@ -21,36 +21,36 @@
 #include "model/patch/three_way.h"
 #include "reconciler/sites/named.h"
 
-/* A pod that asks for nothing takes something all the same: a tenth of a core, as schedulers have
- * it. More than the second is more than there is. */
+/* A pod without a CPU request counts as a tenth of a core, as in the Kubernetes scheduler. CPU_MAX
+ * exceeds any real capacity. */
 #define CPU_DEFAULT (TT_QUANTITY_ONE / 10)
 #define CPU_MAX     ((tt_i128)1 << 60)
 
-/* A chosen site, and what becomes of it. */
+/* A selected site and its assignment for one workload. */
 struct candidate {
-    struct placement_standing standing; /* zero unless it was asked for */
-    bool is_others;                     /* it has the work from an earlier Placement */
-    bool is_running;                    /* it has a part of the work */
-    size_t place;                       /* among those that are running */
-    int64_t replicas;                   /* it is to run so many */
+    struct placement_standing standing; /* zero unless it was requested */
+    bool is_others;                     /* an earlier Placement has claimed it here */
+    bool is_running;                    /* the site runs a share */
+    size_t place;                       /* its order among the running sites */
+    int64_t replicas;                   /* assigned replicas */
 };
 struct decider {
     const struct placement_input *in; /* borrowed */
-    struct placement_wishes wishes;   /* so far */
-    struct tt_map *seen;              /* by key_of: what is in wishes; owned */
-    struct tt_buf key;                /* of key_of; owned */
-    yyjson_val *placement;            /* at hand */
-    size_t placement_index;           /* of it */
-    yyjson_val **chosen;              /* its sites */
-    size_t *waves;                    /* by index of chosen: its turn */
-    size_t *places;                   /* likewise: its index in in->sites */
-    tt_i128 *taken;                   /* by that: CPU of what was placed, and does not run yet */
-    size_t wave;                      /* of the site that is being placed */
-    bool is_lost;                     /* that site */
-    bool is_spared;                   /* it has no replica, and others have some */
-    size_t chosen_count;              /* of chosen */
-    struct candidate *candidates;     /* by index of chosen; for the work at hand */
-    size_t running_count;             /* of them: those that share the work */
+    struct placement_wishes wishes;   /* the result so far */
+    struct tt_map *seen;              /* owned; the key_of keys of the bindings */
+    struct tt_buf key;                /* owned; buffer of key_of */
+    yyjson_val *placement;            /* the current Placement */
+    size_t placement_index;
+    yyjson_val **chosen;              /* its selected sites */
+    size_t *waves;                    /* by index of selected */
+    size_t *places;                   /* by index of selected: index in in->sites */
+    tt_i128 *taken;                   /* by site: CPU of assigned pods not yet running */
+    size_t wave;                      /* of the current site */
+    bool is_lost;                     /* the current site is lost */
+    bool is_spared;                   /* the current site has no replicas, but others do */
+    size_t chosen_count;
+    struct candidate *candidates;     /* by index of selected, for the current workload */
+    size_t running_count;             /* candidates that run a share */
     struct tt_err *err;               /* may be NULL */
 };
 
@@ -64,7 +64,7 @@ static const struct tt_placed *placed_of(yyjson_val *object)
     return tt_placed_kind(tt_json_get_str(object, "apiVersion"), tt_json_get_str(object, "kind"));
 }
 
-/* selector: a LabelSelector; object: whose labels are asked. */
+/* Determines whether the LabelSelector matches the object's labels. */
 static int selects(struct tt_arena *arena, yyjson_val *selector, yyjson_val *object, bool *ret,
                    struct tt_err *err)
 {
@@ -90,8 +90,8 @@ bool placement_takes(yyjson_val *placement, const struct tt_placed *placed)
     return yyjson_arr_size(kinds) == 0 && strcmp(placed->kind, "Deployment") == 0;
 }
 
-/* The writer's right was judged for these names (api/admission/plugins/placement.c): others are out of
- * reach, whatever their labels say one day. */
+/* Reports whether spec.siteNames allows the site. The author was authorized for those names only
+ * (api/admission/plugins/placement.c), so later label changes must not add sites. */
 static bool is_within_reach(yyjson_val *placement, yyjson_val *site)
 {
     yyjson_val *names = tt_json_get(placement, "spec.siteNames"), *name;
@@ -128,9 +128,9 @@ bool placement_leaves_replicas(yyjson_val *local)
     return has;
 }
 
-/* ---- wishes ---- */
+/* ---- bindings ---- */
 
-/* Of an object at a site; valid until the next one is made. */
+/* Returns the key of an object at a site, valid until the next call. */
 static struct tt_str key_of(struct decider *decider, yyjson_val *site, const char *resource,
                             struct tt_str name)
 {
@@ -170,10 +170,10 @@ static int add(struct decider *decider, yyjson_val *site, const char *resource, 
     return tt_map_set(decider->seen, tt_buf_view(&decider->key), decider, decider->err);
 }
 
-/* How pod templates name other objects: the member, and the one in it that is the name. */
+/* References in pod templates: the member, and its field that holds the name. */
 static const struct {
-    const char *member, *name; /* static, as the next */
-    const char *resource;      /* plural, of what is named */
+    const char *member, *name; /* static */
+    const char *resource;      /* plural of the referenced kind */
 } references[] = {
     {"configMap", "name", "configmaps"},    {"configMapKeyRef", "name", "configmaps"},
     {"configMapRef", "name", "configmaps"}, {"secret", "secretName", "secrets"},
@@ -194,7 +194,8 @@ static int add_reference(struct decider *decider, yyjson_val *site, struct tt_st
     return r;
 }
 
-/* All that a part of a template names; its depth is that of a document. */
+/* Adds everything that a part of a pod template references. The document's depth bounds the
+ * recursion. */
 static int add_references(struct decider *decider, yyjson_val *site, yyjson_mut_val *part)
 {
     yyjson_mut_val *key, *value;
@@ -251,7 +252,7 @@ static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *metadata, yyjs
                   tt_json_put(doc, metadata, TT_STR("annotations"), copy));
 }
 
-/* Members that are there. */
+/* Copies those of the named members that exist. */
 static bool copy_members(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from,
                          const char *const *names)
 {
@@ -264,16 +265,16 @@ static bool copy_members(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *fr
     return ok;
 }
 
-/* What is home's alone. Addresses are each cluster's own to give; "None" is none. A Stack that is
- * to be at sites only is suspended at home. */
+/* Removes fields that apply only to the hub. Each cluster allocates its own Service IPs, except for
+ * "None". A Stack that should run only at sites is suspended at the hub. */
 static void drop_own(yyjson_mut_val *manifest)
 {
     if (tt_str_eq_c(tt_json_mut_get_str(manifest, "kind"), "Stack")) {
-        (void)tt_json_remove_path(manifest, "spec.suspend"); /* it may not be there */
+        (void)tt_json_remove_path(manifest, "spec.suspend"); /* may be absent */
     }
     if (tt_str_eq_c(tt_json_mut_get_str(manifest, "kind"), "Service") &&
         !tt_str_eq_c(tt_json_mut_get_str(manifest, "spec.clusterIP"), "None")) {
-        (void)tt_json_remove_path(manifest, "spec.clusterIP"); /* it may have none */
+        (void)tt_json_remove_path(manifest, "spec.clusterIP"); /* may be absent */
         (void)tt_json_remove_path(manifest, "spec.clusterIPs");
     }
 }
@@ -295,7 +296,7 @@ yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object)
     return ok ? manifest : NULL;
 }
 
-/* At all sites, or at each. */
+/* Returns the desired replicas: the total if Divided, per site if Duplicated. */
 static int64_t all_replicas(const struct decider *decider, yyjson_val *work)
 {
     return tt_json_get_i64(decider->placement, "spec.replicas",
@@ -329,9 +330,10 @@ static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_
     return TT_OK;
 }
 
-/* ---- who runs it ---- */
+/* ---- assigning replicas ---- */
 
-/* What all pods of this plan take is not in what the site said is free. */
+/* Reserves the CPU of newly assigned pods, which the sites' reported capacity does not reflect
+ * yet. */
 static void take_room(struct decider *decider, yyjson_val *work)
 {
     struct tt_quantity one;
@@ -360,8 +362,8 @@ static bool is_before(const struct placement_standing *a, const struct placement
                                   : a->merit > b->merit;
 }
 
-/* The best of those that are neither lost nor running yet, and free; the first by name of equals.
- * NULL: none. */
+/* Returns the best site that is not running, claimed or lost, or NULL. Ties go to the first by
+ * name. */
 static struct candidate *next_site(const struct decider *decider)
 {
     struct candidate *best = NULL;
@@ -375,8 +377,8 @@ static struct candidate *next_site(const struct decider *decider)
     return best;
 }
 
-/* Where it begins that sites have one more when replicas do not divide evenly: else the first ones
- * by name had all of that. */
+/* Returns the site offset at which extra replicas start, derived from the workload's name, so that
+ * they do not all go to the first sites. */
 static size_t turn_of(yyjson_val *work)
 {
     struct tt_str name = name_of(work);
@@ -387,7 +389,7 @@ static size_t turn_of(yyjson_val *work)
     return turn;
 }
 
-/* All that are not lost, or the best `wanted` of them. */
+/* Marks the best `desired` sites that are not lost as running. */
 static void choose_running(struct decider *decider, int64_t wanted)
 {
     struct candidate *site = NULL;
@@ -416,8 +418,8 @@ static int64_t part_of(const struct decider *decider, int64_t all, const struct 
                                   : all / sites + ((int64_t)site->place < all % sites ? 1 : 0);
 }
 
-/* Who runs more than its part goes on with that until the others' pods are ready: a site that
- * joined may not let anything run. */
+/* Keeps a site's surplus replicas until the other sites' pods are ready, because a new site may be
+ * unable to run any. */
 static void keep_until_ready(struct decider *decider)
 {
     int64_t open = 0;
@@ -438,7 +440,8 @@ static void keep_until_ready(struct decider *decider)
     }
 }
 
-/* What cannot be divided evenly stays with who has one more, and is given in turn otherwise. */
+/* Orders the sites for extra replicas: those that already have one come first, then the others from
+ * `offset`. */
 static void order_places(struct decider *decider, int64_t all, size_t turn)
 {
     int64_t sites = (int64_t)decider->running_count;
@@ -466,7 +469,7 @@ static void divide(struct decider *decider, yyjson_val *work)
     }
 }
 
-/* r: of a question to the input. */
+/* Converts the error of an input callback. */
 static int cannot_ask(const struct decider *decider, int r)
 {
     return r == TT_EUNAVAILABLE ? TT_FAIL(decider->err, r, "what sites were told does not open")
@@ -501,7 +504,7 @@ static int share(struct decider *decider, yyjson_val *work)
 
 /* ---- the decision ---- */
 
-/* What pods name, and the Service by which those of a StatefulSet find each other. */
+/* Adds the pods' dependencies and a StatefulSet's governing Service. */
 static int add_named_by_pods(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest)
 {
     yyjson_mut_val *pod = tt_json_mut_get(manifest, "spec.template.spec");
@@ -512,10 +515,10 @@ static int add_named_by_pods(struct decider *decider, yyjson_val *site, yyjson_m
                       : r;
 }
 
-/* Of named_visit. */
+/* Context for named_visit. */
 struct naming {
     struct decider *decider; /* borrowed */
-    yyjson_val *site;        /* which is to have what is named */
+    yyjson_val *site;        /* receives the dependencies */
 };
 
 static int by_name(const void *name, const void *item)
@@ -523,17 +526,17 @@ static int by_name(const void *name, const void *item)
     return tt_str_cmp(*(const struct tt_str *)name, name_of(*(yyjson_val *const *)item));
 }
 
-/* With the Secret that it is called with. One that home does not have leaves the site what it was
- * told: no Function there is to lose its Secret by that. ret_is_missing: home has none. */
+/* Adds a Function and its Secret. If the hub lacks the Function, sets *ret_is_missing and keeps the
+ * last delivered Secret, so that the site's Function does not lose it. */
 static int add_function(struct decider *decider, yyjson_val *site, struct tt_str name,
                         bool *ret_is_missing)
 {
     const struct placement_input *in = decider->in;
     *ret_is_missing = false;
     if (is_wished(decider, site, "functions", name)) {
-        return TT_OK; /* and what it needs */
+        return TT_OK; /* including its Secret */
     }
-    /* What the definition calls it is not quite the object's name, so that is nobody's yet. */
+    /* The name was derived from the definition and is temporary, so copy it. */
     const char *kept = tt_arena_strndup(in->arena, name.ptr, name.len);
     int r = kept != NULL ? add(decider, site, "functions", tt_str(kept, name.len), NULL)
                          : TT_TOO_LARGE(decider->err, "the namespace's placement data");
@@ -559,7 +562,7 @@ static int add_copy(void *ctx, const char *resource, struct tt_str name)
         return add(decider, naming->site, resource, name, NULL);
     }
     int r = add_function(decider, naming->site, name, &is_missing);
-    return r == TT_OK && is_missing /* the one named default answers for it */
+    return r == TT_OK && is_missing /* "default" is the fallback */
                ? add_function(decider, naming->site, TT_STR("default"), &is_missing)
                : r;
 }
@@ -601,7 +604,7 @@ static int place(struct decider *decider, yyjson_val *work, size_t at)
     return r;
 }
 
-/* The first wave that has the site; behind all where there is none. */
+/* Finds the first wave that selects the site. Other sites come after all waves. */
 static int find_wave(const struct decider *decider, yyjson_val *site, size_t *ret_wave)
 {
     yyjson_val *waves = tt_json_get(decider->placement, "spec.waves");
@@ -642,8 +645,9 @@ static int choose_sites(struct decider *decider)
     return r;
 }
 
-/* is_taken: by index of the work, whether an earlier Placement selected it for all sites. One that
- * names its sites may be of somebody who has no say at others. */
+/* Processes the current Placement. `is_claimed`, by workload index, marks workloads that an earlier
+ * Placement claimed for all sites. A Placement with spec.siteNames does not, because its author may
+ * lack permission for other sites. */
 static int follow(struct decider *decider, bool *is_taken)
 {
     const struct placement_list *works = &decider->in->works;

@@ -1,8 +1,10 @@
-/* Which site is to have what: a pure function of the Placements of one namespace, of the work in it
- * (Deployments and what else model/kinds/site/placed.h lists), and of the sites.
+/* Schedules the workloads of one namespace to sites. The result, a list of bindings of objects to
+ * sites, is a pure function of the Placements, the workloads (the kinds in
+ * model/kinds/site/placed.h) and the Sites.
  *
- * Ownership: all in the arena of doc; what is read is borrowed. Thread: any. Errors: TT_EBADREQUEST
- * for a selector or patch that cannot be used, TT_ETOOLARGE. */
+ * Ownership: results are allocated in the document's arena; inputs are borrowed.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST for an invalid selector or patch, TT_ETOOLARGE. */
 #ifndef RECONCILER_SITES_PLACEMENT_DECIDE_H
 #define RECONCILER_SITES_PLACEMENT_DECIDE_H
 
@@ -12,71 +14,73 @@
 
 enum { PLACEMENT_WISHES_MAX = 16384 };
 
-/* Objects as they are stored, in the order of their names. */
+/* Stored objects, sorted by name. */
 struct placement_list {
-    yyjson_val *const *items; /* count of them */
-    size_t count;             /* of items */
+    yyjson_val *const *items;
+    size_t count;
 };
-/* How a site stands to a workload that it is chosen for. */
+/* The state of a workload at a selected site. */
 struct placement_standing {
-    bool has_it;       /* it was told to run it, and not to remove it */
-    uint64_t since_ms; /* when that was */
-    int64_t replicas;  /* how many it was told to run */
-    int64_t ready;     /* how many of them are, as it said last */
-    bool is_settled;   /* it said that this is as it was told */
-    int64_t merit;     /* by what the Placement prefers; larger is better; CPU in billionths */
-    bool is_lost;      /* others do its work: it is silent for too long, or refuses */
+    bool has_it;       /* delivered to the site and not withdrawn */
+    uint64_t since_ms; /* when it was delivered */
+    int64_t replicas;  /* assigned replicas */
+    int64_t ready;     /* ready replicas, as last reported */
+    bool is_settled;   /* the site reports that it is up to date */
+    int64_t merit;     /* by spec.prefer; higher is better; CPU in nanocores */
+    bool is_lost;      /* failed over: unreachable too long, or rejecting */
 };
 struct placement_input {
-    struct tt_arena *arena;           /* borrowed, as all below */
-    struct tt_arena *lists;           /* for the wishes' own list; may be the same */
-    yyjson_mut_doc *doc;              /* where manifests are made; in the arena */
+    struct tt_arena *arena;           /* borrowed, like all members */
+    struct tt_arena *lists;           /* for the list of bindings; may equal arena */
+    yyjson_mut_doc *doc;              /* receives the manifests; in the arena */
     const struct tt_kinds *kinds;     /* for patches */
-    struct placement_list sites;      /* all there are */
-    struct placement_list placements; /* of the namespace */
-    struct placement_list works;      /* likewise: what Placements may select */
-    struct placement_list functions;  /* likewise, by name: Functions, which may name Secrets */
-    /* Asked where a Placement divides work, lets it move, or wants it at some of its sites only.
-     * Not 0: there is no room; TT_EUNAVAILABLE: what the site was told does not open. */
+    struct placement_list sites;      /* all Sites */
+    struct placement_list placements; /* the namespace's Placements */
+    struct placement_list works;      /* the namespace's selectable workloads */
+    struct placement_list functions;  /* the namespace's Functions, which may name Secrets */
+    /* Returns a site's state. Called only if the Placement sets a count, divides replicas or
+     * enables failover. Fails with TT_EUNAVAILABLE if the Delivery cannot be decrypted; any other
+     * error means that a limit was exceeded. */
     int (*stand)(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *work,
                  struct placement_standing *ret_standing);
-    /* Asked for a Function that is not here: the Secret that goes with it, as the site was told
-     * last; in the arena, empty when there is none. Fails as stand does. */
+    /* Returns the Secret name last delivered with a Function that the hub lacks; in the arena, or
+     * empty. Fails like site_state. */
     int (*told_secret)(void *ctx, yyjson_val *site, struct tt_str function,
                        struct tt_str *ret_secret);
-    void *ctx; /* of both */
+    void *ctx;
 };
 struct placement_wish {
-    struct tt_str site;     /* who is to have it */
-    const char *resource;   /* "deployments", "configmaps" …; static */
+    struct tt_str site;     /* the target site */
+    const char *resource;   /* "deployments", "configmaps", ...; static */
     struct tt_str name;     /* of the object */
-    size_t placement;       /* index of who wants it */
-    size_t wave;            /* its site's turn among those of the Placement; 0: first */
-    bool is_lost;           /* the site keeps it, and others do the work meanwhile */
-    bool is_left;           /* with is_lost: there are no others */
-    bool is_open;           /* a part of what it names is known only when it runs */
-    bool is_spared;         /* there are fewer replicas than sites, and it has none of them */
-    yyjson_mut_val *object; /* the manifest of work; NULL: a copy of what is stored */
+    size_t placement;       /* index of the Placement */
+    size_t wave;            /* the site's rollout wave; 0: first */
+    bool is_lost;           /* the site keeps it while others take over */
+    bool is_left;           /* with is_lost: no other site takes over */
+    bool is_open;           /* some dependencies are known only at run time */
+    bool is_spared;         /* zero replicas, as there are fewer than sites */
+    yyjson_mut_val *object; /* a workload's manifest; NULL: copy the stored object */
 };
 struct placement_wishes {
-    struct placement_wish *items; /* no object twice for a site */
-    size_t count;                 /* of items */
-    size_t wave_count;            /* no item's wave is as high */
-    bool has_stacks;              /* among them */
-    /* Placements that were followed; set on failure, too: the next one is what is wrong. */
+    struct placement_wish *items; /* unique per site and object */
+    size_t count;
+    size_t wave_count;            /* highest wave + 1 */
+    bool has_stacks;              /* some binding is a Stack */
+    /* Number of Placements processed. Also set on failure, when it is the index of the failing
+     * one. */
     size_t followed;
 };
 int placement_decide(const struct placement_input *input, struct placement_wishes *ret_wishes,
                      struct tt_err *err) TT_MUST_USE;
-/* Whether the Placement chooses the site, by its labels and its name. */
+/* Determines whether the Placement selects the site, by labels and name. */
 int placement_chooses(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
                       bool *ret_chooses, struct tt_err *err) TT_MUST_USE;
-/* Whether the Placement is about such work at all. */
+/* Reports whether the Placement applies to this kind. */
 bool placement_takes(yyjson_val *placement, const struct tt_placed *placed);
-/* Whether the fields that a site has the say in (spec.local) are its replicas, among others. */
+/* Reports whether the site-controlled fields (spec.local) include spec.replicas. */
 bool placement_leaves_replicas(yyjson_val *local);
-/* What of a stored object belongs into a manifest for others: no identity, status or history. NULL:
- * no room. */
+/* Returns the manifest to propagate for a stored object, without identity, status or history.
+ * Returns NULL if the arena is full. */
 yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object);
 
 #endif

@@ -8,7 +8,7 @@
 
 struct filling {
     struct tt_pass *pass;         /* borrowed */
-    struct placement_rows_of *to; /* likewise: the one that is being read */
+    struct placement_rows_of *to; /* borrowed; the list being filled */
 };
 
 static int keep(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -47,7 +47,7 @@ static bool begin(struct placement_rows_of *rows, struct tt_arena *lists)
     return rows->items != NULL && rows->views != NULL;
 }
 
-/* Sites that have a namespace yet, and no longer than that. */
+/* Drops the sites whose namespace does not exist or is being deleted. */
 static int drop_homeless(struct tt_pass *pass, struct placement_rows_of *sites, struct tt_err *err)
 {
     size_t kept = 0;

@@ -1,14 +1,14 @@
-/* Placements: what one namespace wants at which site becomes Deliveries in the sites' namespaces.
+/* Turns a namespace's Placements into Deliveries in the sites' namespaces.
  *
- *   sites, Placements, Deployments → placement_decide → a Delivery for each object and site
- *   wanted no more → the Delivery says "remove" → the site says it is removed → the Delivery goes
- * Nothing is inferred from what is missing: a ConfigMap that a Deployment names and that is not
- * there leaves its Delivery as it was, and a site that is silent keeps its Deliveries. The key is
- * the namespace, since Deployments share what they name. What would change too much of a site at
- * once waits until people confirm it (hold.h).
+ *   Sites, Placements, workloads → placement_decide → one Delivery per object and site
+ *   no longer desired → spec.remove is set → the site reports Removed → Delivery deleted
  *
- * Failure: a Placement that cannot be followed stops the changes of its namespace. An Event says
- * why, and all Placements there do; which sites are silent is told as ever. */
+ * Absence never implies removal: a referenced ConfigMap that is missing leaves its Delivery
+ * unchanged, and an unreachable site keeps its Deliveries. The key is the namespace, because
+ * workloads share dependencies. A mass change at a site waits for confirmation (hold.h).
+ *
+ * Failure: an invalid Placement blocks all changes in its namespace. An Event and the status of
+ * every Placement there report the cause. Unreachable sites are still reported. */
 #include "reconciler/sites/placement_reconcile.h"
 #include "base/map.h"
 #include "lib/json/build.h"
@@ -24,47 +24,46 @@ enum {
     SCRATCH_MAX = 32 << 20,
 };
 #define GROUP "site.tutti.dev"
-/* Annotation of a Site, with the name of a namespace behind it: the sign that was confirmed. */
+/* Prefix of the Site annotation, completed by a namespace, that holds the confirmed checksum. */
 #define CONFIRM "confirm.site.tutti.dev/"
 
-/* A Delivery that nobody wants any more; the site was not told yet. */
+/* A Delivery that is no longer desired and not yet withdrawn. */
 struct orphan {
-    struct orphan *next;     /* NULL: the last */
+    struct orphan *next;
     const struct hold *hold; /* of its site */
     struct tt_view view;     /* the Delivery */
 };
-/* Where the Delivery of a wish lies. */
+/* Identifies a binding's Delivery. */
 struct place {
-    struct tt_object_ref ref; /* in the arena, as the next */
-    struct tt_str key;        /* the same as the store has it */
+    struct tt_object_ref ref; /* in the arena */
+    struct tt_str key;        /* the store key; in the arena */
 };
-/* Of a wish. */
 enum found {
-    FOUND_NOTHING = 0, /* nobody has looked */
-    FOUND_TOLD,        /* the site knows, or there is nothing to tell */
-    FOUND_CHANGED,     /* it is to be told */
+    FOUND_NOTHING = 0, /* not compared yet */
+    FOUND_TOLD,        /* up to date, or nothing to deliver */
+    FOUND_CHANGED,     /* must be written */
 };
 struct placement_plan {
     struct tt_pass *pass;       /* borrowed */
-    struct tt_str ns;           /* the key, borrowed */
-    struct lost_clock clock;    /* by which sites are silent */
-    struct placement_rows rows; /* what there is */
-    yyjson_mut_doc *doc;        /* where manifests of work are made */
-    struct tt_arena *scratch;   /* owned; of other manifests, one at a time */
-    /* Owned; of long lists, mostly empty: the pass's own is overwritten at its end, and with it
-     * pages that nobody had touched. */
+    struct tt_str ns;           /* the key; borrowed */
+    struct lost_clock clock;    /* for site reachability */
+    struct placement_rows rows; /* the stored objects */
+    yyjson_mut_doc *doc;        /* holds the workloads' manifests */
+    struct tt_arena *scratch;   /* owned; holds one dependency's manifest */
+    /* Owned. Holds large, mostly empty lists. The pass's arena is wiped at its end, which would
+     * touch their unused pages. */
     struct tt_arena *lists;
-    struct placement_wishes wishes; /* what sites are to have */
-    struct place *places;           /* by wish */
-    struct settled *settled;        /* borrowed: what need not be looked at */
-    size_t turn;                    /* whose it is; beyond turn_count: all have had one */
-    struct tally *tallies;          /* one for each Placement */
-    enum found *found;              /* by wish */
-    struct hold *holds;             /* one for each site */
-    struct tt_map *holds_by_site;   /* owned; the same by name */
-    struct tt_map *returned;        /* owned: Deliveries whose site does its work again */
+    struct placement_wishes wishes; /* the desired state */
+    struct place *places;           /* by binding */
+    struct settled *settled;        /* borrowed; bindings that can be skipped */
+    size_t turn;                    /* cursor; from cursor_end on, all were visited */
+    struct tally *tallies;          /* by Placement */
+    enum found *found;              /* by binding */
+    struct hold *holds;             /* by site */
+    struct tt_map *holds_by_site;   /* owned; holds by site name */
+    struct tt_map *returned;        /* owned; Deliveries whose site is failing back */
     struct orphan *orphans;         /* in the arena */
-    const char *held;               /* likewise: what waits; NULL: nothing */
+    const char *held;               /* message of a held change, or NULL; in the arena */
 };
 
 /* ---- reading ---- */
@@ -79,7 +78,8 @@ static struct tt_object_ref delivery_ref(const struct placement_plan *plan, stru
                                   .name = tt_str_c(name)};
 }
 
-/* Valid until the next peek: what sites have may be more than a pass can hold. */
+/* Reads an object into a view that is valid until the next peek, because all Deliveries may not fit
+ * in a pass. */
 static int peek_key(struct placement_plan *plan, struct tt_str key, struct tt_view *ret_view,
                     struct tt_err *err)
 {
@@ -97,7 +97,7 @@ static int peek(struct placement_plan *plan, const struct tt_object_ref *ref,
     return r == TT_OK ? peek_key(plan, tt_buf_view(&key), ret_view, err) : r;
 }
 
-/* What the site was told of an object; valid until the next peek. */
+/* Reads an object's Delivery for a site. The view is valid until the next peek. */
 static int peek_told(struct placement_plan *plan, yyjson_val *site, const char *plural,
                      struct tt_str name, struct tt_view *ret_delivery)
 {
@@ -107,7 +107,7 @@ static int peek_told(struct placement_plan *plan, yyjson_val *site, const char *
         delivery_ref(plan, tt_json_get_str(site, "metadata.name"), full);
     int r = full != NULL && ref.ns.len > 0 ? peek(plan, &ref, ret_delivery, NULL) : TT_ETOOLARGE;
     return r == TT_OK && ret_delivery->item != NULL && ret_delivery->root == NULL
-               ? TT_EUNAVAILABLE /* nobody knows whether the site has it */
+               ? TT_EUNAVAILABLE /* its state at the site is unknown */
                : r;
 }
 
@@ -174,9 +174,9 @@ static int decide(struct placement_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* ---- Deliveries that are wanted ---- */
+/* ---- desired Deliveries ---- */
 
-/* Identities of this cluster are of no use elsewhere. */
+/* Reports whether the Secret holds a credential of this cluster, which is useless at a site. */
 static bool is_identity(yyjson_val *secret)
 {
     struct tt_str type = tt_json_get_str(secret, "type");
@@ -184,7 +184,7 @@ static bool is_identity(yyjson_val *secret)
            tt_str_eq_c(type, "tutti.dev/access-key");
 }
 
-/* What is copied as it is stored here. */
+/* Returns the reference of the hub object that the binding copies. */
 static struct tt_object_ref source_ref(const struct placement_plan *plan,
                                        const struct placement_wish *wish)
 {
@@ -195,7 +195,8 @@ static struct tt_object_ref source_ref(const struct placement_plan *plan,
                                   .name = wish->name};
 }
 
-/* What a Stack makes here, it makes there, too, if it goes to the same site. */
+/* Reports whether the object belongs to a Stack that is delivered to the same site and will create
+ * it there. */
 static bool is_made_there(const struct placement_plan *plan, const struct placement_wish *wish,
                           yyjson_val *object)
 {
@@ -209,7 +210,8 @@ static bool is_made_there(const struct placement_plan *plan, const struct placem
     return is;
 }
 
-/* ret_object: NULL when there is nothing to deliver; valid until the next one is looked for. */
+/* Finds the binding's manifest, valid until the next call. *ret_object is NULL if there is nothing
+ * to deliver. */
 static int find_object(struct placement_plan *plan, const struct placement_wish *wish,
                        yyjson_mut_val **ret_object, struct tt_err *err)
 {
@@ -230,14 +232,14 @@ static int find_object(struct placement_plan *plan, const struct placement_wish 
     return *ret_object != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
-/* A wish beside what the site was told; valid until the next one is looked at. */
+/* A binding's desired and stored Delivery, valid until the next one is loaded. */
 struct delivery {
     struct tt_object_ref ref; /* of the Delivery */
-    struct tt_view view;      /* likewise; item NULL: there is none yet */
-    yyjson_mut_val *object;   /* what the site is to have; NULL: there is nothing to deliver */
+    struct tt_view view;      /* item is NULL if it does not exist yet */
+    yyjson_mut_val *object;   /* the desired manifest; NULL: nothing to deliver */
 };
 
-/* Fields that the site has the say in; NULL: none. */
+/* Returns the site-controlled fields, or NULL. */
 static yyjson_val *local_of(const struct placement_plan *plan, const struct placement_wish *wish)
 {
     return wish->object != NULL
@@ -263,7 +265,7 @@ static int create(struct placement_plan *plan, const struct placement_wish *wish
     return tt_pass_create(plan->pass, kind, ref->ns, doc, err);
 }
 
-/* The same manifest gives the same text. */
+/* Compares serialized manifests; equal manifests serialize identically. */
 static bool is_same_text(yyjson_val *stored, yyjson_mut_val *wanted)
 {
     TT_AUTO_BUF struct tt_buf before;
@@ -279,13 +281,14 @@ static bool is_same_text(yyjson_val *stored, yyjson_mut_val *wanted)
            tt_str_eq(tt_buf_view(&before), tt_buf_view(&now));
 }
 
-/* A site that comes back learns from its Delivery that others do its work, and says how it is. */
+/* Reports whether the workload has failed over. A returning site sees spec.moved and reports its
+ * state. */
 static bool is_moved(const struct placement_wish *wish)
 {
     return wish->is_lost && wish->object != NULL;
 }
 
-/* The site was told of this object before. */
+/* Reports whether the Delivery already matches the binding. */
 static bool is_told_of(const struct placement_plan *plan, const struct tt_view *view,
                        const struct placement_wish *wish, yyjson_mut_val *wanted)
 {
@@ -296,7 +299,7 @@ static bool is_told_of(const struct placement_plan *plan, const struct tt_view *
            is_same_text(tt_json_get(view->root, "spec.object"), wanted);
 }
 
-/* An Event of the Placement, when a site's work goes to others or back. */
+/* Records an Event on the Placement for a failover or failback. */
 static void note_move(struct placement_plan *plan, const struct placement_wish *wish,
                       const struct tt_view *delivery)
 {
@@ -324,12 +327,12 @@ static int update(struct placement_plan *plan, const struct placement_wish *wish
     }
     yyjson_mut_doc *doc = object.doc;
     note_move(plan, wish, &delivery->view);
-    (void)tt_json_remove_path(object.root, "spec.moved"); /* it may not be there */
+    (void)tt_json_remove_path(object.root, "spec.moved"); /* may be absent */
     (void)tt_json_remove_path(object.root, "spec.remove");
     yyjson_mut_val *copy = tt_json_copy(doc, delivery->object);
     bool ok = copy != NULL && tt_json_set(doc, object.root, "spec.object", copy);
     yyjson_val *local = local_of(plan, wish);
-    (void)tt_json_remove_path(object.root, "spec.local"); /* likewise */
+    (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||
                 tt_json_set(doc, object.root, "spec.local", yyjson_val_mut_copy(doc, local)));
     ok = ok &&
@@ -338,7 +341,7 @@ static int update(struct placement_plan *plan, const struct placement_wish *wish
               : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
-/* What the site decides itself is right. */
+/* Returns the expected replicas, which are the site's own if it controls that field. */
 static int64_t replicas_of(const struct placement_plan *plan, const struct placement_wish *wish,
                            const struct tt_view *view)
 {
@@ -397,8 +400,8 @@ static int look(struct placement_plan *plan, size_t at, struct delivery *deliver
                : r;
 }
 
-/* Its pods would be others, or none any more. Those that run at other sites instead, or that the
- * site has the say in, are not lost. */
+/* Counts the workload as disrupted if its pods would be replaced or removed. Replicas that move to
+ * other sites, or that the site controls, do not count. */
 static void count_lost(struct placement_plan *plan, const struct placement_wish *wish,
                        const struct tt_view *view)
 {
@@ -413,7 +416,7 @@ static void count_lost(struct placement_plan *plan, const struct placement_wish 
     hold->lost += is_other || (!may_end && hold_ends(before, wish->object));
 }
 
-/* Is it to be told, and would that replace pods? */
+/* Compares a binding with its Delivery, and updates the tally and the site's hold. */
 static int compare(struct placement_plan *plan, size_t at, struct delivery *delivery,
                    struct tt_err *err)
 {
@@ -432,7 +435,7 @@ static int compare(struct placement_plan *plan, size_t at, struct delivery *deli
     const struct tt_view *view = &delivery->view;
     bool is_same = view->item != NULL && is_told_of(plan, view, wish, delivery->object);
     const struct tally_said said = {wish, view, is_same, replicas_of(plan, wish, view)};
-    if (wish->is_lost) { /* nobody waits for it */
+    if (wish->is_lost) { /* waves do not wait for it */
         tally_lose(tally, plan->pass->arena, &said);
     } else {
         state = tally_add(tally, plan->pass->arena, &said);
@@ -451,7 +454,7 @@ static int compare(struct placement_plan *plan, size_t at, struct delivery *deli
     return r;
 }
 
-/* Its turn has come, and nobody is asked first. */
+/* Reports whether the binding's wave has started and its site is not held. */
 static bool may_deliver(const struct placement_plan *plan, const struct placement_wish *wish)
 {
     const struct hold *hold = tt_map_get(plan->holds_by_site, wish->site);
@@ -475,7 +478,7 @@ static int deliver(struct placement_plan *plan, size_t at, struct tt_err *err)
                                       : update(plan, wish, &delivery, err);
 }
 
-/* Turns: the wishes of the first wave, then those of the next. */
+/* Returns the number of cursor positions: all bindings, once per wave. */
 static size_t turn_count(const struct placement_plan *plan)
 {
     return plan->wishes.count * plan->wishes.wave_count;
@@ -495,9 +498,9 @@ static int only_compare(struct placement_plan *plan, size_t at, struct tt_err *e
     return plan->found[at] == FOUND_NOTHING ? compare(plan, at, &delivery, err) : TT_OK;
 }
 
-/* When there is more than one transaction holds, the next plan goes on where this one ended: what
- * changes all the time at the first sites would keep it from the last ones. Whether a wave may
- * begin is known when all before it have been looked at. */
+/* Writes the changed Deliveries. If they exceed one transaction, the next pass resumes at the
+ * cursor, so that constant changes at the first sites cannot starve the last. Earlier waves are
+ * compared first, to know whether a wave may start. */
 static int deliver_all(struct placement_plan *plan, struct tt_err *err)
 {
     size_t count = turn_count(plan), begin = plan->turn;
@@ -515,9 +518,9 @@ static int deliver_all(struct placement_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* ---- Deliveries that are not wanted any more ---- */
+/* ---- obsolete Deliveries ---- */
 
-/* Names are NAMESPACE.TYPE.NAME. */
+/* Delivery names have the form NAMESPACE.TYPE.NAME. */
 static bool is_workload(const struct placement_plan *plan, const struct tt_view *view)
 {
     struct tt_str rest = tt_str_skip(view->ref.name, plan->ns.len + 1), plural;
@@ -547,8 +550,9 @@ static int withdraw_all(struct placement_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* The site was told, or will be unless that is held. What it only did for another is handed back at
- * once, before that one's Delivery forgets it: nothing is lost, however much it is. */
+/* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
+ * subject to the hold. A failover substitute is withdrawn immediately, before the returning site's
+ * Delivery loses spec.moved; that disrupts nothing. */
 static int sort_out(struct placement_plan *plan, const struct tt_view *view, struct hold *hold,
                     struct tt_err *err)
 {
@@ -571,7 +575,7 @@ static int sort_out(struct placement_plan *plan, const struct tt_view *view, str
     return TT_OK;
 }
 
-/* The Deliveries of this namespace at one site lie side by side: their names begin with it. */
+/* Scans this namespace's Deliveries for one site, whose names share the namespace as a prefix. */
 static int sweep_site(struct placement_plan *plan, struct hold *hold, const struct tt_map *wanted,
                       struct tt_err *err)
 {
@@ -615,9 +619,10 @@ static int sweep(struct placement_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* ---- too much at once ---- */
+/* ---- mass changes ---- */
 
-/* Without the content of Secrets, which Stacks may have too: the sign is shown. */
+/* Computes the checksum of a site's desired state. It is public, so it excludes the content of
+ * Secrets and Stacks. */
 static int sum_up(const struct placement_plan *plan, struct hold *hold, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -687,9 +692,9 @@ static int make_holds(struct placement_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* ---- the plan ---- */
+/* ---- reconciling ---- */
 
-/* First all work is looked at, then what is not held is changed. */
+/* Compares all workloads first, then applies the changes that are not held. */
 static int change_all(struct placement_plan *plan, struct tt_err *err)
 {
     struct delivery delivery;
@@ -702,7 +707,7 @@ static int change_all(struct placement_plan *plan, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < plan->rows.sites.count; i++) {
         r = judge(plan, i, err);
     }
-    if (r == TT_OK && plan->turn >= turn_count(plan)) { /* there may be no end of changes */
+    if (r == TT_OK && plan->turn >= turn_count(plan)) { /* constant changes must not starve withdrawals */
         r = withdraw_all(plan, err);
     }
     r = r == TT_OK ? deliver_all(plan, err) : r;
@@ -722,12 +727,13 @@ static int tell_all(struct placement_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* Only another version of what was read helps, and that makes a new plan. */
+/* Reports an invalid Placement. No retry is needed, because only a change can fix it, and that
+ * starts a new pass. */
 static int tell_failure(struct placement_plan *plan, struct tt_err *err)
 {
     TT_ASSERT(plan->wishes.followed < plan->rows.placements.count);
     struct tt_str name = plan->rows.placements.views[plan->wishes.followed].ref.name;
-    struct tt_str cause = tt_str_c(tt_err_cause(err)); /* it may have been cut within a character */
+    struct tt_str cause = tt_str_c(tt_err_cause(err)); /* may be truncated within a character */
     const char *failure =
         tt_arena_printf(plan->pass->arena,
                         "nothing of this namespace changes at the sites, since the Placement %.*s "
@@ -770,7 +776,7 @@ int placement_reconcile(struct placement_memory *memory, struct tt_pass *pass, s
     plan.holds_by_site = tt_map_new(PLACEMENT_ROWS_MAX, NULL);
     plan.returned = tt_map_new(PLACEMENT_WISHES_MAX, NULL);
     int r = plan_all(&plan, err);
-    if (!pass->is_pending) { /* else it is made again, and must be the same */
+    if (!pass->is_pending) { /* a pending pass is rerun and must be identical */
         settled_keep_turn(memory->settled, key, r == TT_EBUSY ? plan.turn : 0);
     }
     tt_map_free(plan.holds_by_site);

@@ -6,12 +6,12 @@
 enum { SETTLED_MAX = 1 << 18, TURNS_MAX = 1 << 16 };
 
 struct found {
-    uint64_t revision;        /* of the version it was found in */
-    enum settled_state state; /* what was found */
+    uint64_t revision;        /* when the state was observed */
+    enum settled_state state;
 };
 struct settled {
-    struct tt_map *found; /* owned: struct found by the Delivery's key */
-    struct tt_map *turns; /* owned: size_t by namespace; most have none */
+    struct tt_map *found; /* owned; struct entry by Delivery key */
+    struct tt_map *turns; /* owned; size_t by namespace; usually absent */
 };
 
 struct settled *settled_new(void)
@@ -45,7 +45,7 @@ void settled_note(struct settled *settled, struct tt_str delivery, enum settled_
 
 void settled_forget(struct settled *settled, struct tt_str delivery)
 {
-    (void)tt_map_remove(settled->found, delivery); /* it may not be there */
+    (void)tt_map_remove(settled->found, delivery); /* may be absent */
 }
 
 static bool is_unchanged(const struct tt_version *version, struct tt_str key, uint64_t since)
@@ -77,7 +77,7 @@ size_t settled_turn(const struct settled *settled, struct tt_str ns)
 void settled_keep_turn(struct settled *settled, struct tt_str ns, size_t turn)
 {
     size_t *kept = turn > 0 ? TT_NEW(size_t) : NULL;
-    (void)tt_map_remove(settled->turns, ns); /* it may have none */
+    (void)tt_map_remove(settled->turns, ns); /* may be absent */
     if (kept != NULL) {
         *kept = turn;
         if (tt_map_set(settled->turns, ns, kept, NULL) != TT_OK) {

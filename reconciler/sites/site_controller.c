@@ -12,7 +12,7 @@
 enum { SILENT_MS = 30000 };
 #define GROUP "site.tutti.dev"
 
-/* False: no room. */
+/* Records a heartbeat. Returns false if the size limit is exceeded. */
 static bool hear(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
 {
     const struct tt_condition ready = {"Ready", "True", "HeartbeatReceived",
@@ -44,7 +44,8 @@ static bool miss(struct tt_pass *pass, const struct tt_view *site, struct tt_obj
                      : tt_object_set_condition(object, &invited, pass->now_ms, false);
 }
 
-/* Where its Deliveries lie. Who deletes it takes them back without a word to the site. */
+/* Creates the namespace for the site's Deliveries. Deleting it removes them without notifying the
+ * site. */
 static int make_namespace(struct tt_pass *pass, struct tt_str site, struct tt_err *err)
 {
     const char *name = tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site));
@@ -86,11 +87,11 @@ static int reconcile_site(struct tt_controller *self, struct tt_pass *pass,
 static void site_observe(struct tt_controller *self, const struct tt_change *change,
                          const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    (void)self; /* nothing is remembered between passes */
+    (void)self;
     struct tt_str prefix = TT_STR(TT_SITE_NAMESPACE);
     if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces") && change->item == NULL &&
         tt_str_starts(ref->name, prefix)) {
-        tt_observe_add(observer, tt_str_skip(ref->name, prefix.len), 0); /* made anew */
+        tt_observe_add(observer, tt_str_skip(ref->name, prefix.len), 0); /* recreate the namespace */
     }
 }
 

@@ -1,7 +1,8 @@
-/* The reconcilers of other clusters that report to this one.
+/* The hub's controllers for sites, which are other clusters that report to this one.
  *
- * Ownership: controllers are the caller's until tt_controller_free. Thread: the engine's loop.
- * Errors: told by the engine, which plans again. */
+ * Ownership: the caller frees a controller with tt_controller_free.
+ * Thread: the engine's loop.
+ * Errors: reported and retried by the engine. */
 #ifndef RECONCILER_SITES_SITES_H
 #define RECONCILER_SITES_SITES_H
 
@@ -10,7 +11,7 @@
 
 extern const struct tt_domain tt_sites_domain; /* defined in domain.c */
 
-struct tt_controller *tt_site_controller_new(void);      /* Site: whether it was heard */
-struct tt_controller *tt_placement_controller_new(void); /* Placement: who is to have what */
+struct tt_controller *tt_site_controller_new(void);      /* Site heartbeats */
+struct tt_controller *tt_placement_controller_new(void); /* Placements and Deliveries */
 
 #endif

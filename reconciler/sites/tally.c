@@ -19,15 +19,15 @@ static bool is_about_now(const struct tt_view *delivery)
            tt_view_i64(delivery, "metadata.generation", 0);
 }
 
-/* A site writes what it likes: no more than its own share may come of it. */
+/* Returns the ready replicas, clamped to the site's share because its report is untrusted. */
 static int64_t ready_of(const struct tally_said *said)
 {
     int64_t ready = said->is_same ? tt_view_i64(said->delivery, "status.readyReplicas", 0) : 0;
     return ready < 0 ? 0 : ready < said->replicas ? ready : said->replicas;
 }
 
-/* Why it is not as it is wanted; empty: it is. Old pods may be ready while new ones do not start.
- */
+/* Returns why the object is not up to date, or "". Old pods may be ready while new ones fail to
+ * start. */
 static struct tt_str lag_of(const struct tally_said *said, bool is_applied, bool is_settled)
 {
     return !is_applied                         ? TT_STR("is not there yet")
@@ -101,17 +101,18 @@ void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct p
         tally->objects++;
         tally->applied++;
     } else {
-        (void)tally_add(tally, arena, &nothing); /* its state is known */
+        (void)tally_add(tally, arena, &nothing); /* the state is already cached */
     }
 }
 
-/* Its time stands still while it is silent, so that this is written once. */
+/* Records an unreachable site. Its heartbeat time does not change while it is unreachable, so the
+ * status is written only once. */
 static void miss(struct tally *tally, const struct tally_sites *sites, const struct tt_view *site,
                  bool is_lost)
 {
     struct tt_str heard = tt_view_str(site, "status.lastHeartbeatTime");
     if (heard.len > 0 && (tally->heard.len == 0 || tt_str_cmp(heard, tally->heard) < 0)) {
-        tally->heard = heard; /* texts of one form: the smaller is the older */
+        tally->heard = heard; /* timestamps of one format sort as text */
     }
     if (!is_lost) {
         tally->silent =
@@ -122,7 +123,7 @@ static void miss(struct tally *tally, const struct tally_sites *sites, const str
     if (yyjson_mut_arr_size(tally->silences) < SILENCES_MAX) {
         yyjson_mut_val *silence = TT_JSON_BUILD(sites->doc, "{name: %, lastHeartbeatTime: %?}",
                                                 TT_IN(site->ref.name), TT_IN(heard));
-        (void)yyjson_mut_arr_append(tally->silences, silence); /* no room: it is not listed */
+        (void)yyjson_mut_arr_append(tally->silences, silence); /* omitted if the arena is full */
     }
 }
 
@@ -131,7 +132,7 @@ static int by_name(const void *name, const void *site)
     return tt_str_cmp(*(const struct tt_str *)name, ((const struct tt_view *)site)->ref.name);
 }
 
-/* Of spec.siteNames, one that no site has: a slip of the pen, or who has yet to join. */
+/* Finds a name in spec.siteNames that has no Site: a typo, or a site that has not joined yet. */
 static void find_unknown(struct tally *tally, const struct tally_sites *sites,
                          yyjson_val *placement)
 {
@@ -166,11 +167,11 @@ int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val
                  lost_is_silent(placement, site->root, sites->clock, &again_ms));
         }
     }
-    /* That selector may be what cannot be followed: then there are none. */
+    /* The site selector may itself be the failure; it then selects no sites. */
     return r == TT_EBADREQUEST && tally->failure != NULL ? TT_OK : r;
 }
 
-/* What is certain comes first. */
+/* Returns the Ready condition. Definite failures take precedence over an unknown state. */
 static struct tt_condition condition_of(const struct tally *tally, const char *held)
 {
     if (tally->failure != NULL) {
@@ -213,12 +214,12 @@ int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_
     }
     const struct tt_condition ready = condition_of(tally, held);
     const struct {
-        const char *path; /* dotted */
-        int64_t value;    /* written there */
+        const char *path;
+        int64_t value;
     } numbers[] = {
         {"status.observedGeneration", tt_view_i64(placement, "metadata.generation", 0)},
         {"status.sites", tally->sites},
-        /* After a failure nobody has looked at the others. */
+        /* These are not counted after a failure. */
         {"status.objects", tally->objects},
         {"status.applied", tally->applied},
         {"status.replicas", tally->replicas},
@@ -230,7 +231,7 @@ int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_
         ok = tt_json_set(object.doc, object.root, numbers[i].path,
                          yyjson_mut_sint(object.doc, numbers[i].value));
     }
-    (void)tt_json_remove_path(object.root, "status.lastHeartbeatTime"); /* it may not be there */
+    (void)tt_json_remove_path(object.root, "status.lastHeartbeatTime"); /* may be absent */
     (void)tt_json_remove_path(object.root, "status.unreachableSites");
     if (ok && tally->silences != NULL) {
         ok = tt_json_set(object.doc, object.root, "status.unreachableSites",

@@ -1,7 +1,9 @@
-/* How far a Placement is: what its sites said of what they are to have, summed up.
+/* Aggregates the status that sites report in Deliveries into a Placement's status.
  *
- * Ownership: texts are in the arena that was given. Thread: the plan's. Errors: without room for
- * a text there is none; telling fails as other writes of a plan do. */
+ * Ownership: messages are allocated in the given arena.
+ * Thread: the reconciling thread.
+ * Errors: a message that does not fit is omitted; writing the status fails like any write of a
+ * pass. */
 #ifndef RECONCILER_SITES_TALLY_H
 #define RECONCILER_SITES_TALLY_H
 
@@ -9,51 +11,52 @@
 #include "reconciler/sites/settled.h"
 #include "reconciler/sites/unreachable.h"
 
-/* Of one Placement. */
+/* The aggregate for one Placement. Each message is in the arena, or NULL if it does not apply. */
 struct tally {
     int64_t sites, objects, applied, replicas, ready; /* as in the status */
-    size_t wave;         /* the first one that has not settled; later ones wait */
-    const char *failure; /* in the arena: why nothing of the namespace is placed; NULL: it is */
-    const char *refusal; /* likewise: the first thing that a site refused; NULL: nothing */
-    const char *lagging; /* likewise: what is not as it is wanted yet */
-    const char *silent;  /* likewise: a site that is not heard */
-    const char *lost;    /* likewise: one whose work others do */
-    const char *left;    /* likewise: one whose work nobody does */
-    const char *open;    /* likewise: what nobody can know to send along */
-    const char *unknown; /* likewise: a name that no site has */
-    struct tt_str heard; /* when the site was heard that is silent longest; "": all are heard */
+    size_t wave;         /* the first unsettled wave; later ones wait */
+    const char *failure; /* why the namespace is blocked */
+    const char *refusal; /* the first object that a site rejected */
+    const char *lagging; /* an object that is not up to date yet */
+    const char *silent;  /* an unreachable site */
+    const char *lost;    /* a site that has failed over */
+    const char *left;    /* a lost site without a substitute */
+    const char *open;    /* dependencies that are known only at run time */
+    const char *unknown; /* a name in spec.siteNames without a Site */
+    struct tt_str heard; /* of the longest unreachable site; "" if none */
     yyjson_mut_val *silences; /* status.unreachableSites; NULL: none */
 };
-/* A wish beside what its site said. */
+/* A binding and its Delivery's status. */
 struct tally_said {
     const struct placement_wish *wish; /* borrowed */
-    const struct tt_view *delivery;    /* likewise; item NULL: there is none yet */
-    bool is_same;                      /* it says what is wanted now */
-    int64_t replicas;                  /* that are wanted there */
+    const struct tt_view *delivery;    /* borrowed; item is NULL if it does not exist yet */
+    bool is_same;                      /* the Delivery's spec is up to date */
+    int64_t replicas;                  /* desired replicas at the site */
 };
-/* All there are, by name. */
+/* All Sites, sorted by name. */
 struct tally_sites {
-    const struct tt_view *views;    /* borrowed, as all */
-    size_t count;                   /* of views */
-    const struct lost_clock *clock; /* by which they are silent */
-    struct tt_arena *arena;         /* for texts */
+    const struct tt_view *views;    /* borrowed, like all members */
+    size_t count;
+    const struct lost_clock *clock;
+    struct tt_arena *arena;         /* for messages */
     yyjson_mut_doc *doc;            /* for lists */
 };
-/* So many, in the arena; NULL: no room. */
+/* Allocates `count` empty tallies. Returns NULL if the arena is full. */
 struct tally *tally_begin(struct tt_arena *arena, size_t count);
-/* Returns what stays so until one of the two changes. */
+/* Adds a binding to the tally. Returns its state, which holds until the object or its Delivery
+ * changes. */
 enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
                              const struct tally_said *said);
-/* The same for a copy of which only that is known, and not SETTLED_NOT. */
+/* Adds a dependency from its cached state, which must not be SETTLED_NOT. */
 void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct placement_wish *wish,
                      enum settled_state state);
-/* The same where others do the work, or would if there were some. */
+/* Adds a binding whose site is lost, with or without a substitute. */
 void tally_lose(struct tally *tally, struct tt_arena *arena, const struct tally_said *said);
-/* Which sites the Placement has, who of them is silent, and names without a site. */
+/* Counts the Placement's sites, and finds unreachable sites and unknown site names. */
 int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val *placement,
                 struct tt_err *err) TT_MUST_USE;
-/* Plans the status; after a failure, that keeps what was counted last. held: what waits for people;
- * NULL: nothing. */
+/* Writes the Placement's status. After a failure, the previous counts are kept. `held` is the
+ * message of a change that awaits confirmation, or NULL. */
 int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_view *placement,
                const char *held, struct tt_err *err) TT_MUST_USE;
 

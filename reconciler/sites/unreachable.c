@@ -22,7 +22,7 @@ bool lost_is_silent(yyjson_val *placement, yyjson_val *site, const struct lost_c
     return lost_ms <= clock->now_ms;
 }
 
-/* What the site said, it said of this Delivery as it is now. */
+/* Reports whether the site's status refers to the Delivery's current generation. */
 static bool is_about_now(yyjson_val *delivery)
 {
     return tt_json_get_i64(delivery, "status.observedGeneration", 0) ==
@@ -40,14 +40,15 @@ static bool is_refused_now(yyjson_val *delivery)
            tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Refused");
 }
 
-/* A site writes what it likes: it is never more than it was told to run. */
+/* Returns the ready replicas, clamped to the assigned ones because the site's report is
+ * untrusted. */
 static int64_t ready_of(yyjson_val *delivery, int64_t replicas)
 {
     int64_t ready = tt_json_get_i64(delivery, "status.readyReplicas", 0);
     return ready < 0 ? 0 : ready < replicas ? ready : replicas;
 }
 
-/* In billionths: prices differ by less than a thousandth. */
+/* Converts to billionths, because prices can differ by less than a thousandth. */
 static int64_t nano_of(const struct tt_quantity *amount)
 {
     return amount->nano > INT64_MAX    ? INT64_MAX
@@ -55,7 +56,7 @@ static int64_t nano_of(const struct tt_quantity *amount)
                                        : (int64_t)amount->nano;
 }
 
-/* Unknown is worst. */
+/* Scores the site by spec.prefer. An unknown value scores worst. */
 static int64_t merit_of(yyjson_val *placement, yyjson_val *site)
 {
     struct tt_str prefer = tt_json_get_str(placement, "spec.prefer");
@@ -78,7 +79,7 @@ uint64_t lost_judge(yyjson_val *placement, yyjson_val *site, yyjson_val *deliver
     bool was_moved = yyjson_is_true(tt_json_get(delivery, "spec.moved"));
     bool is_heard = tt_view_condition_true(&view, "Ready", NULL);
     standing.has_it = delivery != NULL && !yyjson_is_true(tt_json_get(delivery, "spec.remove"));
-    /* New work goes to no site that is silent, whoever was away. */
+    /* New workloads never go to an unreachable site, even if the hub was the one that was down. */
     standing.is_lost = lost_is_silent(placement, site, clock, &again_ms);
     if (!standing.has_it) {
         standing.is_lost = !is_heard;
@@ -90,10 +91,10 @@ uint64_t lost_judge(yyjson_val *placement, yyjson_val *site, yyjson_val *deliver
         standing.ready = ready_of(delivery, standing.replicas);
         standing.is_settled = is_ready_now(delivery);
         (void)tt_time_parse(tt_json_get_str(delivery, "metadata.creationTimestamp"),
-                            &standing.since_ms); /* ours: it is there */
+                            &standing.since_ms); /* always set by the hub */
     }
     if (tt_json_get(placement, "spec.failover") != NULL) {
-        bool has_waves = tt_json_get(placement, "spec.waves") != NULL; /* a refusal stops them */
+        bool has_waves = tt_json_get(placement, "spec.waves") != NULL; /* with waves, a rejection stops the rollout */
         bool is_refused = !has_waves && is_refused_now(delivery);
         standing.is_lost =
             was_moved ? !is_heard || !is_ready_now(delivery) : standing.is_lost || is_refused;

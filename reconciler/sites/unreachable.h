@@ -1,12 +1,15 @@
-/* When a site counts as lost, and when it is back.
+/* Decides when a site fails over and when it fails back.
  *
- *   silent for as long as the Placement waits → lost: its Delivery says "moved", others do its work
- *   heard, and it refuses its part → the same, at once
- *   this leader has not listened for so long → it may be we who were away: what has work keeps it
- *   heard again, and it has said of that very Delivery that its pods are ready → back
- * So work moves back only to pods that run; and the state lies in the Delivery, where a new leader
- * finds it.
- * Ownership: borrows. Thread: any. Errors: none. */
+ * A site is lost once it has been unreachable for spec.failover.afterSeconds, or immediately if it
+ * rejects its share. Its Delivery then gets spec.moved, and the other sites take over. Only this
+ * leader's term counts, because the hub itself may have been down.
+ *
+ * The site recovers when it is reachable and reports ready pods for that same Delivery, so replicas
+ * move back only to running pods. The state is stored in the Delivery, where a new leader finds it.
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: none. */
 #ifndef RECONCILER_SITES_UNREACHABLE_H
 #define RECONCILER_SITES_UNREACHABLE_H
 
@@ -14,12 +17,14 @@
 
 struct lost_clock {
     uint64_t now_ms;   /* Unix time */
-    uint64_t since_ms; /* likewise: silence before it does not count, since nobody listened */
+    uint64_t since_ms; /* Unix time before which missed heartbeats are ignored */
 };
-/* By its silence alone. ret_again_ms: when that may change, 0 when only by an event. */
+/* Reports whether the site has been unreachable for longer than the failover delay. *ret_again_ms
+ * is the time until that may change, or 0 if only an event can change it. */
 bool lost_is_silent(yyjson_val *placement, yyjson_val *site, const struct lost_clock *clock,
                     uint64_t *ret_again_ms);
-/* delivery: of the workload; NULL: there is none. Returns as ret_again_ms does. */
+/* Computes a workload's state at a site. `delivery` may be NULL. Returns the time until the state
+ * may change, or 0. */
 uint64_t lost_judge(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
                     const struct lost_clock *clock, struct placement_standing *ret_standing);
 

@@ -1,11 +1,11 @@
-/* The schema of a type is written twice: for `spec.arguments`, what users may set; and for
- * `status.attributes`, all that may be shown, so that Stacks can check references to it. */
+/* A type's schema is generated twice: `spec.arguments` has the settable fields, and
+ * `status.attributes` all visible ones, so that Stacks can validate references to them. */
 #include "reconciler/terraform/definition.h"
 
 #include "lib/json/build.h"
 #include "model/object/renames.h"
 
-enum { NAME_SIZE_MAX = 200 }; /* of a type; with the group it fits a definition's name */
+enum { NAME_SIZE_MAX = 200 }; /* of a type; leaves space for the group */
 
 enum part { ARGUMENTS, ATTRIBUTES };
 
@@ -31,8 +31,8 @@ static bool add_member(yyjson_mut_doc *doc, yyjson_mut_val *members, const struc
            tt_json_put(doc, members, field->name, schema);
 }
 
-/* What is sensitive may come from a Secret instead: only the provider can say that it is missing.
- */
+/* Sensitive fields are never required, because they may come from a Secret. Only the provider can
+ * detect that one is missing. */
 static yyjson_mut_val *object_schema(yyjson_mut_doc *doc, const struct tf_type *type,
                                      enum part part)
 {
@@ -92,9 +92,9 @@ static yyjson_mut_val *schema_of(yyjson_mut_doc *doc, const struct tf_type *type
     return free_schema(doc);
 }
 
-/* ---- what all of them have ---- */
+/* ---- common fields ---- */
 
-/* JSON, but for the schemas of arguments and attributes, which are put in. */
+/* JSON schemas, into which the schemas of the arguments and attributes are inserted. */
 static const char spec_text[] =
     "{\"type\": \"object\", \"required\": [\"provider\"], \"properties\": {\"provider\": "
     "{\"type\": \"string\", \"description\": \"Name of the Provider that manages the "
@@ -151,7 +151,7 @@ static const char columns_text[] =
     "{\"name\": \"Id\", \"type\": \"string\", \"jsonPath\": \".status.attributes.id\"},"
     "{\"name\": \"Age\", \"type\": \"date\", \"jsonPath\": \".metadata.creationTimestamp\"}]";
 
-/* Texts of ours: NULL only when there is no memory. */
+/* Parses a constant JSON text. Returns NULL only if the arena is full. */
 static yyjson_mut_val *constant(yyjson_mut_doc *doc, struct tt_str text)
 {
     yyjson_doc *parsed = yyjson_read(text.ptr, text.len, 0);
@@ -193,7 +193,7 @@ static yyjson_mut_val *status_schema(yyjson_mut_doc *doc, const struct tf_type *
                : NULL;
 }
 
-/* "time_static" → "TimeStatic", in small letters if asked for. */
+/* Converts "time_static" to "TimeStatic", or to "timestatic" if `is_lower`. */
 static struct tt_str kind_name(struct tt_str type_name, bool is_lower, char out[NAME_SIZE_MAX + 1])
 {
     size_t size = 0;

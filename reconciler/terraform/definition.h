@@ -1,19 +1,19 @@
-/* How the types of a provider become kinds: each as a CustomResourceDefinition, like those that
- * users write.
+/* Generates a CustomResourceDefinition for each type of a Terraform provider.
  *
- * A resource such as time_static becomes the kind TimeStatic of group terraform.tutti.dev; a data
- * source, named data.aws_ami, the kind DataAwsAmi. Arguments keep the names that Terraform's
- * documentation has for them.
- * Ownership: results live in the document. Thread: one per document. Errors: NULL, the arena is
- * full. */
+ * The resource time_static becomes the kind TimeStatic in the group terraform.tutti.dev, and the
+ * data source data.aws_ami becomes DataAwsAmi. Arguments keep their Terraform names.
+ *
+ * Ownership: results are allocated in the document.
+ * Thread: one per document.
+ * Errors: NULL if the arena is full. */
 #ifndef RECONCILER_TERRAFORM_DEFINITION_H
 #define RECONCILER_TERRAFORM_DEFINITION_H
 
 #include "reconciler/terraform/schema.h"
 
-#define TF_GROUP "terraform.tutti.dev" /* of these kinds */
+#define TF_GROUP "terraform.tutti.dev" /* of the generated kinds */
 
-/* Name of its definition: "timestatics.terraform.tutti.dev". */
+/* Buffer size for a definition's name, such as "timestatics.terraform.tutti.dev". */
 enum { TF_DEFINITION_NAME_SIZE = 256 };
 void tf_definition_name(struct tt_str type_name, char out[TF_DEFINITION_NAME_SIZE]);
 yyjson_mut_val *tf_definition(yyjson_mut_doc *doc, struct tt_str type_name,

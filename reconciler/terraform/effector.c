@@ -1,8 +1,10 @@
-/*   request → settings with their Secrets → session (host.h) → operation (operation.h) → result
+/* The Terraform effector:
  *
- * What a provider knows of a resource may be secret: it leaves here sealed, and comes back with the
- * next request. A creation whose answer was lost is never repeated by itself: the protocol has no
- * way to ask whether it happened. */
+ *   request → configuration with Secrets → session (host.h) → operation (operation.h) → result
+ *
+ * A resource's state may be secret, so it is returned encrypted and comes back with the next
+ * request. A create whose response was lost is never repeated automatically, because the protocol
+ * cannot determine whether it happened. */
 #include "base/json.h"
 #include "lib/json/build.h"
 #include "reconciler/provider/installed.h"
@@ -14,28 +16,28 @@
 enum {
     RUNNING_MAX = 64,
     SHARE_MAX = 32,
-    STARTS_PER_S = 100000, /* the provider knows what its cloud can take */
+    STARTS_PER_S = 100000, /* providers apply their own rate limits */
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 64 << 20,
-    HEAD_SIZE_MAX = 4 << 10, /* of a description, around its definitions */
+    HEAD_SIZE_MAX = 4 << 10, /* of a describe result, without its definitions */
     DEFINITIONS_SIZE_MAX = TT_EFFECT_RESULT_SIZE_MAX - 2 * HEAD_SIZE_MAX,
 };
 
 struct terraform_effector {
-    struct tt_effector base; /* what the dispatcher holds */
-    const char *dir;         /* the operator's folder; NULL: none */
-    struct tf_host *host;    /* from open to close */
+    struct tt_effector base;
+    const char *dir;         /* the providers directory, or NULL */
+    struct tf_host *host;    /* valid from open to close */
 };
 struct work {
-    struct tt_effect_call *call; /* the dispatcher's, until we say done */
+    struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
     struct tt_arena *arena;      /* owned; holds secrets */
-    yyjson_mut_doc *doc;         /* of what is set */
-    struct tf_member member;     /* of the session */
+    yyjson_mut_doc *doc;         /* holds the arguments and configuration */
+    struct tf_member member;     /* membership in the session */
     struct tf_operation op;      /* once the session is ready */
-    bool is_running;             /* op is */
-    bool is_cancelled;           /* nobody waits for it any more */
-    bool is_given_up;            /* only the reason is missing */
-    bool is_forecast;            /* nothing is to be done or remembered */
+    bool is_running;             /* op is in progress */
+    bool is_cancelled;           /* the dispatcher cancelled the call */
+    bool is_given_up;            /* waiting only for the provider's exit reason */
+    bool is_forecast;            /* nothing is changed or stored */
 };
 
 static const char *const goals[] = {
@@ -45,7 +47,7 @@ static const char *const actions[] = {[TF_NOTHING] = "None",
                                       [TF_UPDATE] = "Update",
                                       [TF_REPLACE] = "Replace"};
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void finish(struct work *work, int code, struct tt_str message, struct tt_str result)
 {
@@ -58,7 +60,7 @@ static void finish(struct work *work, int code, struct tt_str message, struct tt
     tt_free(work);
 }
 
-/* Of a forecast TT_EINVALID says that the provider does not accept what is set. */
+/* Fails the call. In a preview, TT_EINVALID is reserved for arguments that the provider rejects. */
 static void refuse(struct work *work, const struct tt_err *err)
 {
     bool is_unsaid =
@@ -66,7 +68,7 @@ static void refuse(struct work *work, const struct tt_err *err)
     finish(work, is_unsaid ? TT_EUNAVAILABLE : err->code, tt_str_c(tt_err_cause(err)), TT_STR_NONE);
 }
 
-/* What it must know the next time, sealed: {version, private, state}. */
+/* Encrypts the state for the next request: {version, private, state}. */
 static int seal_state(struct work *work, struct tt_str *ret, struct tt_err *err)
 {
     const struct tf_operation *op = &work->op;
@@ -89,7 +91,8 @@ static int seal_state(struct work *work, struct tt_str *ret, struct tt_err *err)
                             : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large");
 }
 
-/* has_all: with what people see, which can be read again. */
+/* Writes the result. `with_attributes` includes the visible attributes, which can be read again
+ * later. */
 static int write_result(struct work *work, bool has_all, struct tt_buf *buf, struct tt_err *err)
 {
     const struct tf_operation *op = &work->op;
@@ -127,7 +130,7 @@ static int write_result(struct work *work, bool has_all, struct tt_buf *buf, str
                           : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large to keep");
 }
 
-/* What a plan does not say by itself: {action, why}. */
+/* Completes a preview with what the plan cannot derive itself: {action, why}. */
 static void tell_forecast(struct work *work)
 {
     const struct tf_operation *op = &work->op;
@@ -171,7 +174,8 @@ static void tell_outcome(struct work *work, const struct tt_err *why)
         r = write_result(work, false, &result, &err);
     }
     if (r != TT_OK && work->op.is_applied) {
-        /* Done, and what finds it again cannot be kept: as if there were no answer. */
+        /* The change was applied but its state cannot be stored, which is equivalent to a lost
+         * response. */
         finish(work, TT_ETIMEOUT, tt_str_c(tt_err_cause(&err)), TT_STR_NONE);
     } else if (r != TT_OK) {
         refuse(work, &err);
@@ -192,7 +196,7 @@ static void done(struct tf_operation *op, const struct tt_err *err)
     } else if (!op->is_lost) {
         refuse(work, err);
     } else if (work->is_cancelled) {
-        if (!work->is_forecast) { /* that waits for less than one may need */
+        if (!work->is_forecast) { /* a preview's timeout may be too short */
             tf_session_retire(work->member.session);
         }
         finish(work, op->is_applied ? TT_ETIMEOUT : TT_EUNAVAILABLE,
@@ -223,8 +227,8 @@ static int define(struct work *work, struct tt_str name, struct tt_buf *text, st
                          TT_STR_ARG(name));
 }
 
-/* The first that finds no room ends it: the rest is asked for again, and a provider may have
- * thousands. One that cannot be had keeps no other from it. */
+/* Writes definitions until one does not fit. A provider may have thousands, and the controller
+ * requests the rest again. A failing type does not block the others. */
 static void write_definitions(struct work *work, struct tt_json_writer *w, struct tt_err *err)
 {
     size_t i, n;
@@ -268,9 +272,9 @@ static void describe(struct work *work, const struct tt_err *refusal)
            tt_buf_ok(&result) ? tt_buf_view(&result) : TT_STR_NONE);
 }
 
-/* ---- what is set ---- */
+/* ---- arguments and state ---- */
 
-/* An entry of a Secret each, put where `argument` says. */
+/* Sets each listed `argument` from a key of a Secret. */
 static int add_secrets(struct work *work, yyjson_val *list, yyjson_mut_val *to, struct tt_err *err)
 {
     size_t i, n;
@@ -314,7 +318,7 @@ static int take_private(struct work *work, struct tt_str base64, struct tt_err *
     return TT_OK;
 }
 
-/* What Terraform knew of it. Only the first entry has to be there. */
+/* Loads a state exported from Terraform. Only the key "attributes" is required. */
 static int take_foreign_state(struct work *work, struct tt_str secret, struct tt_err *err)
 {
     struct tt_str ns = tt_json_get_str(work->call->request, "namespace");
@@ -353,7 +357,8 @@ static int take_own_state(struct work *work, struct tt_str sealed, struct tt_err
     return take_private(work, tt_json_get_str(root, "private"), err);
 }
 
-/* An apply without a state of ours makes something: the look before it has found nothing. */
+/* Loads the prior state. An apply without a stored state is a create, because the preceding refresh
+ * found nothing. */
 static int take_state(struct work *work, struct tt_err *err)
 {
     struct tt_str sealed = tt_json_get_str(work->call->request, "state");
@@ -365,7 +370,7 @@ static int take_state(struct work *work, struct tt_err *err)
                                                         : TT_OK;
 }
 
-/* ---- the beginning ---- */
+/* ---- starting ---- */
 
 static int start_operation(struct work *work, struct tt_err *err)
 {
@@ -386,11 +391,11 @@ static int start_operation(struct work *work, struct tt_err *err)
         op->goal = tt_str_eq_c(goal, goals[i]) ? (enum tf_goal)i : op->goal;
     }
     int r = take_state(work, err);
-    if (r == TT_OK && op->goal == TF_APPLY) { /* what cannot be remembered is not made */
+    if (r == TT_OK && op->goal == TF_APPLY) { /* create nothing whose state cannot be encrypted */
         struct tt_str unused;
         r = tt_effect_seal(work->call, TT_STR("{}"), &unused, err);
     }
-    if (r == TT_OK && op->goal != TF_DELETE) { /* that needs none, and Secrets may be gone by now */
+    if (r == TT_OK && op->goal != TF_DELETE) { /* delete needs none, and Secrets may be deleted */
         r = settings_of(work, yyjson_obj_get(request, "arguments"),
                         yyjson_obj_get(request, "argumentSecrets"), &op->arguments, err);
     }
@@ -420,7 +425,7 @@ static void ready(struct tf_member *member, const struct tt_err *problem)
     }
 }
 
-/* The session of the Provider that the request describes. */
+/* Joins the session of the request's Provider. */
 static int join(struct terraform_effector *self, struct work *work, struct tt_err *err)
 {
     yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
@@ -442,7 +447,8 @@ static int join(struct terraform_effector *self, struct work *work, struct tt_er
                             : TT_FAIL(err, TT_ETOOLARGE, "the configuration is too large");
 }
 
-/* A server has ended while something was made: whatever goes wrong now, it may be there. */
+/* Reports whether a previous leader was interrupted during this create, so that the resource may
+ * exist. */
 static bool may_exist(const struct tt_effect_call *call)
 {
     yyjson_val *request = call->request;

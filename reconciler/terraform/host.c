@@ -1,9 +1,10 @@
-/*   OPENING ──▶ DESCRIBING ──▶ CHECKING ──▶ CONFIGURING ──▶ READY
- *      └────────────┴──────────────┴───────────────┴──────────┴──▶ GONE (its process has ended)
+/* The states of a session:
  *
- * DESCRIBING is left out when a program with the same checksum has told its schema before. A
- * session that failed is withdrawn: it ends with its last member, and who comes next gets a new
- * one. */
+ *   OPENING ──▶ DESCRIBING ──▶ CHECKING ──▶ CONFIGURING ──▶ READY
+ *      └────────────┴─────────────┴──────────────┴───────────┴──▶ GONE (process exited)
+ *
+ * DESCRIBING is skipped if the schema for that checksum is cached. A failed session is withdrawn:
+ * it stops with its last member, and new members get a new session. */
 #include "reconciler/terraform/host.h"
 
 #include <openssl/evp.h>
@@ -22,45 +23,45 @@ enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 16 << 20,
     TICK_MS = 1000,
-    START_MS = 120000, /* from its start until it is ready; large ones take their time */
-    IDLE_MS = 300000,  /* without members, until it is ended */
+    START_MS = 120000, /* from start until ready; large providers are slow */
+    IDLE_MS = 300000,  /* without members, until it is stopped */
     DIGEST_SIZE = 32,
 };
-/* Providers ask for it to tell old hosts apart. */
+/* Providers use the version to detect old hosts. */
 #define TERRAFORM_VERSION "1.11.4"
-#define WORK_DIR          "/dev/shm" /* in memory: of the providers' own directories */
+#define WORK_DIR          "/dev/shm" /* in memory; parent of the providers' directories */
 
 enum state { OPENING, DESCRIBING, CHECKING, CONFIGURING, READY, GONE };
 
 struct tf_host {
     struct tt_loop *loop;             /* borrowed */
     struct tt_process_runner *runner; /* owned */
-    struct tt_map *sessions;          /* owned: fingerprint → session that can be joined */
-    struct tt_map *descriptions;      /* owned: checksum → struct tf_description, owned */
+    struct tt_map *sessions;          /* owned: fingerprint → joinable session */
+    struct tt_map *descriptions;      /* owned: checksum → owned struct tf_description */
     struct tt_timer tick;             /* until close */
-    size_t part_count;                /* sessions, and the timer: freed with the last one */
+    size_t part_count;                /* one per session, plus one for the timer */
 };
 
 struct tf_session {
     struct tt_sm sm;               /* enum state */
     struct tf_host *host;          /* borrowed */
-    char fingerprint[DIGEST_SIZE]; /* in host->sessions */
-    char *sha256;                  /* owned: of the program */
-    struct tt_secret *settings;    /* owned, until ready */
+    char fingerprint[DIGEST_SIZE]; /* key in host->sessions */
+    char *sha256;                  /* owned; of the executable */
+    struct tt_secret *settings;    /* owned; freed once ready */
     struct tf_plugin *plugin;      /* NULL in state GONE */
-    struct tt_list waiting;        /* members that are not ready */
-    size_t member_count;           /* of all */
+    struct tt_list waiting;        /* members waiting for `ready` */
+    size_t member_count;           /* including waiting ones */
     struct tt_grpc_call describe;  /* in state DESCRIBING */
     struct tt_unary call;          /* in states CHECKING and CONFIGURING */
-    struct tt_err err;             /* why it cannot be used */
-    uint64_t since_ms;             /* monotonic: of the start, then of the last use */
-    /* What the program says of itself; owned; NULL: not known yet. */
+    struct tt_err err;             /* why it is unusable */
+    uint64_t since_ms;             /* monotonic time of the start, then of the last use */
+    /* The provider's schemas; owned; NULL until known. */
     struct tf_description *description;
 };
 
 static const struct {
     const char *paths[2];                    /* in protocol 5 and 6 */
-    const ProtobufCMessageDescriptor *reply; /* what it is answered with */
+    const ProtobufCMessageDescriptor *reply; /* the response type */
 } rpcs[TF_RPC_COUNT] = {
 #define SERVICE(five, six)                                                                         \
     {                                                                                              \
@@ -102,7 +103,7 @@ static const struct tt_sm_state states[] = {
 };
 static const struct tt_sm_def machine = {"session", states, 6, is_sane};
 
-/* ---- the end ---- */
+/* ---- teardown ---- */
 
 static void part_ended(struct tf_host *host)
 {
@@ -125,12 +126,12 @@ static void session_free(struct tf_session *session)
     part_ended(host);
 }
 
-/* Nobody can join it any more. */
+/* Prevents new members from joining the session. */
 static void withdraw(struct tf_session *session)
 {
     struct tt_str key = tt_str(session->fingerprint, sizeof session->fingerprint);
     if (tt_map_get(session->host->sessions, key) == session) {
-        (void)tt_map_remove(session->host->sessions, key); /* it is there */
+        (void)tt_map_remove(session->host->sessions, key); /* known to exist */
     }
 }
 
@@ -157,11 +158,11 @@ void tf_session_leave(struct tf_member *member)
     release(session);
 }
 
-/* All who wait, each in its turn: they may leave, or make others leave, when they hear. */
+/* Calls `ready` for each waiting member. A callback may remove itself or other members. */
 static void tell(struct tf_session *session)
 {
     const struct tt_err *err = session->err.code != TT_OK ? &session->err : NULL;
-    session->member_count++; /* it stays until the end of this */
+    session->member_count++; /* keeps the session alive during callbacks */
     if (err != NULL) {
         withdraw(session);
     }
@@ -197,7 +198,7 @@ static void answered(struct tt_unary *call, const struct tt_err *err)
     struct tf_session *session = call->ctx;
     int r = TT_OK;
     if (err != NULL) {
-        tf_plugin_stop(session->plugin); /* if it has not ended: its end is told, with the reason */
+        tf_plugin_stop(session->plugin); /* plugin_ended reports the reason */
         tt_unary_fini(call);
         return;
     }
@@ -216,7 +217,7 @@ static void answered(struct tt_unary *call, const struct tt_err *err)
     }
 }
 
-/* What its Provider says, as the program wants it. */
+/* Encodes the Provider's configuration according to the provider's schema. */
 static int write_settings(struct tf_session *session, struct tt_buf *buf, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -263,7 +264,7 @@ static int ask(struct tf_session *session, bool is_check, struct tt_err *err)
     return r != TT_OK ? TT_WRAP(err, r, "spec.configuration") : r;
 }
 
-/* What another session of the program has heard. */
+/* Loads the schema that an earlier session of this executable has cached. */
 static void recall(struct tf_session *session)
 {
     const struct tf_description *known =
@@ -273,7 +274,8 @@ static void recall(struct tf_session *session)
     }
 }
 
-/* For sessions to come. Programs are replaced by newer ones: any other makes room. */
+/* Caches the schema for later sessions. A full cache evicts an arbitrary entry, because executables
+ * get superseded. */
 static void remember(const struct tf_session *session)
 {
     struct tt_map *known = session->host->descriptions;
@@ -281,18 +283,18 @@ static void remember(const struct tf_session *session)
     void *value;
     size_t at = 0;
     if (tt_map_count(known) == DESCRIPTIONS_MAX && tt_map_next(known, &at, &key, &value)) {
-        (void)tt_map_remove(known, key); /* it is there */
+        (void)tt_map_remove(known, key); /* known to exist */
     }
     int r = tt_map_set(known, tt_str_c(session->sha256), tf_description_copy(session->description),
                        NULL);
-    TT_ASSERT(r == TT_OK); /* there is room */
+    TT_ASSERT(r == TT_OK); /* an entry is free */
 }
 
 static void described(struct tt_grpc_call *call, const struct tt_err *err)
 {
     struct tf_session *session = call->ctx;
     if (err != NULL) {
-        tf_plugin_stop(session->plugin); /* as in `answered` */
+        tf_plugin_stop(session->plugin); /* plugin_ended reports the reason */
         return;
     }
     int r = tf_description_new(call->reply, &session->description, &session->err);
@@ -314,7 +316,7 @@ static int describe(struct tf_session *session, struct tt_err *err)
     return tt_grpc_start(tf_plugin_client(session->plugin), &session->describe, TT_STR(""), err);
 }
 
-/* The next step, once the last one is done. */
+/* Starts the next step after the previous one has completed. */
 static void advance(struct tf_session *session)
 {
     uint32_t state = tt_sm_state(&session->sm);
@@ -352,12 +354,12 @@ static void fingerprint_of(const struct tf_session_wish *wish, char out[DIGEST_S
     const struct tt_str parts[] = {tt_str_c(wish->path), wish->sha256, wish->settings};
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        uint64_t size = parts[i].len; /* so that no two wishes run together the same way */
+        uint64_t size = parts[i].len; /* length prefix, to keep the parts distinct */
         ok = ok && EVP_DigestUpdate(md, &size, sizeof size) == 1 &&
              EVP_DigestUpdate(md, parts[i].ptr, parts[i].len) == 1;
     }
     ok = ok && EVP_DigestFinal_ex(md, (unsigned char *)out, NULL) == 1;
-    TT_ASSERT(ok); /* it only needs memory */
+    TT_ASSERT(ok); /* fails only without memory */
     EVP_MD_CTX_free(md);
 }
 
@@ -466,7 +468,7 @@ static void on_tick(struct tt_timer *timer)
         if (!is_ready && now > session->since_ms + START_MS && session->err.code == TT_OK) {
             TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider was not ready in %d s",
                               START_MS / 1000));
-            tf_plugin_stop(session->plugin); /* its end is told */
+            tf_plugin_stop(session->plugin); /* plugin_ended notifies the members */
         } else if (is_ready && session->member_count == 0 && now > session->since_ms + IDLE_MS) {
             withdraw(session);
             tf_plugin_stop(session->plugin);

@@ -1,11 +1,12 @@
-/* The providers that run here: one process for each program and configuration, shared by all who
- * need it, ended when nobody has for a while.
+/* Hosts the running providers. There is one process (a session) per executable and configuration.
+ * It is shared by its members and stopped when idle.
  *
  *   tf_session_join → process, schema, configuration → member.ready, once
- *   then calls, each for itself → tf_session_leave
+ *   independent calls → tf_session_leave
  *
- * Ownership: a member is the caller's from join to leave. Thread: the loop's. Errors: told to
- * `ready`; a provider that has ended fails the calls under way. */
+ * Ownership: the caller owns a member from join to leave.
+ * Thread: the loop's.
+ * Errors: passed to `ready`; a provider that exits fails its pending calls. */
 #ifndef RECONCILER_TERRAFORM_HOST_H
 #define RECONCILER_TERRAFORM_HOST_H
 
@@ -29,35 +30,35 @@ enum tf_rpc {
 
 struct tf_host;
 struct tf_host *tf_host_new(struct tt_loop *loop);
-/* Ends every provider; the host is freed when they are gone. No session has a member. */
+/* Stops all providers and frees the host once they have exited. No session may have members. */
 void tf_host_close(struct tf_host *host);
 
 struct tf_session_wish {
-    const char *path;       /* of the program: provider/installed.h */
-    struct tt_str sha256;   /* that it must have */
-    struct tt_str settings; /* its configuration as JSON, secrets included */
+    const char *path;       /* the executable; see provider/installed.h */
+    struct tt_str sha256;   /* its required checksum */
+    struct tt_str settings; /* the configuration as JSON, including secrets */
 };
 struct tf_member {
-    struct tt_list link;        /* of the session's, until ready */
-    struct tf_session *session; /* from join to leave */
-    /* Also inside join. err: why it cannot be used; its schema is known even then when
-     * tf_session_description is not NULL. */
+    struct tt_list link;        /* in the session's waiting list */
+    struct tf_session *session; /* valid from join to leave */
+    /* May be called from within tf_session_join. `err` is set if the session is unusable; its
+     * schema may still be available from tf_session_description. */
     void (*ready)(struct tf_member *member, const struct tt_err *err);
 };
-/* Failure: `ready` is not called, and there is nothing to leave. */
+/* Joins or starts the session. On failure, `ready` is not called and there is nothing to leave. */
 int tf_session_join(struct tf_host *host, const struct tf_session_wish *wish,
                     struct tf_member *member, struct tt_err *err) TT_MUST_USE;
-/* Also before it is ready: then it never will be. */
+/* Leaves the session. If `ready` has not been called yet, it never will be. */
 void tf_session_leave(struct tf_member *member);
-/* A call has ended without an answer, so the process has, or must: `ready` is called once more,
- * with the reason. */
+/* Stops the process after a call ended without a response. `ready` is called again, with the
+ * reason. */
 void tf_session_give_up(struct tf_member *member);
-/* A call was not answered in time: whoever comes next gets another process, and this one ends with
- * its last member. */
+/* Retires the session after a call timed out. New members get a new process, and this one stops
+ * with its last member. */
 void tf_session_retire(struct tf_session *session);
 
 const struct tf_description *tf_session_description(const struct tf_session *session);
-/* As tt_unary_start, with call->done and call->ctx set. */
+/* Starts an RPC like tt_unary_start. The caller sets call->done and call->ctx. */
 int tf_session_call(struct tf_session *session, enum tf_rpc rpc, const ProtobufCMessage *request,
                     struct tt_unary *call, struct tt_err *err) TT_MUST_USE;
 

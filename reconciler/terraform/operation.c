@@ -1,20 +1,20 @@
-/* A step is a call: `ask` writes its request, `hear` reads the answer and says which step is next.
- *
- * What a provider answers with is copied into the operation's arena, byte by byte: states go back
- * to it as it gave them. */
+/* Each step is one RPC: `send` builds its request, and `handle` reads the response and chooses the
+ * next step. Responses are copied verbatim into the operation's arena, so states go back to the
+ * provider unchanged. */
 #include "reconciler/terraform/operation.h"
 
 enum step { IMPORT, UPGRADE, READ, CHECK, PLAN, PLAN_DELETION, APPLY, CHECK_DATA, DATA, DONE };
 
 #define NIL "\xc0" /* null in MessagePack */
-/* Of what is made: sealed, and with its arguments, it has to fit into the next request. */
+/* Limit for a new resource's state, which must fit into the next request, encrypted and with its
+ * arguments. */
 enum { PLANNED_SIZE_MAX = 100 << 10 };
 
 struct asking {
     struct tf_operation *op; /* borrowed */
-    enum step step;          /* which */
+    enum step step;
     struct tt_err *err;      /* borrowed */
-    char *type_name;         /* with a NUL */
+    char *type_name;         /* NUL-terminated */
 };
 
 /* ---- values ---- */
@@ -52,7 +52,7 @@ static int write_value(struct tf_operation *op, yyjson_mut_val *value, struct tt
                : TT_FAIL(err, TT_ETOOLARGE, "its values are too large");
 }
 
-/* An answer's value: its bytes, which may have come as JSON, and what they mean. */
+/* Copies and decodes a MessagePack value of a response. A value in JSON is an error. */
 static int take_value(struct tf_operation *op, const Tutti__Tfplugin__DynamicValue *value,
                       struct tt_str *ret_bytes, yyjson_mut_val **ret_value, struct tt_err *err)
 {
@@ -115,7 +115,8 @@ static int ask_read(struct asking *ask)
     return send_call(ask, TF_RPC_READ, &request.base);
 }
 
-/* `taken` has what can be written down; the arguments have the secrets that were given, too. */
+/* Derives the missing arguments from the state. op->derived excludes the given ones, which may be
+ * secrets. */
 static int take_arguments(struct tf_operation *op, struct tt_err *err)
 {
     yyjson_mut_val *all = tt_json_copy(op->doc, op->arguments), *taken = yyjson_mut_obj(op->doc);
@@ -138,7 +139,7 @@ static int take_arguments(struct tf_operation *op, struct tt_err *err)
     return r;
 }
 
-/* Of a resource or data source, and the reading of the latter. */
+/* Sends a request that has only the configuration: a validation, or a data source read. */
 static int ask_with_config(struct asking *ask)
 {
     Tutti__Tfplugin__DynamicValue config;
@@ -205,9 +206,9 @@ static int ask_apply(struct asking *ask)
     return r;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* Where the way goes once it is known what there is. */
+/* Returns the step that follows a read. */
 static enum step after_read(struct tf_operation *op)
 {
     if (op->goal != TF_DELETE) {
@@ -267,7 +268,7 @@ static int hear_check(struct tf_operation *op, enum step *ret_next, struct tt_er
     return tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
 }
 
-/* Names of attributes that differ. */
+/* Records the names of the attributes that differ. */
 static bool note_changes(struct tf_operation *op, yyjson_mut_val *planned)
 {
     bool ok = true;
@@ -292,7 +293,8 @@ static bool is_forced(const Tutti__Tfplugin__PlanResponse *reply, struct tt_str 
     return false;
 }
 
-/* Providers name paths that would force a replacement even when nothing changes there. */
+/* Records the changes that force a replacement. Providers list such paths even if they are
+ * unchanged. */
 static bool note_forces(struct tf_operation *op, const Tutti__Tfplugin__PlanResponse *reply)
 {
     size_t i, n;
@@ -328,8 +330,8 @@ static int hear_plan(struct tf_operation *op, enum step *ret_next, struct tt_err
         return TT_FAIL(err, TT_ETOOLARGE, "its state would have %zu KiB, and %d are kept",
                        op->planned.len >> 10, PLANNED_SIZE_MAX >> 10);
     }
-    /* What has gone since the look is made by an intent that knows of no state: when that one is
-     * cut short, nobody takes it for a change. */
+    /* A resource that was deleted since the refresh is created by a new request without a state.
+     * Otherwise an interrupted create would be mistaken for an update. */
     bool is_doable =
         op->action == TF_UPDATE || (op->action == TF_CREATE && op->state_json.len == 0);
     *ret_next = op->goal == TF_APPLY && is_doable ? APPLY : DONE;
@@ -344,7 +346,7 @@ static int hear_plan_deletion(struct tf_operation *op, enum step *ret_next, stru
     return r == TT_OK ? keep(op, reply->planned_private, &op->planned_private, err) : r;
 }
 
-/* There may be a state and an error: both count. */
+/* A response may have both a state and an error; both are kept. */
 static int hear_apply(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__ApplyResponse *reply = (const void *)op->call.reply;
@@ -370,11 +372,11 @@ static int hear_data(struct tf_operation *op, enum step *ret_next, struct tt_err
     return r == TT_OK ? take_value(op, reply->state, &op->state_bytes, &op->state, err) : r;
 }
 
-/* ---- the way ---- */
+/* ---- steps ---- */
 
 static const struct {
-    int (*ask)(struct asking *ask); /* sends its request */
-    /* Reads the answer, op->call.reply, and says what comes next. */
+    int (*ask)(struct asking *ask); /* sends the request */
+    /* Reads the response in op->call.reply and chooses the next step. */
     int (*hear)(struct tf_operation *op, enum step *ret_next, struct tt_err *err);
 } steps[DONE] = {
     [IMPORT] = {ask_import, hear_import},  [UPGRADE] = {ask_upgrade, hear_upgrade},
@@ -401,8 +403,8 @@ static int go(struct tf_operation *op, enum step step, struct tt_err *err)
                                  : TT_FAIL(err, TT_ETOOLARGE, "its type has a long name");
 }
 
-/* The provider has answered, with an error or with what cannot be read: it goes on for others.
- * Whether it has changed something is known only when it was not asked to. */
+/* Converts an RPC error or undecodable response from a provider that is still running. For an
+ * apply, the outcome is unknown (TT_ETIMEOUT). */
 static const struct tt_err *refusal(const struct tf_operation *op, const struct tt_err *err,
                                     struct tt_err *own)
 {

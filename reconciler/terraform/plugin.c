@@ -1,9 +1,10 @@
-/*   CHECKING ──checksum──▶ STARTING ──handshake──▶ OPEN
- *       └───────────────────────┴──────────────────┴──▶ ENDING ──▶ ended
+/* The states of a plugin:
  *
- * The file is read on libuv's threads. What was checked is what runs: after the handshake, before
- * anything is told to it, the file must still be the one that was read, to the time of its last
- * change. */
+ *   CHECKING ──checksum──▶ STARTING ──handshake──▶ OPEN
+ *       └──────────────────────┴───────────────────┴──▶ ENDING ──▶ ended
+ *
+ * The executable is hashed on libuv's thread pool. To ensure that the verified file is the one that
+ * runs, its inode and ctime are checked again after the handshake, before anything is sent. */
 #include "reconciler/terraform/plugin.h"
 
 #include <errno.h>
@@ -17,27 +18,27 @@
 
 enum {
     READ_SIZE = 1 << 20,
-    OUTPUT_SIZE_MAX = 256 << 10, /* its last words stand before a trace of all it was doing */
+    OUTPUT_SIZE_MAX = 256 << 10, /* a panic message precedes a long stack trace */
     REASON_SIZE_MAX = 400,
-    KEEPALIVE_MS = 600000, /* a gRPC server cuts clients that ping more often */
+    KEEPALIVE_MS = 600000, /* gRPC servers drop clients that ping more often */
     SHA256_SIZE = 32,
     HANDSHAKE_PARTS = 5,
 };
-/* Go counts address space that it only reserves: the limit is there for what runs away. */
+/* Go reserves much address space that it never uses, so this limit only stops runaway processes. */
 #define MEMORY_SIZE_MAX (UINT64_C(8) << 30)
 
 enum { CHECKING, STARTING, OPEN, ENDING };
 
 struct tf_plugin {
-    struct tt_sm sm;                 /* see above */
-    struct tf_plugin_config config;  /* its texts are the next two */
+    struct tt_sm sm;
+    struct tf_plugin_config config;  /* path and sha256 are copied below */
     char *path;                      /* owned */
     char *sha256;                    /* owned */
     uv_work_t check;                 /* in state CHECKING */
-    struct stat checked;             /* the file whose checksum is right */
-    struct tt_err err;               /* why it ends */
-    bool is_stopped;                 /* we have asked for it */
-    struct tt_process_call *process; /* from STARTING until it has ended */
+    struct stat checked;             /* the verified file */
+    struct tt_err err;               /* why it is ending */
+    bool is_stopped;                 /* tf_plugin_stop was called */
+    struct tt_process_call *process; /* from STARTING until it exits */
     unsigned protocol;               /* once open */
     struct tt_http_client *client;   /* once open; owned */
 };
@@ -55,7 +56,7 @@ static const struct tt_sm_state states[] = {
 };
 static const struct tt_sm_def machine = {"provider", states, 4, is_sane};
 
-/* ---- the end ---- */
+/* ---- teardown ---- */
 
 static void closed(void *ctx)
 {
@@ -78,7 +79,7 @@ static void end(struct tf_plugin *plugin)
     }
 }
 
-/* The line in which a Go program says what has become of it; empty when there is none. */
+/* Returns a Go program's panic or fatal error line, or "". */
 static struct tt_str last_words(struct tt_str log)
 {
     static const char *const marks[] = {"panic: ", "fatal error: "};
@@ -86,7 +87,7 @@ static struct tt_str last_words(struct tt_str log)
         ptrdiff_t at = tt_str_find_str(log, tt_str_c(marks[i]));
         if (at >= 0) {
             struct tt_str rest = tt_str_skip(log, (size_t)at), line = TT_STR_NONE;
-            (void)tt_str_cut(&rest, '\n', &line); /* there is something */
+            (void)tt_str_cut(&rest, '\n', &line); /* known to be non-empty */
             return tt_str_head(line, REASON_SIZE_MAX);
         }
     }
@@ -97,7 +98,7 @@ static void process_ended(void *ctx, const struct tt_process_end *how)
 {
     struct tf_plugin *plugin = ctx;
     struct tt_str words = last_words(how->log);
-    /* We may have asked for its end only because it was about to end by itself. */
+    /* The process may have been stopped because it was already crashing. */
     bool is_ours = plugin->is_stopped && how->code != TT_OK && words.len == 0;
     plugin->process = NULL;
     if (plugin->err.code == TT_OK && words.len > 0) {
@@ -188,13 +189,13 @@ static void start(struct tf_plugin *plugin)
     static const char *const env[] = {
         "TF_PLUGIN_MAGIC_COOKIE=d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
         "PLUGIN_PROTOCOL_VERSIONS=5,6", "GOMEMLIMIT=1GiB",
-        /* Left alone, they log every step, which costs many times what the call does. */
+        /* By default providers log every step, which costs far more than the call itself. */
         "TF_LOG_SDK=error", "TF_LOG_SDK_PROTO=error", "TF_LOG_SDK_FRAMEWORK=error",
         "TF_LOG_PROVIDER=error", NULL};
     const char *const argv[] = {plugin->path, NULL};
     const struct tt_process_request request = {.argv = argv,
                                                .env = env,
-                                               .timeout_ms = UINT32_MAX, /* the host ends it */
+                                               .timeout_ms = UINT32_MAX, /* the host stops it */
                                                .memory_size_max = MEMORY_SIZE_MAX,
                                                .output_size_max = OUTPUT_SIZE_MAX,
                                                .heard = heard,
@@ -207,7 +208,7 @@ static void start(struct tf_plugin *plugin)
     }
 }
 
-/* ---- the checksum; on a thread of libuv's ---- */
+/* ---- the checksum, on libuv's thread pool ---- */
 
 static int digest_of(int fd, unsigned char digest[SHA256_SIZE], struct tt_err *err)
 {
@@ -247,7 +248,7 @@ static void check(uv_work_t *work)
 static void checked(uv_work_t *work, int status)
 {
     struct tf_plugin *plugin = work->data;
-    (void)status; /* it is never cancelled */
+    (void)status; /* never cancelled */
     if (plugin->err.code != TT_OK || plugin->is_stopped) {
         end(plugin);
     } else {
@@ -265,7 +266,7 @@ struct tf_plugin *tf_plugin_new(const struct tf_plugin_config *config)
     tt_sm_init(&plugin->sm, &machine, CHECKING);
     plugin->check.data = plugin;
     int r = uv_queue_work(tt_loop_uv(config->loop), &plugin->check, check, checked);
-    TT_ASSERT(r == 0); /* it fails only without a function */
+    TT_ASSERT(r == 0); /* fails only without a callback */
     return plugin;
 }
 

@@ -1,11 +1,11 @@
-/* What a provider would do about an object that is going to be written: the question for it. It is
- * that of a look, from what is wanted then and what is remembered now. */
+/* Builds the request that previews a provider's plan for an object that is about to be written. It
+ * is a refresh request with the planned arguments and the stored state. */
 #include "lib/json/build.h"
 #include "model/object/renames.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/resource.h"
 
-/* A stored row or object, whose text is not secret; false: there is none. */
+/* Returns the stored item of an object, or NULL. */
 static const struct tt_item *find(const struct tt_forecast_subject *about,
                                   const struct tt_object_ref *ref)
 {
@@ -34,7 +34,7 @@ static int read_provider(const struct tt_forecast_subject *about, struct tt_aren
     return r;
 }
 
-/* What was done last: it has the state. Its row is what that was sealed for. */
+/* Reads the last run, which has the state. That state is encrypted for the run's row key. */
 static int read_run(const struct tt_forecast_subject *about, struct tt_effect_question *question,
                     struct tt_effect_row *run, struct tt_err *err)
 {
@@ -56,7 +56,7 @@ static int read_run(const struct tt_forecast_subject *about, struct tt_effect_qu
     return TT_OK;
 }
 
-/* The object as it will be, as a value that is read like a stored one. */
+/* Parses the planned object into a view, like a stored one. */
 static int read_wanted(const struct tt_forecast_subject *about, struct tt_arena *arena,
                        struct resource_plan *plan, struct tt_err *err)
 {
@@ -73,7 +73,7 @@ static int read_wanted(const struct tt_forecast_subject *about, struct tt_arena 
     return r;
 }
 
-/* "time_static": what is made for the kind is written down in its schema. */
+/* Returns the kind's Terraform type, such as "time_static", from its schema. */
 static struct tt_str type_of(const struct tt_kind *kind)
 {
     const struct tt_field *spec = tt_type_field(kind->type, TT_STR("spec"));
@@ -88,7 +88,7 @@ int resource_foresee(struct tt_effector *self, const struct tt_forecast_subject 
     struct tt_str type = type_of(about->kind);
     (void)self;
     if (type.len == 0 || tt_str_starts(type, TT_STR(TF_DATA_PREFIX))) {
-        return TT_OK; /* nothing is made for a data source */
+        return TT_OK; /* a data source creates nothing */
     }
     int r = read_wanted(about, question->arena, &plan, err);
     r = r == TT_OK ? read_run(about, question, &plan.run, err) : r;
@@ -97,7 +97,7 @@ int resource_foresee(struct tt_effector *self, const struct tt_forecast_subject 
     bool is_others = state.len > 0 && !tt_str_eq(tt_json_get_str(plan.run.request, "by"),
                                                  resource_provider_name(&plan));
     if (r != TT_OK || plan.provider.root == NULL || !resource_is_allowed(&plan) || is_others) {
-        return r; /* the object will say that it has no Provider */
+        return r; /* the object's status will report it */
     }
     yyjson_mut_doc *doc = plan.object.doc;
     yyjson_mut_val *wish = resource_wish(&plan, resource_provider(&plan));

@@ -1,15 +1,15 @@
-/* Provider: its program describes itself (effect class "terraform"), and what it is to make kinds
- * of gets a CustomResourceDefinition.
+/* The Provider controller reads a provider's schemas (effect class "terraform") and creates a
+ * CustomResourceDefinition for each type in spec.resources.
  *
- *   no description yet, an old one, another spec, or kinds missing → effect "run": describe
- *   definitions in the answer → created, or changed where the program is another one
+ *   no result, a stale one, a new spec, or missing kinds → effect "run": describe
+ *   definitions in the result → created, or updated if the executable has changed
  *
- * A definition belongs to the Provider that it is annotated with, until that is gone; others with
- * the same program use it. It is never deleted from here: its objects, and what they stand for,
- * would go with it.
+ * A definition belongs to the Provider in its annotation until that Provider is deleted; other
+ * Providers of the same executable share it. This controller never deletes a definition, because
+ * that would delete its objects and their external resources.
  *
- * Failure: what the provider says stands in the condition Ready and in an Event; the next try comes
- * after RETRY_MS. */
+ * Failure: the provider's error appears in the Ready condition and in an Event. Retries back off
+ * from RETRY_MS. */
 #include "lib/json/build.h"
 #include "model/crd/crd.h"
 #include "reconciler/engine/condition.h"
@@ -21,13 +21,13 @@ enum {
     LOOK_AGAIN_MS = 600000,
     RETRY_MS = 10000,
     TIMEOUT_MS = 180000,
-    SOON_MS = 50, /* the definitions just written are there then */
+    SOON_MS = 50, /* until new definitions are visible */
 };
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/provider"
 #define RUN       "run"
-/* Of definitions: whose it is, and what it was made from. The number grows when the same schema
- * makes another definition. */
+/* Annotations of a definition: its owning Provider and its source. Increment SOURCE_FORMAT when the
+ * same schema yields a different definition. */
 #define OWNER         "terraform.tutti.dev/provider"
 #define SOURCE        "terraform.tutti.dev/source"
 #define SOURCE_FORMAT "3."
@@ -35,9 +35,9 @@ enum {
 struct provider_plan {
     struct tt_pass *pass;     /* borrowed */
     struct tt_view view;      /* the Provider */
-    struct tt_object object;  /* its copy, for the status */
-    struct tt_effect_row run; /* the newest */
-    yyjson_mut_val *missing;  /* names of types that need a definition, or another one */
+    struct tt_object object;  /* mutable copy, for the status */
+    struct tt_effect_row run; /* latest run */
+    yyjson_mut_val *missing;  /* types whose definition is missing or outdated */
 };
 
 /* ---- definitions ---- */
@@ -62,7 +62,8 @@ static const char *source_of(const struct provider_plan *plan)
                            TT_STR_ARG(tt_view_str(&plan->view, "spec.sha256")));
 }
 
-/* Is it this Provider's to write, and not written from this program yet? */
+/* Determines whether this Provider may write the definition and has not written it from this
+ * executable yet. */
 static int is_due(struct provider_plan *plan, const struct tt_view *definition, bool *ret,
                   struct tt_err *err)
 {
@@ -122,7 +123,7 @@ static int create(struct provider_plan *plan, yyjson_val *text, struct tt_err *e
     return tt_pass_create(plan->pass, kind, TT_STR(""), doc, err);
 }
 
-/* Its versions are what changes with the program. */
+/* Updates a definition's versions, the only part that depends on the executable. */
 static int change(struct provider_plan *plan, const struct tt_view *definition, yyjson_val *text,
                   struct tt_err *err)
 {
@@ -140,14 +141,14 @@ static int change(struct provider_plan *plan, const struct tt_view *definition, 
                : TT_TOO_LARGE(err, "the provider status");
 }
 
-/* The answer is of the program that is wanted now: another one's kinds are not taken for its. */
+/* Reports whether the last result is from the executable in the current spec. */
 static bool is_of_program(const struct provider_plan *plan)
 {
     yyjson_val *provider = yyjson_obj_get(plan->run.request, "provider");
     return tt_str_eq(tt_json_get_str(provider, "sha256"), tt_view_str(&plan->view, "spec.sha256"));
 }
 
-/* What the last answer defines and nobody has written yet. */
+/* Writes the definitions in the last result that are still missing or outdated. */
 static int write_definitions(struct provider_plan *plan, bool *ret_wrote, struct tt_err *err)
 {
     size_t i, n;
@@ -195,7 +196,8 @@ static uint64_t left_ms(const struct provider_plan *plan)
     return plan->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
 
-/* The last run was told what is wanted now, and has answered all that is missing, or why not. */
+/* Reports whether the last run is recent, is for the current spec, and either failed or left no
+ * definition missing. */
 static bool is_answered(const struct provider_plan *plan)
 {
     bool has_failed =
@@ -232,11 +234,11 @@ static int tell(struct provider_plan *plan, struct tt_err *err)
               : TT_TOO_LARGE(err, "the provider status");
 }
 
-/* Nothing but what was remembered of it has to go first. */
+/* Removes the finalizer and the effect row; there is nothing else to clean up. */
 static int let_go(struct provider_plan *plan, struct tt_err *err)
 {
     if (!tt_view_has_finalizer(&plan->view, FINALIZER)) {
-        return TT_OK; /* others hold it */
+        return TT_OK; /* only other finalizers remain */
     }
     int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;

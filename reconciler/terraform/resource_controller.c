@@ -1,17 +1,19 @@
-/* An object that stands for a resource or data source of a provider (effect class "terraform").
+/* Reconciles managed resources: objects that represent a provider's resource or data source (effect
+ * class "terraform").
  *
- *   no look yet, an old one, or another wish → effect "run": look
- *   something to be done → effect "run": apply, or delete where it must be replaced
- *   deleted → effect "run": delete → the finalizer goes, and with it the object
+ *   no refresh, a stale one, or a new desired state → effect "run": refresh
+ *   a pending action → effect "run": apply, or delete as part of a replacement
+ *   deleted → effect "run": delete → remove the finalizer
  *
- * The row of that effect is all that is remembered: each request has the state of the result before
- * it, sealed. A result without one says that there is nothing, though the next look asks for the
- * one before once more; without a result the state of the request still counts. `unsure` goes along
- * the same way: a creation had no answer; and `flaw`: it was made in part. So a server may end
- * between any two steps.
+ * The effect row is the only persistent state: each request carries the encrypted state of the
+ * previous result. A result without a state means that the resource does not exist, although the
+ * next refresh retries the previous state. Without a result, the request's state still applies. The
+ * flags `unsure` (a create got no response) and `flaw` (a create partly failed) are carried the
+ * same way. A server can therefore stop between any two steps.
  *
- * Failure: what the provider says stands in the condition Ready and in an Event; the next try comes
- * after RETRY_MS. When the Provider is gone, the one that the last request had still deletes. */
+ * Failure: the provider's error appears in the Ready condition and in an Event. Retries back off
+ * from RETRY_MS. If the Provider is deleted, deletion uses the configuration in the last request.
+ */
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -21,19 +23,19 @@
 #include "reconciler/terraform/terraform.h"
 
 enum {
-    CHECK_S = 60, /* without a Provider to say it, like the next */
-    LOOK_S = 300, /* may take so long */
+    CHECK_S = 60, /* default of the Provider's spec.checkSeconds */
+    LOOK_S = 300, /* default of its spec.timeoutSeconds */
     RETRY_MS = 10000,
-    APPLY_MS = 7200000, /* a change: databases take their time */
+    APPLY_MS = 7200000, /* applies can be slow, as for databases */
     RESOURCES_MAX = 1 << 20,
-    FORCES_SIZE_MAX = 1024, /* of what a condition says */
+    FORCES_SIZE_MAX = 1024, /* for attribute names in a condition */
 };
 #define FINALIZER "terraform.tutti.dev/resource"
-#define EVERYONE  "*" /* the one term of the index */
+#define EVERYONE  "*" /* the index's only key */
 
 struct resource_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct tt_index *keys;     /* owned: of all these objects */
+    struct tt_controller base; /* the embedded engine controller */
+    struct tt_index *keys;     /* owned; keys of all managed resources */
 };
 
 static bool says(const struct resource_plan *plan, const char *field, const char *value)
@@ -41,10 +43,10 @@ static bool says(const struct resource_plan *plan, const char *field, const char
     return tt_str_eq_c(tt_view_str(&plan->view, field), value);
 }
 
-/* ---- what is wanted ---- */
+/* ---- desired state ---- */
 
-/* Another one is named than the one that has made it, and that is still there: what it made would
- * be forgotten, or taken for something else. */
+/* Finds the Provider that created the resource, if the spec now names another and the creator still
+ * exists. Switching would orphan the resource or confuse it with another. */
 static int find_maker(const struct resource_plan *plan, struct tt_view *ret_maker,
                       struct tt_err *err)
 {
@@ -64,7 +66,7 @@ static bool is_same_wish(const struct resource_plan *plan)
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         yyjson_mut_val *now = yyjson_mut_obj_get(plan->wish, parts[i]);
         yyjson_val *was = yyjson_obj_get(plan->run.request, parts[i]);
-        bool is_import = i >= 3; /* it goes once it is done */
+        bool is_import = i >= 3; /* omitted once the import is done */
         if (now == NULL && (was == NULL || is_import)) {
             continue;
         }
@@ -76,9 +78,9 @@ static bool is_same_wish(const struct resource_plan *plan)
     return true;
 }
 
-/* ---- what is known ---- */
+/* ---- observed state ---- */
 
-/* Milliseconds until the newest run is old. */
+/* Returns the milliseconds until the latest run becomes stale. */
 static uint64_t left_ms(const struct resource_plan *plan)
 {
     uint64_t now = plan->pass->now_ms;
@@ -112,8 +114,8 @@ static bool is_data(const struct resource_plan *plan)
     return tt_str_starts(tt_view_str(&plan->view, "spec.type"), TT_STR(TF_DATA_PREFIX));
 }
 
-/* It is there, but its creation has failed: what the provider said then; else empty. Looks do not
- * show it. It is over when it has been replaced, or when somebody names what is there. */
+/* Returns the provider's error if the resource exists but its create failed (it is tainted),
+ * otherwise "". A refresh cannot detect this. Replacing or importing the resource clears it. */
 static struct tt_str flaw_of(const struct resource_plan *plan)
 {
     yyjson_val *request = plan->run.request;
@@ -125,14 +127,15 @@ static struct tt_str flaw_of(const struct resource_plan *plan)
                                                   : tt_json_get_str(request, "flaw");
 }
 
-/* It says which cloud, and what holds for all in it: a change of it is asked for here, too. */
+/* Returns the Provider's configuration. It is part of the desired state, so changing it does not
+ * count as drift. */
 static yyjson_val *configuration_of(const struct resource_plan *plan)
 {
     return tt_json_get(plan->provider.root, "spec.configuration");
 }
 
-/* A provider that shows nothing for a moment has not forgotten it: the next look asks for the same
- * again, and who deletes it does so. Only the one that made it understands it. */
+/* Returns the previous state after a refresh found nothing, which may be transient. The next
+ * refresh, or a deletion, uses it again. Only the Provider that created a state can read it. */
 static struct tt_str lost_of(const struct resource_plan *plan)
 {
     yyjson_val *request = plan->run.request;
@@ -167,9 +170,9 @@ static void judge(struct resource_plan *plan)
         .drift = tt_drift_policy_of(plan->view.root)};
 }
 
-/* ---- what is done ---- */
+/* ---- actions ---- */
 
-/* What was found is not looked for again: also when the next thing is to replace it. */
+/* Records a successful import so that it is not repeated, even if the resource is replaced next. */
 static bool note_import(struct resource_plan *plan)
 {
     struct tt_str id = tt_json_get_str(plan->run.request, "import");
@@ -178,7 +181,7 @@ static bool note_import(struct resource_plan *plan)
            tt_json_set_str(plan->object.doc, plan->object.root, "status.imported", import);
 }
 
-/* What is known goes along, as it is all that is remembered. */
+/* Carries the state and flags into the next request, which is the only place that stores them. */
 static bool add_known(struct resource_plan *plan, bool is_look)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -204,7 +207,7 @@ static int run(struct resource_plan *plan, const char *what, struct tt_err *err)
                                      .timeout_ms = is_look ? (uint32_t)(look_s * 1000) : APPLY_MS};
     int r = ok ? tt_effect_begin(plan->pass, &plan->view, &effect, err)
                : TT_TOO_LARGE(err, "the resource status");
-    /* At least relies on the object: nothing is made for one that is being deleted meanwhile. */
+    /* The pass relies on the object, so nothing is created for one that is deleted concurrently. */
     return r == TT_OK ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : r;
 }
 
@@ -214,9 +217,9 @@ static int let_go(struct resource_plan *plan, struct tt_err *err)
     return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, TF_RUN, err) : r;
 }
 
-/* ---- what is told ---- */
+/* ---- status ---- */
 
-/* "name, size": what the provider cannot change. */
+/* Lists the attributes that force a replacement, as in "name, size". */
 static struct tt_str forces_of(const struct resource_plan *plan, struct tt_buf *text)
 {
     size_t i, n;
@@ -250,7 +253,7 @@ static struct tt_condition needs_replacement(const struct resource_plan *plan)
                                  .message = tt_str_c(flaw != NULL ? flaw : text)};
 }
 
-/* Somebody else has changed it, and it stays so, or waits for its turn. */
+/* Returns the condition for drift that is not repaired, or whose repair is queued. */
 static struct tt_condition drifted(const struct resource_plan *plan)
 {
     bool is_gone = plan->is.pending == PENDING_CREATE,
@@ -294,29 +297,30 @@ static struct tt_condition ready_of(const struct resource_plan *plan)
                                  .message = TT_STR("the provider has it as it is wanted")};
 }
 
-/* A part of the result, as it stands in the status. */
+/* Copies a field of the result to the status, or removes it. */
 static bool tell_part(struct resource_plan *plan, const char *from, const char *to)
 {
     yyjson_mut_doc *doc = plan->object.doc;
     yyjson_val *part = yyjson_obj_get(plan->run.result, from);
     if (part == NULL) {
-        (void)tt_json_remove_path(plan->object.root, to); /* if there */
+        (void)tt_json_remove_path(plan->object.root, to); /* may be absent */
         return true;
     }
     return tt_json_set(doc, plan->object.root, to, yyjson_val_mut_copy(doc, part));
 }
 
-/* What was taken over, and nobody has said how it is wanted: as it is. Written into the spec, where
- * people can change it. */
+/* Writes the arguments derived from an imported resource to the spec, where the user can edit
+ * them. */
 static int write_arguments(struct resource_plan *plan, yyjson_val *taken, struct tt_err *err)
 {
     yyjson_mut_doc *doc = plan->object.doc;
     return tt_json_set(doc, plan->object.root, "spec.arguments", yyjson_val_mut_copy(doc, taken))
                ? tt_pass_change(plan->pass, &plan->view, &plan->object, err)
-               : TT_TOO_LARGE(err, "the resource status"); /* the change wakes it */
+               : TT_TOO_LARGE(err, "the resource status"); /* the update requeues it */
 }
 
-/* Which attributes, not how they are: some of them may be secret. A failure says nothing new. */
+/* Writes status.drift with attribute names only, because values may be secret. A failed run changes
+ * nothing. */
 static bool tell_drift(struct resource_plan *plan)
 {
     enum tt_drift_action action = resource_judge(&plan->is);
@@ -359,7 +363,7 @@ static int tell(struct resource_plan *plan, struct tt_err *err)
               : TT_TOO_LARGE(err, "the resource status");
 }
 
-/* maker: see find_maker. */
+/* Reports a missing, disallowed or changed Provider. `creator` is from find_creator. */
 static int tell_no_provider(struct resource_plan *plan, const struct tt_view *maker,
                             struct tt_err *err)
 {
@@ -380,9 +384,9 @@ static int tell_no_provider(struct resource_plan *plan, const struct tt_view *ma
                : TT_TOO_LARGE(err, "the resource status");
 }
 
-/* ---- the plan ---- */
+/* ---- reconciling ---- */
 
-/* Before what others have changed is put back: it waits while many are. *ret_may: it does not. */
+/* Acquires a repair slot if the change repairs drift. *ret_may is false if it must wait. */
 static int take_turn(struct resource_plan *plan, bool *ret_may, struct tt_err *err)
 {
     *ret_may = true;
@@ -398,7 +402,7 @@ static int take_turn(struct resource_plan *plan, bool *ret_may, struct tt_err *e
     return r;
 }
 
-/* apply, or the first half of a replacement. */
+/* Starts an apply or a delete, which may be the first half of a replacement. */
 static int change(struct resource_plan *plan, const char *what, struct tt_err *err)
 {
     bool may_change = false;
@@ -423,14 +427,14 @@ static int act(struct resource_plan *plan, struct tt_err *err)
         return change(plan, "apply", err);
     case RESOURCE_DELETE:
         return change(plan, "delete", err);
-    case RESOURCE_LET_GO: /* decided before: it needs no provider */
+    case RESOURCE_LET_GO: /* handled earlier: needs no provider */
     case RESOURCE_TELL:
         break;
     }
     return tell(plan, err);
 }
 
-/* Whatever needs the provider: it must be known, and there for this namespace. */
+/* Runs the actions that need the Provider, which must exist and allow this namespace. */
 static int act_with_provider(struct resource_plan *plan, struct tt_err *err)
 {
     yyjson_mut_val *provider = resource_provider(plan);
@@ -441,7 +445,7 @@ static int act_with_provider(struct resource_plan *plan, struct tt_err *err)
     }
     if (provider == NULL || maker.item != NULL ||
         (!plan->is.is_going && !resource_is_allowed(plan))) {
-        return tell_no_provider(plan, &maker, err); /* a change of it wakes this key */
+        return tell_no_provider(plan, &maker, err); /* a Provider change requeues this key */
     }
     plan->wish = resource_wish(plan, provider);
     if (plan->wish == NULL) {
@@ -454,12 +458,12 @@ static int act_with_provider(struct resource_plan *plan, struct tt_err *err)
 static int plan_resource(struct resource_plan *plan, struct tt_err *err)
 {
     if (plan->run.state == TT_EFFECT_OPEN) {
-        return TT_OK; /* its end wakes this key */
+        return TT_OK; /* completion requeues this key */
     }
     judge(plan);
     bool is_held = tt_object_has_finalizer(&plan->object, TT_STR(FINALIZER));
     if (plan->is.is_going && !is_held) {
-        return TT_OK; /* others hold it */
+        return TT_OK; /* only other finalizers remain */
     }
     if (!is_held) {
         return tt_pass_add_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
@@ -468,7 +472,7 @@ static int plan_resource(struct resource_plan *plan, struct tt_err *err)
                                                          : act_with_provider(plan, err);
 }
 
-/* "NAMESPACE/PLURAL/NAME" */
+/* The key is "NAMESPACE/PLURAL/NAME". */
 static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                               struct tt_err *err)
 {

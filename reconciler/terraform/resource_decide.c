@@ -1,4 +1,4 @@
-/* Doubt never deletes, and never makes anything twice: it waits for somebody who knows. */
+/* An unknown outcome never causes a deletion or a second create; it waits for the user. */
 #include "reconciler/terraform/resource_decide.h"
 
 static enum resource_action end(const struct resource_situation *is)
@@ -26,7 +26,7 @@ enum tt_drift_action resource_judge(const struct resource_situation *is)
                                      .policy = is->drift});
 }
 
-/* After a look or a change that went well. */
+/* Decides after a successful refresh or apply. */
 static enum resource_action go_on(const struct resource_situation *is)
 {
     enum tt_drift_action drift = resource_judge(is);
@@ -34,7 +34,7 @@ static enum resource_action go_on(const struct resource_situation *is)
         return RESOURCE_TELL;
     }
     switch (is->pending) {
-    case PENDING_CREATE: /* what was looked for is gone, and a second one may be there */
+    case PENDING_CREATE: /* the import found nothing, but a copy may exist */
         return is->is_unsure && !is->may_repeat ? RESOURCE_TELL : RESOURCE_APPLY;
     case PENDING_UPDATE:
         return RESOURCE_APPLY;
@@ -60,6 +60,6 @@ enum resource_action resource_decide(const struct resource_situation *is)
     if (!is->has_succeeded) {
         return RESOURCE_TELL;
     }
-    /* A deletion was the first half of a replacement. */
+    /* The deletion was the first half of a replacement. */
     return is->last == RUN_DELETE ? RESOURCE_LOOK : go_on(is);
 }

@@ -1,4 +1,4 @@
-/* What is wanted of a provider, as objects, their Providers and the last runs say it. */
+/* Derives a provider's request from the object, its Provider and the last run. */
 #include "reconciler/terraform/resource.h"
 
 #include "lib/json/build.h"
@@ -19,9 +19,8 @@ bool resource_is_allowed(const struct resource_plan *plan)
     return false;
 }
 
-/* Of what is being deleted it is the one that looked after it
- * last: another one that is named now may not be for this namespace, and may have something else
- * under the same ID. */
+/* A deleted object uses the Provider of its last run. A newly named one may not allow this
+ * namespace, or may have another resource with the same ID. */
 struct tt_str resource_provider_name(const struct resource_plan *plan)
 {
     struct tt_str last = tt_json_get_str(plan->run.request, "by");
@@ -41,14 +40,14 @@ yyjson_mut_val *resource_provider(const struct resource_plan *plan)
     return tf_provider_request(doc, spec);
 }
 
-/* Taken over once: what is gone later is made anew. */
+/* An import happens once. A resource that is deleted later is recreated. */
 struct tt_str resource_import(const struct resource_plan *plan, const char *field)
 {
     struct tt_str named = tt_view_str(&plan->view, field);
     return tt_str_eq(named, tt_view_str(&plan->view, "status.imported")) ? TT_STR("") : named;
 }
 
-/* An ID counts for more: it is what people add when the other way has led to nothing. */
+/* spec.import takes precedence, because users add it when importSecret has failed. */
 struct tt_str resource_import_secret(const struct resource_plan *plan)
 {
     return tt_view_str(&plan->view, "spec.import").len > 0
@@ -56,8 +55,8 @@ struct tt_str resource_import_secret(const struct resource_plan *plan)
                : resource_import(plan, "spec.importSecret");
 }
 
-/* A result without a state says that there is nothing; without a result that of the request still
- * counts. */
+/* A result without a state means that the resource does not exist. Without a result, the request's
+ * state still applies. */
 struct tt_str resource_state(const struct tt_effect_row *run)
 {
     return tt_json_get_str(yyjson_is_obj(run->result) ? run->result : run->request, "state");

@@ -1,14 +1,15 @@
-/* The answer is a protobuf message whose fields are whole schemas: finding one is stepping over the
- * others by their length. */
+/* The response is a protobuf message whose fields are whole schemas, so a lookup skips the others
+ * by their length. */
 #include "reconciler/terraform/schema.h"
 
 #include "base/wire.h"
 #include "lib/http/unary.h"
 
-enum { PROVIDER = 1, RESOURCES, DATA_SOURCES, DIAGNOSTICS, CAPABILITIES = 6 }; /* fields */
+enum { PROVIDER = 1, RESOURCES, DATA_SOURCES, DIAGNOSTICS, CAPABILITIES = 6 }; /* field numbers */
 enum { NAME_SHOWN_MAX = 200, TAG_TYPE_BITS = 3, TAG_TYPE_MASK = 7 };
 
-/* The next field that holds bytes; false at the end, or when it is no message. */
+/* Reads the next length-delimited field. Returns false at the end or if the message is
+ * malformed. */
 static bool next_field(struct tt_wire *in, uint64_t *ret_number, struct tt_str *ret_bytes)
 {
     uint64_t tag, number;
@@ -24,7 +25,8 @@ static bool next_field(struct tt_wire *in, uint64_t *ret_number, struct tt_str *
     return false;
 }
 
-/* An entry of a map: its key is field 1, its value field 2. */
+/* Reports whether a map entry (key: field 1, value: field 2) has the key `name`, and returns its
+ * value. */
 static bool is_entry(struct tt_str entry, struct tt_str name, struct tt_str *ret_value)
 {
     struct tt_wire in = tt_wire_of(entry);
@@ -64,7 +66,7 @@ int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, s
     return TT_OK;
 }
 
-/* Errors in the answer and capabilities: what is not a schema. */
+/* Reads the response's diagnostics and capabilities. */
 static int look_through(struct tf_description *description, struct tt_arena *arena,
                         struct tt_err *err)
 {

@@ -1,39 +1,41 @@
-/* What a provider says of itself: its answer about schemas, kept as it came. It may have many
- * megabytes, of which a type is decoded when somebody needs it.
+/* A provider's GetProviderSchema response, stored undecoded. It may be many megabytes, so types are
+ * decoded on demand.
  *
- * Ownership: a description refs its bytes; types live in the arena. Thread: one. Errors:
- * TT_ENOTFOUND, TT_EPROTO. */
+ * Ownership: a description holds a reference to its bytes; types are allocated in the arena.
+ * Thread: one at a time.
+ * Errors: TT_ENOTFOUND, TT_EPROTO. */
 #ifndef RECONCILER_TERRAFORM_SCHEMA_H
 #define RECONCILER_TERRAFORM_SCHEMA_H
 
 #include "base/buf.h"
 #include "reconciler/terraform/type.h"
 
-#define TF_DATA_PREFIX "data." /* of names of data sources, as in Terraform's addresses */
+#define TF_DATA_PREFIX "data." /* prefix of data sources, as in Terraform addresses */
 
 struct tf_description {
     struct tt_bytes *answer; /* owned */
-    bool plans_deletion;     /* wants to be asked before something is deleted */
+    bool plans_deletion;     /* the provider has the plan_destroy capability */
 };
-/* answer: copied. */
+/* Creates a description from a copy of `response`. */
 int tf_description_new(struct tt_str answer, struct tf_description **ret_description,
                        struct tt_err *err) TT_MUST_USE;
-/* Of the same bytes. */
+/* Returns a description that shares the same bytes. */
 struct tf_description *tf_description_copy(const struct tf_description *description);
-void tf_description_free(void *description); /* NULL is fine */
+void tf_description_free(void *description); /* accepts NULL */
 
 struct tf_schema {
-    const struct tf_type *type; /* of the whole */
-    int64_t version;            /* that states are stored in */
+    const struct tf_type *type;
+    int64_t version;            /* schema version of stored states */
 };
-/* name: of a resource, of a data source ("data.aws_ami"), or "", the provider's configuration. */
+/* Decodes the schema of a resource, of a data source ("data.aws_ami") or, for "", of the provider's
+ * configuration. */
 int tf_description_schema(const struct tf_description *description, struct tt_str name,
                           struct tt_arena *arena, struct tf_schema *ret_schema,
                           struct tt_err *err) TT_MUST_USE;
-/* How many resources and data sources there are. */
+/* Returns the number of resources and data sources. */
 size_t tf_description_count(const struct tf_description *description);
 
-/* The first error among what a provider has to say; TT_OK: none. */
+/* Returns the first error among the diagnostics, or TT_OK. */
 int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count,
                 struct tt_err *err) TT_MUST_USE;
 

@@ -1,16 +1,16 @@
-/* Four walks over a type and the values of it. Recursion is bounded by the type (type.c), and
- * where that is open by the depth of parsed documents. */
+/* Four walks over a type and its values. The recursion is bounded by the type (type.c) or, for
+ * dynamic types, by the document's depth. */
 #include "reconciler/terraform/settings.h"
 
 #include "lib/json/build.h"
 
 enum { TEXT_SIZE_MAX = 64, NAME_SHOWN_MAX = 200 };
 
-/* ---- what a user sets ---- */
+/* ---- building the configuration ---- */
 
 struct setting {
-    yyjson_mut_doc *doc; /* of the results */
-    struct tt_str name;  /* the field that is looked at, for messages */
+    yyjson_mut_doc *doc; /* owns the results */
+    struct tt_str name;  /* the current field, for messages */
     struct tt_err *err;  /* borrowed */
 };
 
@@ -70,7 +70,7 @@ static int set_bool(struct setting *s, yyjson_mut_val *given, yyjson_mut_val **r
     return checked(s, yyjson_mut_bool(s->doc, is_yes), ret);
 }
 
-/* The type that a free value has by itself, as the protocol writes types. */
+/* Infers a dynamic value's type, in the protocol's notation. */
 static yyjson_mut_val *type_of(yyjson_mut_doc *doc, yyjson_mut_val *value)
 {
     size_t i, n;
@@ -136,7 +136,8 @@ static int set_map(struct setting *s, const struct tf_type *type, yyjson_mut_val
         if (r != TT_OK) {
             return r;
         }
-        /* Not tt_json_put: there may be tens of thousands, and it looks at all for each. */
+        /* Avoids tt_json_put, whose linear search would be quadratic for tens of thousands of
+         * keys. */
         if (!yyjson_mut_obj_add(map, tt_json_copy(s->doc, key), value)) {
             return checked(s, NULL, ret);
         }
@@ -231,7 +232,7 @@ int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val 
     return set_value(&s, type, given != NULL ? given : yyjson_mut_obj(doc), ret_value);
 }
 
-/* ---- what was set ---- */
+/* ---- deriving arguments from state ---- */
 
 static bool is_nothing(yyjson_mut_val *value)
 {
@@ -303,7 +304,7 @@ int tf_settings_of(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_v
     return TT_OK;
 }
 
-/* ---- what a provider is asked for ---- */
+/* ---- the proposed new state ---- */
 
 static bool may_be(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set);
 
@@ -326,8 +327,8 @@ static bool may_be_items(const struct tf_type *item_type, yyjson_mut_val *prior,
     return ok;
 }
 
-/* May `prior` be what `set` has become? What is not set and can be computed may be anything. Sets
- * in it have no positions by which to compare their items. */
+/* Reports whether `prior` could have resulted from the configuration `set`. Unset computed
+ * attributes match anything. Nested sets must be equal, because their items have no positions. */
 static bool may_be(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set)
 {
     const struct tf_type *ruled = tf_type_ruled(type);
@@ -351,7 +352,7 @@ static bool may_be(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut
     return true;
 }
 
-/* Something in it was set by a user, as nobody else could have. */
+/* Reports whether the value has a non-computed attribute, which only a user can have set. */
 static bool has_own(const struct tf_type *type, yyjson_mut_val *value)
 {
     size_t i, n;
@@ -378,8 +379,8 @@ static bool has_own(const struct tf_type *type, yyjson_mut_val *value)
     return found;
 }
 
-/* The item of a set that this one was; sets have no positions. Each was one only: it is taken out
- * of `left`. */
+/* Finds the prior set item that corresponds to `item`, and removes it from `left` so that it
+ * matches only once. */
 static yyjson_mut_val *take_counterpart(const struct tf_type *type, yyjson_mut_val *left,
                                         yyjson_mut_val *item)
 {
@@ -394,7 +395,7 @@ static yyjson_mut_val *take_counterpart(const struct tf_type *type, yyjson_mut_v
     return NULL;
 }
 
-/* A collection of objects with rules. */
+/* Proposes the new state of a collection of nested objects. */
 static yyjson_mut_val *propose_items(yyjson_mut_doc *doc, const struct tf_type *type,
                                      yyjson_mut_val *prior, yyjson_mut_val *settings)
 {
@@ -455,7 +456,7 @@ yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjs
     return object;
 }
 
-/* ---- what people see ---- */
+/* ---- redacting ---- */
 
 static yyjson_mut_val *show_items(yyjson_mut_doc *doc, const struct tf_type *item_type,
                                   yyjson_mut_val *value)

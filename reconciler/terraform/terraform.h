@@ -1,21 +1,24 @@
-/* Terraform's providers: their resources and data sources as objects. README.md tells how.
+/* Manages the resources and data sources of Terraform providers as objects. See README.md.
  *
- * The effector, class "terraform", does what the two controllers want. Its requests have
- * `provider` {program, sha256, configuration, secrets} and `do`:
+ * The effector of class "terraform" serves both controllers. Each request has `provider` {program,
+ * sha256, configuration, secrets} and one of these values of `do`:
  *
- *   describe   the types that it names → definitions, as many CustomResourceDefinitions as
- *              fit, and `problem`: the first thing that is wrong with the Provider
- *   look       a resource: type, namespace, arguments, argumentSecrets, import, importSecret and
- *              the `state` of the last result → state, attributes, action (what is still to be
- *              done), changes; and the arguments that something imported must have had, if the
- *              request has none
- *   apply      the same, and it is done; `again`: although it may be there already
- *   delete     the same without arguments
- *   read       a data source → attributes
- *   foresee    as look, for a plan: {action, why}; nothing is remembered
+ *   "describe"  types → definitions (as many CustomResourceDefinitions as fit) and
+ *               `problem`, the Provider's first error
+ *   "look"      refreshes a resource: type, namespace, arguments, argumentSecrets, import,
+ *               importSecret and the last `state` → state, attributes, action (pending),
+ *               changes, and derived arguments for an import without any
+ *   "apply"     refreshes and applies; `again` allows repeating an unconfirmed create
+ *   "delete"    deletes; takes no arguments
+ *   "read"      reads a data source → attributes
+ *   preview     refreshes for a plan (preview.c) → {action, why}; nothing is stored
  *
- * An error can come with a result: then it was done in part. TT_ETIMEOUT: nobody knows whether.
- * Ownership: as all effectors. Thread: the dispatcher's loop. Errors: told in results. */
+ * An error with a result means that the change was partly applied. TT_ETIMEOUT means that the
+ * outcome is unknown.
+ *
+ * Ownership: as for all effectors.
+ * Thread: the dispatcher's loop.
+ * Errors: reported in the results of effects. */
 #ifndef RECONCILER_TERRAFORM_TERRAFORM_H
 #define RECONCILER_TERRAFORM_TERRAFORM_H
 
@@ -28,10 +31,11 @@ extern const struct tt_domain tt_terraform_domain; /* defined in domain.c */
 /* Runs the provider executables in env->providers_dir. */
 struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt_domain_env *env);
 
-/* Provider: has its program describe itself, and keeps the definitions of the kinds it is to have.
- */
+/* Creates the Provider controller, which reads a provider's schemas and maintains its
+ * CustomResourceDefinitions. */
 struct tt_controller *tt_provider_controller_new(void);
-/* Objects of these kinds: what they stand for is made, looked at, repaired and deleted. */
+/* Creates the controller that creates, refreshes, repairs and deletes the external resources of
+ * those kinds. */
 struct tt_controller *tt_resource_controller_new(void);
 
 #endif

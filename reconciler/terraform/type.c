@@ -1,13 +1,14 @@
-/* Plain types come as JSON: "string", ["list", TYPE], ["object", {NAME: TYPE}, [OPTIONAL…]],
- * ["tuple", [TYPE…]]. Recursion is bounded by DEPTH_MAX: protocol buffers may nest without end. */
+/* Plain types arrive as JSON: "string", ["list", TYPE], ["object", {NAME: TYPE}, [OPTIONAL...]] or
+ * ["tuple", [TYPE...]]. DEPTH_MAX bounds recursion, because protocol buffers may nest
+ * arbitrarily. */
 #include "reconciler/terraform/type.h"
 
 enum { DEPTH_MAX = 32, FIELDS_MAX = 4096 };
-/* How a block or nested attribute repeats, by its number in the protocol. */
+/* The nesting modes of blocks and nested attributes, as numbered in the protocol. */
 enum { NESTING_SINGLE = 1, NESTING_LIST, NESTING_SET, NESTING_MAP, NESTING_GROUP };
 
 struct builder {
-    struct tt_arena *arena; /* of all */
+    struct tt_arena *arena;
     unsigned depth;         /* of the type being built */
     struct tt_err *err;     /* borrowed */
 };
@@ -79,8 +80,8 @@ static int build_members(struct builder *b, yyjson_val *members, struct tf_type 
 static int build_compound(struct builder *b, yyjson_val *json, const struct tf_type **ret)
 {
     static const struct {
-        const char *name;  /* in the JSON */
-        enum tf_kind kind; /* of the type */
+        const char *name;
+        enum tf_kind kind;
     } names[] = {{"list", TF_LIST},
                  {"set", TF_SET},
                  {"map", TF_MAP},
@@ -94,7 +95,7 @@ static int build_compound(struct builder *b, yyjson_val *json, const struct tf_t
         }
         if ((names[i].kind == TF_OBJECT && !yyjson_is_obj(of)) ||
             (names[i].kind == TF_TUPLE && !yyjson_is_arr(of))) {
-            return nonsense(b); /* a text has a length, too, and no members */
+            return nonsense(b); /* yyjson_get_len would also accept a string */
         }
         struct tf_type *type = new_type(b, names[i].kind);
         *ret = type;
@@ -110,8 +111,8 @@ static int build_compound(struct builder *b, yyjson_val *json, const struct tf_t
 static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type **ret)
 {
     static const struct {
-        const char *name;    /* in the JSON */
-        struct tf_type type; /* shared by all of it */
+        const char *name;
+        struct tf_type type; /* shared by all uses */
     } scalars[] = {{"string", {.kind = TF_STRING}},
                    {"number", {.kind = TF_NUMBER}},
                    {"bool", {.kind = TF_BOOL}},
@@ -133,7 +134,7 @@ static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type
 
 /* ---- blocks ---- */
 
-/* An object that has rules, or the collection of it that `nesting` says. */
+/* Wraps an object type in the collection that `nesting` specifies. */
 static int wrap(struct builder *b, int32_t nesting, const struct tf_type *object,
                 const struct tf_type **ret)
 {
@@ -232,7 +233,7 @@ static int build_block(struct builder *b, const Tutti__Tfplugin__Block *block, s
     struct tf_field *fields = NULL;
     type->has_rules = true;
     if (block == NULL) {
-        return TT_OK; /* nothing in it */
+        return TT_OK; /* an empty block */
     }
     int r = new_fields(b, block->n_attributes + block->n_block_types, &fields);
     r = r == TT_OK ? build_attributes(b, block->attributes, block->n_attributes, fields) : r;

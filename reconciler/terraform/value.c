@@ -1,6 +1,6 @@
-/* Reading checks every length against what is left before anything is allocated; recursion is
- * bounded by the type, which is (type.c), and for values that bring their type along by DEPTH_MAX.
- * Writing needs the type only to tell numbers and such values from the rest. */
+/* The decoder checks every length against the remaining input before it allocates. Recursion is
+ * bounded by the depth of the type (type.c) and, for dynamic values, by DEPTH_MAX. The encoder
+ * needs the type mainly to recognize numbers and dynamic values. */
 #include "reconciler/terraform/value.h"
 
 #include <inttypes.h>
@@ -14,15 +14,16 @@
 enum {
     DEPTH_MAX = 32,
     NUMBER_SIZE = 40,
-    DIGITS_MIN = 15, /* that every double keeps */
-    DIGITS_MAX = 17, /* that tell all doubles apart */
+    DIGITS_MIN = 15, /* digits that every double preserves */
+    DIGITS_MAX = 17, /* digits that distinguish all doubles */
     TYPE_CHUNK = 4 << 10,
-    TYPE_SIZE_MAX = 1 << 20, /* of a type that a value brings along */
+    TYPE_SIZE_MAX = 1 << 20, /* of a dynamic value's type */
 };
-/* A mark that is valid JSON by itself: numbers, the only other raw values, have no quotes. */
+/* The marker is a raw value that is valid JSON. Numbers, the only other raw values, have no
+ * quotes. */
 #define UNKNOWN "\"(known after apply)\""
 
-/* First bytes of MessagePack. */
+/* MessagePack format bytes. */
 enum {
     FIX_MAP = 0x80,
     FIX_ARRAY = 0x90,
@@ -67,7 +68,7 @@ void tf_mark_unknown(yyjson_mut_val *value)
     size_t i, n;
     yyjson_mut_val *key, *item;
     if (tt_str_find_str(tt_json_mut_str_of(value), TT_STR(TT_UNKNOWN)) >= 0) {
-        (void)yyjson_mut_set_raw(value, UNKNOWN, sizeof UNKNOWN - 1); /* only NULL is refused */
+        (void)yyjson_mut_set_raw(value, UNKNOWN, sizeof UNKNOWN - 1); /* fails only for NULL */
         return;
     }
     yyjson_mut_arr_foreach(value, i, n, item)
@@ -84,8 +85,8 @@ void tf_mark_unknown(yyjson_mut_val *value)
 
 struct reader {
     struct tt_str left;  /* not read yet */
-    yyjson_mut_doc *doc; /* of the values */
-    unsigned depth;      /* of types that values bring along */
+    yyjson_mut_doc *doc;
+    unsigned depth;      /* nesting of dynamic values */
 };
 
 enum shape {
@@ -100,10 +101,10 @@ enum shape {
     SHAPE_UNKNOWN
 };
 struct head {
-    enum shape shape; /* what comes */
-    uint64_t number;  /* its bits, or how many bytes, items or pairs follow */
-    bool is_negative; /* number is one */
-    bool is_single;   /* a float of 32 bits */
+    enum shape shape;
+    uint64_t number;  /* the value's bits, or its length in bytes, items or pairs */
+    bool is_negative; /* `number` is a negative int64 */
+    bool is_single;   /* float32 */
 };
 
 static yyjson_mut_val *read_value(struct reader *in, const struct tf_type *type);
@@ -138,13 +139,13 @@ static void extend_sign(struct head *head, size_t size)
     head->is_negative = (int64_t)head->number < 0;
 }
 
-/* Those whose length or value follows in `1 << step` bytes. */
+/* Reads the header of a format whose length or value follows the first byte. */
 static bool read_sized(struct reader *in, uint8_t first, struct head *head)
 {
     static const struct {
-        uint8_t from, to; /* first bytes; sizes double from one to the next */
-        uint8_t size;     /* of the number behind `from` */
-        enum shape shape; /* what comes */
+        uint8_t from, to; /* format bytes; the size doubles with each */
+        uint8_t size;     /* bytes that follow `from` */
+        enum shape shape;
     } rows[] = {{BIN_8, BIN_32, 1, SHAPE_STR},        {EXT_8, EXT_32, 1, SHAPE_UNKNOWN},
                 {FLOAT_32, FLOAT_64, 4, SHAPE_FLOAT}, {UINT_8, UINT_64, 1, SHAPE_INT},
                 {INT_8, INT_64, 1, SHAPE_INT},        {STR_8, STR_32, 1, SHAPE_STR},
@@ -167,11 +168,11 @@ static bool read_sized(struct reader *in, uint8_t first, struct head *head)
     return false;
 }
 
-/* Any extension stands for a value that is not known yet; what else it says does not matter. */
+/* Skips an extension's payload. Every extension represents an unknown value. */
 static bool skip_extension(struct reader *in, uint64_t size)
 {
     struct tt_str unused;
-    return size < in->left.len && take(in, (size_t)size + 1, &unused); /* and its type */
+    return size < in->left.len && take(in, (size_t)size + 1, &unused); /* plus the type byte */
 }
 
 static bool read_head(struct reader *in, struct head *head)
@@ -206,7 +207,7 @@ static bool read_head(struct reader *in, struct head *head)
     return first < EXT_8 || first > EXT_32 || skip_extension(in, head->number);
 }
 
-/* JSON's form of a number: what decimal texts must have, too. */
+/* Reports whether `text` is a JSON number, as decimal strings must be. */
 static bool is_number(struct tt_str text)
 {
     yyjson_doc *doc = yyjson_read(text.ptr, text.len, 0);
@@ -215,7 +216,7 @@ static bool is_number(struct tt_str text)
     return ok;
 }
 
-/* The shortest text that means just this double. */
+/* Formats a float as the shortest text that round-trips. Returns NULL if it is not finite. */
 static yyjson_mut_val *show_double(struct reader *in, const struct head *head)
 {
     char text[NUMBER_SIZE];
@@ -237,7 +238,7 @@ static yyjson_mut_val *show_double(struct reader *in, const struct head *head)
     return isfinite(value) ? yyjson_mut_rawcpy(in->doc, text) : NULL;
 }
 
-/* One that no int64 holds is a text, as it is written. */
+/* Converts an integer. One that exceeds int64 becomes a raw decimal value. */
 static yyjson_mut_val *show_whole(struct reader *in, const struct head *head)
 {
     char text[NUMBER_SIZE];
@@ -278,11 +279,11 @@ static yyjson_mut_val *read_scalar(struct reader *in, const struct tf_type *type
     return show_whole(in, head);
 }
 
-/* ---- sets, in an order of their own ---- */
+/* ---- canonical set order ---- */
 
 struct sorted {
-    struct tt_buf text;    /* of the item, by which it is sorted */
-    yyjson_mut_val *value; /* the item */
+    struct tt_buf text;    /* the sort key */
+    yyjson_mut_val *value;
 };
 
 static int by_text(const void *a, const void *b)
@@ -313,7 +314,7 @@ yyjson_mut_val *tf_set_sorted(yyjson_mut_doc *doc, yyjson_mut_val *set)
 
 /* ---- collections ---- */
 
-/* [TYPE as JSON, VALUE], which we keep in the form of Terraform's own JSON: {type, value}. */
+/* Reads a dynamic value, [TYPE as JSON, VALUE], into Terraform's JSON form {type, value}. */
 static yyjson_mut_val *read_any(struct reader *in)
 {
     static const struct tf_type text = {.kind = TF_STRING};
@@ -413,7 +414,7 @@ int tf_value_read(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str
 
 /* ---- writing ---- */
 
-/* `byte` and `value` behind it in `size` bytes. */
+/* Appends `byte`, followed by `value` in `size` big-endian bytes. */
 static void put(struct tt_buf *buf, uint8_t byte, uint64_t value, size_t size)
 {
     tt_buf_char(buf, (char)byte);
@@ -428,7 +429,7 @@ static void put_text(struct tt_buf *buf, struct tt_str text)
     tt_buf_str(buf, text);
 }
 
-/* Whole numbers as such; all others as decimal texts, which keep every digit. */
+/* Encodes integers natively and other numbers as decimal strings, which keep every digit. */
 static void put_number(struct tt_buf *buf, yyjson_mut_val *value)
 {
     int64_t number;
@@ -489,7 +490,7 @@ static void put_map(struct tt_buf *buf, const struct tf_type *type, yyjson_mut_v
     }
 }
 
-/* Objects have all of their fields, always. */
+/* Encodes an object with all of its fields, including absent ones. */
 static void put_object(struct tt_buf *buf, const struct tf_type *type, yyjson_mut_val *object)
 {
     put(buf, MAP_32, type->field_count, sizeof(uint32_t));
@@ -499,7 +500,7 @@ static void put_object(struct tt_buf *buf, const struct tf_type *type, yyjson_mu
     }
 }
 
-/* Has the value the form that its type asks for? */
+/* Reports whether the value has the JSON shape that its type requires. */
 static bool fits(const struct tf_type *type, yyjson_mut_val *value)
 {
     switch (type->kind) {

@@ -1,14 +1,12 @@
-/* What executions do, as lines of a file on the server that leads: for those whose StateMachine
- * wants it (spec.logging, which each Execution gets when it is created).
+/* Writes execution history events to a log file on the leader, for Executions with spec.logging
+ * (copied from their StateMachine at creation).
  *
- *   a change of an Execution → events that it did not have before → those its level wants → lines
+ * Each change of an Execution logs its new events that match the log level, in the Step Functions
+ * format plus the log group name. The controller writes nothing to the store, and executions never
+ * wait for it. Delivery is best effort, as in Step Functions: events may be lost during a failover.
  *
- * Lines are as Step Functions writes them, with the name of the log group beside them. Nothing is
- * planned, and nothing of this is remembered: an execution waits for no line. So what happens while
- * another server takes over may be missing, as Step Functions has it, too.
- * Failure: changes whose lines find no room, or that the disk refuses, are counted, and so is each
- * time that changes may have been missed; the next ones tell how many there were since this server
- * began. */
+ * Changes that exceed the buffer, fail to be written or may have been missed are counted. The next
+ * line reports the total since this server started. */
 #include "base/intmath.h"
 #include "base/line_file.h"
 #include "lib/json/build.h"
@@ -18,32 +16,32 @@
 #include "reconciler/workflow/workflow.h"
 
 enum {
-    FILE_SIZE_MAX = 64 << 20, /* bytes; with the one before it, twice as much */
-    LINES_SIZE_MAX = 8 << 20, /* bytes of one change: a row is 256 KiB at most */
+    FILE_SIZE_MAX = 64 << 20, /* bytes; one rotated file is kept too */
+    LINES_SIZE_MAX = 8 << 20, /* bytes per change; a row has at most 256 KiB */
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
-    LATE_MS = 1000, /* times of objects are whole seconds */
+    LATE_MS = 1000, /* object timestamps are whole seconds */
 };
 
 struct event_log {
-    struct tt_controller base; /* what the engine knows of it */
+    struct tt_controller base; /* first member */
     char *path;                /* owned */
-    struct tt_line_file *file; /* owned; NULL: nobody wanted a line yet */
-    struct tt_arena *scratch;  /* owned; emptied behind each change */
-    uint64_t since_ms;         /* wall clock: we observe since then; 0: not yet */
-    uint64_t newest;           /* revision: of what was observed */
-    uint64_t before;           /* the same when all began to be observed anew */
-    uint64_t lost;             /* changes that found no room or may have been missed, in all */
-    uint64_t told;             /* of those and of what the disk refused: what the file says */
+    struct tt_line_file *file; /* owned; NULL: nothing logged yet */
+    struct tt_arena *scratch;  /* owned; reset after each change */
+    uint64_t since_ms;         /* wall time when observing began; 0: not yet */
+    uint64_t newest;           /* newest observed revision */
+    uint64_t before;           /* `newest` at the last reset */
+    uint64_t lost;             /* total changes dropped or possibly missed */
+    uint64_t told;             /* losses reported so far, including write failures */
 };
-/* Of one change. */
+/* The output for one change. */
 struct telling {
     struct event_log *log;        /* borrowed */
     struct tt_observer *observer; /* borrowed */
     const struct tt_view *view;   /* the Execution */
-    struct tt_str arn;            /* of it */
-    int64_t after, last;          /* events behind the first of these, up to the other */
-    struct tt_buf lines;          /* so far */
+    struct tt_str arn;
+    int64_t after, last;          /* event ids in (after, last] */
+    struct tt_buf lines;
 };
 
 static struct event_log *log_of(struct tt_controller *base)
@@ -51,7 +49,7 @@ static struct event_log *log_of(struct tt_controller *base)
     return TT_CONTAINER_OF(base, struct event_log, base);
 }
 
-/* ---- what is wanted ---- */
+/* ---- log levels ---- */
 
 static bool is_wanted(struct tt_str level, struct tt_str type)
 {
@@ -83,7 +81,7 @@ static bool write_line(struct telling *telling, yyjson_val *event)
         return false;
     }
     yyjson_mut_val *details = tt_journal_words(doc, event, has_data);
-    if (!has_data) { /* causes repeat what functions and servers answered */
+    if (!has_data) { /* a cause may contain response data */
         (void)tt_json_remove(details, TT_STR("cause"));
     }
     yyjson_mut_val *line = TT_JSON_BUILD(
@@ -103,7 +101,8 @@ static bool write_line(struct telling *telling, yyjson_val *event)
     return line != NULL && tt_buf_ok(&telling->lines);
 }
 
-/* Later changes may have added to what is there by now: each tells its own. */
+/* Logs the events of one history row that belong to this change. The version may already contain
+ * later events, which their own changes log. */
 static bool write_row(struct telling *telling, const struct tt_item *row)
 {
     struct tt_arena *scratch = telling->log->scratch;
@@ -130,7 +129,8 @@ static bool write_row(struct telling *telling, const struct tt_item *row)
     return is_good;
 }
 
-/* Rows begin with the event that is in their key, and no step is told in two of them. */
+/* Logs the history rows of this change. A row's key holds its first event id, and no step spans two
+ * rows. */
 static bool write_rows(struct telling *telling)
 {
     TT_AUTO(tt_scan) scan = NULL;
@@ -155,7 +155,8 @@ static bool write_rows(struct telling *telling)
 
 /* ---- changes ---- */
 
-/* The StateMachine's title is in the ARN; one that is gone has left its name. */
+/* Returns the execution's ARN. It contains the StateMachine's title or, if that was deleted, its
+ * name. */
 static struct tt_str arn_of(const struct event_log *log, const struct tt_observer *observer,
                             const struct tt_view *view)
 {
@@ -166,7 +167,7 @@ static struct tt_str arn_of(const struct event_log *log, const struct tt_observe
     const struct tt_item *machine = tt_key_object(&key, &ref, NULL) == TT_OK
                                         ? tt_version_get(observer->version, tt_buf_view(&key))
                                         : NULL;
-    if (machine != NULL) { /* clients cannot give names that need escapes */
+    if (machine != NULL) { /* valid names never need escapes */
         title = tt_json_find_str(machine->value.bytes, TT_STR("spec"), TT_STR("title"));
     }
     return tt_execution_arn(log->scratch, title.len > 0 ? title : name,
@@ -203,8 +204,8 @@ static void tell(struct event_log *log, struct tt_observer *observer, const stru
     tt_arena_reset(log->scratch);
 }
 
-/* A new leader sees all that there is: what was made before that was told by another one. So does
- * one that lost track: what it has seen before it told itself. */
+/* Reports whether a listed Execution was already logged, by an earlier leader or by this server
+ * before a relist. */
 static bool was_there(const struct event_log *log, const struct tt_view *view)
 {
     uint64_t made_ms = 0;
@@ -237,14 +238,14 @@ static void log_observe(struct tt_controller *base, const struct tt_change *chan
 static int reconcile_log(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                          struct tt_err *err)
 {
-    (void)base; /* no key is ever added */
+    (void)base; /* no key is ever enqueued */
     (void)pass;
     (void)key;
     (void)err;
     return TT_OK;
 }
 
-/* The engine lost track, or this server leads again: changes between may never be seen. */
+/* Counts a possible loss, because changes before a relist or a new term may never be observed. */
 static void log_reset(struct tt_controller *base)
 {
     struct event_log *log = log_of(base);

@@ -1,13 +1,15 @@
-/* Executions: each pass takes one on as far as it goes without the outside, and commits that.
+/* The Execution controller. Each pass advances one execution until it must wait, and commits the
+ * result.
  *
- *   new → definition and state into rows of its own, a finalizer that keeps both, status
- *   later → what workers said of its Tasks, what is due by the clock, a stop: a step each
- *         → rows, status, Tasks made and removed: one transaction, which compares all of them
- *   ended → the rows go with the last step; the object and its history stay as long as its TTL says
+ *   new       store the definition and state in rows, add a finalizer, write the status
+ *   running   take one step per task result, due timer or stop request
+ *   finished  remove the rows; the object and its history stay until the TTL expires
  *
- * So no transition is lost or taken twice: what was not committed never happened, and is planned
- * again from what was. An execution that ends in its first pass leaves no row but its history.
- * Failure: whatever the language cannot catch ends the execution, with its error in the status. */
+ * Rows, status and Task changes commit in one transaction that compares all of them. No transition
+ * is lost or taken twice, because an uncommitted step is computed again from the committed state.
+ * An execution that finishes in its first pass leaves only history rows.
+ *
+ * An error that the state machine cannot catch fails the execution and appears in its status. */
 #include <stdio.h>
 
 #include "base/intmath.h"
@@ -16,24 +18,23 @@
 #include "reconciler/workflow/workflow.h"
 
 enum {
-    RUNS_MAX = 256,                     /* executions whose step is being committed */
-    INNER_MAX = 10000,                  /* see play_may_start */
-    INDEX_MAX = 100000,                 /* outermost executions that have inner ones */
+    RUNS_MAX = 256,                     /* executions with a commit in flight */
+    INNER_MAX = 10000,                  /* see step_may_start_child */
+    INDEX_MAX = 100000,                 /* root executions that have nested ones */
     TERM_SIZE = TT_OBJECT_KEY_SIZE_MAX, /* namespace/name */
-    DEPTH_MAX = 8, /* executions within each other: one that starts itself comes to an end */
-    TASKS_SIZE_MAX = 384 << 10, /* with the rest that a pass writes it fits into a transaction */
-    /* What one execution may write by running on and on: half a megabyte a second, some thousand
-     * transitions. */
+    DEPTH_MAX = 8, /* nesting limit; stops infinite recursion */
+    TASKS_SIZE_MAX = 384 << 10, /* leaves space for the pass's other writes */
+    /* The write rate of an execution that never waits: 0.5 MB/s, a few thousand transitions. */
     SHARE_BYTES_PER_MS = 512,
 };
-/* ---- its rows: model/execution/journal.h ---- */
+/* ---- rows (model/execution/journal.h) ---- */
 
 static struct tt_str part_id(const struct play *play, const char *part)
 {
     return tt_journal_part_id(&play->object, part);
 }
 
-/* TT_STR_NONE: there is none. */
+/* Reads a row. *ret is TT_STR_NONE if it does not exist. */
 static int read_row(const struct play *play, const char *table, struct tt_str id,
                     struct tt_str *ret, struct tt_err *err)
 {
@@ -58,8 +59,8 @@ static int write_row(const struct play *play, const char *table, struct tt_str i
     return tt_pass_put_row(play->pass, tt_str_c(table), id, &buf, err);
 }
 
-/* The StateMachine that it begins with, unless others did so already. Relied upon, it cannot change
- * before this is written: whoever looks for what nobody needs counts on that (machine_plan.c). */
+/* Stores a snapshot of the StateMachine unless this revision has one. It relies on the
+ * StateMachine, which the cleanup of unused snapshots requires (state_machine_controller.c). */
 static int keep_machine(const struct play *play, const struct tt_view *machine, struct tt_err *err)
 {
     struct tt_str id = tt_journal_machine_id(&play->object), there;
@@ -112,13 +113,14 @@ static int after_step(struct play *play, struct tt_err *err)
     if (!tt_journal_step(&play->journal, &play->now)) {
         return TT_TOO_LARGE(err, "the execution status");
     }
-    if (play->wake_ms > 0 && play->wake_ms <= now_ms) { /* it could go on at once: others first */
+    if (play->wake_ms > 0 && play->wake_ms <= now_ms) { /* runnable now: yield to other executions */
         play->wake_ms = now_ms + 1 + play->journal.history.len / SHARE_BYTES_PER_MS;
     }
     return tasks_take_in(play, err);
 }
 
-/* What no state can catch: a result that is too large for the step, a state that cannot be read. */
+/* Fails the execution with an error that no state can catch, such as an oversized result or
+ * unreadable state. */
 static int give_up(struct play *play, const char *error, struct tt_str cause, struct tt_err *err)
 {
     char *copy = tt_arena_strndup(play->pass->arena, cause.ptr, cause.len);
@@ -143,7 +145,8 @@ int play_step(struct play *play, const struct tt_asl_signal *signal, struct tt_e
                       : give_up(play, "States.Runtime", tt_str_c(tt_err_cause(&why)), err);
 }
 
-/* Of a StateMachine, or of what executions of old kept of it: the definition only. */
+/* Compiles the definition of a StateMachine, or of a legacy snapshot that has only the
+ * definition. */
 static int make_machine(struct play *play, yyjson_val *machine, struct tt_err *err)
 {
     struct tt_asl_faults faults = {.arena = play->pass->arena};
@@ -164,14 +167,15 @@ static int make_machine(struct play *play, yyjson_val *machine, struct tt_err *e
     return r;
 }
 
-/* It says itself what it does. */
+/* Reports whether the Execution has an inline definition. */
 static bool is_own_machine(const struct play *play)
 {
     return tt_view_str(&play->view, "spec.definition").len > 0;
 }
 
-/* An alias chose a version when the execution was created, if there was such an alias. What is left
- * of a StateMachine that had the same name before is no version of this one. */
+/* Finds the StateMachine or version to run; ret_machine->item is NULL if there is none. A valid
+ * alias was resolved to a version at creation. A version left by an earlier StateMachine of the
+ * same name does not count. */
 static int find_machine(const struct play *play, struct tt_view *ret_machine, struct tt_err *err)
 {
     const struct tt_object_ref ref = tt_journal_machine(&play->object);
@@ -226,12 +230,12 @@ static int start(struct play *play, struct tt_err *err)
         return give_up(play, "States.Runtime", tt_str_c(tt_err_cause(&why)), err);
     }
     r = after_step(play, err);
-    bool goes_on = play->now.state.len > 0; /* or may be wanted to */
+    bool goes_on = play->now.state.len > 0; /* running, or it can be redriven */
     return r == TT_OK && goes_on && !is_own_machine(play) ? keep_machine(play, &machine, err) : r;
 }
 
-/* Of one without tasks. Should nobody know when it goes on, it is now: a step for nothing does no
- * harm. */
+/* Loads the wake time and history size of an execution without tasks. An unknown wake time defaults
+ * to now, because a spurious step is harmless. */
 static int load_rest(struct play *play, struct tt_err *err)
 {
     if (!tt_time_parse(tt_view_str(&play->view, "status.wakeTime"), &play->wake_ms)) {
@@ -251,7 +255,7 @@ static int read_machine(const struct play *play, struct tt_str *ret, struct tt_e
                : read_part(play, "machine", ret, err);
 }
 
-/* What was committed last. */
+/* Loads the last committed state. */
 static int load(struct play *play, struct tt_err *err)
 {
     struct tt_str machine, state, tasks;
@@ -302,7 +306,7 @@ static int go_on(struct play *play, struct tt_err *err)
     return r;
 }
 
-/* ---- the plan ---- */
+/* ---- reconciling ---- */
 
 static void note_end(const struct play *play)
 {
@@ -358,8 +362,8 @@ static int commit(struct play *play, struct tt_err *err)
     if (r != TT_OK || !play->has_stepped) {
         return r;
     }
-    /* Tasks that are still to be removed keep the rows; the execution has ended all the same. So
-     * does an end that somebody may want to go on from. */
+    /* A finished execution keeps its rows while Tasks remain to be deleted or it can be
+     * redriven. */
     bool keeps = play->now.state.len > 0 || yyjson_mut_arr_size(play->tasks) > 0;
     if (!put_status(play)) {
         return TT_TOO_LARGE(err, "the execution status");
@@ -372,7 +376,8 @@ static int commit(struct play *play, struct tt_err *err)
     return r == TT_OK ? history_write(play, err) : r;
 }
 
-/* The object goes; its Tasks follow it as its dependents. */
+/* Removes the rows and the finalizer of a deleted Execution. The garbage collector deletes its
+ * Tasks. */
 static int let_go(struct play *play, struct tt_err *err)
 {
     bool is_gone = false;
@@ -389,7 +394,8 @@ static int let_go(struct play *play, struct tt_err *err)
                       : r;
 }
 
-/* Is it wanted once more, and is its last state known? Its last Tasks go first. */
+/* Reports whether a redrive is requested and possible: the last state is stored and no Tasks
+ * remain. */
 static bool is_redriven(const struct play *play)
 {
     struct tt_str state, tasks;
@@ -399,8 +405,8 @@ static bool is_redriven(const struct play *play)
            read_part(play, "tasks", &tasks, NULL) == TT_OK && tasks.ptr == NULL;
 }
 
-/* Nothing of its end stays but the history. If it was stopped, that went from its spec when the
- * redrive was asked for (admission): what is there now was asked for since. */
+/* Resumes a finished execution, clearing its outcome but keeping the history. Admission cleared
+ * spec.stop when the redrive was requested, so a stop in the spec is a new request. */
 static int redrive(struct play *play, struct tt_err *err)
 {
     static const char *const gone[] = {"status.completionTime", "status.error", "status.cause",
@@ -408,7 +414,7 @@ static int redrive(struct play *play, struct tt_err *err)
     const struct tt_asl_signal again = {.kind = TT_ASL_REDRIVE};
     int64_t count = tt_view_i64(&play->view, "spec.redrive", 0);
     for (size_t i = 0; i < sizeof gone / sizeof gone[0]; i++) {
-        (void)tt_json_remove_path(play->object.root, gone[i]); /* fine when it is not there */
+        (void)tt_json_remove_path(play->object.root, gone[i]); /* may be absent */
     }
     if (!tt_json_set(play->object.doc, play->object.root, "status.redriveCount",
                      yyjson_mut_sint(play->object.doc, count)) ||
@@ -419,11 +425,11 @@ static int redrive(struct play *play, struct tt_err *err)
     return r == TT_OK && play->now.status == TT_ASL_RUNNING ? play_step(play, &again, err) : r;
 }
 
-/* What nobody else holds goes at once. */
+/* An Execution without other finalizers is removed immediately. */
 int play_expire(struct play *play, struct tt_err *err)
 {
     bool is_gone = false;
-    if (!tt_journal_hold(&play->object, false)) { /* in our copy only: who else does? */
+    if (!tt_journal_hold(&play->object, false)) { /* only in the copy, to find other finalizers */
         return TT_TOO_LARGE(err, "the execution status");
     }
     if (yyjson_mut_arr_size(tt_json_mut_get(play->object.root, "metadata.finalizers")) > 0) {
@@ -435,7 +441,8 @@ int play_expire(struct play *play, struct tt_err *err)
     return r == TT_OK && is_gone ? tt_pass_remove(play->pass, &play->view, err) : r;
 }
 
-/* One that has ended: its last Tasks, then the time it stays. */
+/* Cleans up a finished execution: first its remaining Tasks, then the object when its TTL
+ * expires. */
 static int look_after(struct play *play, struct tt_err *err)
 {
     struct tt_str tasks;
@@ -444,7 +451,7 @@ static int look_after(struct play *play, struct tt_err *err)
     int r = read_part(play, "tasks", &tasks, err);
     if (r != TT_OK || tasks.ptr != NULL) {
         r = r == TT_OK ? load(play, err) : r;
-        play->now.status = TT_ASL_ABORTED; /* nothing but the Tasks is left of it */
+        play->now.status = TT_ASL_ABORTED; /* only its Tasks remain */
         return r;
     }
     if (ttl_s < 0 || !tt_time_parse(tt_view_str(&play->view, "status.completionTime"), &end_ms)) {
@@ -458,7 +465,7 @@ static int look_after(struct play *play, struct tt_err *err)
     return TT_OK;
 }
 
-/* When to plan again, unless something happens before. */
+/* Returns the requeue delay, or 0 for none. */
 static uint64_t left_ms(const struct play *play)
 {
     uint64_t now_ms = play->pass->now_ms, soon = play->pass->requeue_after_ms;
@@ -475,7 +482,7 @@ static uint64_t left_ms(const struct play *play)
 static int plan_execution(struct play *play, struct tt_err *err)
 {
     struct tt_str phase = tt_view_str(&play->view, "status.phase");
-    bool has_begun = tt_journal_revision(&play->object) > 0; /* whatever became of its phase */
+    bool has_begun = tt_journal_revision(&play->object) > 0; /* even if its phase was cleared */
     bool is_running = tt_str_eq_c(phase, "Running") || (phase.len == 0 && has_begun);
     play->tasks = yyjson_mut_arr(play->object.doc);
     bool is_deleting = tt_view_is_deleting(&play->view);
@@ -489,11 +496,11 @@ static int plan_execution(struct play *play, struct tt_err *err)
     return r;
 }
 
-/* ---- executions within executions ---- */
+/* ---- nested executions ---- */
 
 struct execution_controller {
-    struct tt_controller base; /* what the engine knows of it */
-    /* By the outermost one (namespace/name): those that stand in two others or more. */
+    struct tt_controller base; /* first member */
+    /* From a root execution (namespace/name) to its descendants at depth 2 or more. */
     struct tt_index *inner;
 };
 
@@ -508,7 +515,7 @@ struct tt_str play_outermost(const struct tt_view *view)
     return name.len > 0 ? name : view->ref.name;
 }
 
-/* Cut, two would share a term: names are never so long. */
+/* Returns the index term of the root execution. Names are too short to be truncated. */
 static struct tt_str term_of(char text[TERM_SIZE], const struct tt_view *view)
 {
     int size = snprintf(text, TERM_SIZE, "%.*s/%.*s", TT_STR_ARG(view->ref.ns),
@@ -516,8 +523,8 @@ static struct tt_str term_of(char text[TERM_SIZE], const struct tt_view *view)
     return tt_str(text, tt_size_min((size_t)size, TERM_SIZE - 1));
 }
 
-/* Each item of a Map may start what has such a Map: within few levels that is more than any cluster
- * holds. Ended ones count as long as they are there. */
+/* Each Map item may start an execution with another Map, so a few levels could exceed any cluster's
+ * capacity. Finished executions count until they are deleted. */
 bool play_may_start(const struct play *play)
 {
     char text[TERM_SIZE];
@@ -546,7 +553,7 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
     int r = tt_pass_edit(pass, &play.view, &play.object, err);
     tt_journal_open(&play.journal, &play.object, pass->now_ms);
     r = r == TT_OK ? plan_execution(&play, err) : r;
-    if (r == TT_EBUSY) { /* half of a step must never be committed */
+    if (r == TT_EBUSY) { /* a partial step must never commit */
         r = TT_FAIL(err, TT_ETOOLARGE, "a step of the execution does not fit into a transaction");
     }
     tt_journal_close(&play.journal);
@@ -564,8 +571,9 @@ bool play_rests(const struct tt_view *view, uint64_t *ret_wake_ms)
     return rests;
 }
 
-/* One that rests has no pass before its time: a new leader reads of a hundred thousand that wait
- * when each goes on, and no more. Those that have ended are not even remembered (expiry_plan.c). */
+/* Enqueues an Execution. An idle one is enqueued only for its wake time, so a new leader runs no
+ * passes for a large number of waiting executions. Finished ones are left to
+ * expiry_controller.c. */
 static void observe_itself(const struct execution_controller *self, struct tt_observer *observer,
                            const struct tt_change *change, const struct tt_object_ref *ref)
 {

@@ -1,24 +1,25 @@
-/* Who does a task, by its resource: an object of another kind stands for it, and its status says
- * how it went.
+/* Selects the executor of a task by its resource. Except for object tasks, a backing object
+ * represents the task and reports the result in its status.
  *
- *   approval                                      people, who see an Approval
- *   arn:aws:states:::states:startExecution[.sync] another state machine: an Execution
- *   object:create, object:apply, object:delete    we ourselves (object_task.c)
- *   anything else                                 workers, who see a Task
- * Executions started so belong to the one that waits: they are stopped and deleted with it. */
+ *   approval                                        a person, through an Approval
+ *   arn:aws:states:::states:startExecution[.sync]   another state machine, as an Execution
+ *   object:create, object:apply, object:delete      this controller (object_task.c)
+ *   anything else                                   a worker, through a Task
+ *
+ * A child Execution is owned by its parent and is stopped and deleted with it. */
 #include "lib/json/build.h"
 #include "reconciler/workflow/step.h"
 
 enum {
-    NAME_KEPT = 40,      /* of the name around: an execution's is a label */
-    TITLE_SIZE_MAX = 80, /* as clients may name executions */
+    NAME_KEPT = 40,      /* of the parent's name; a name must be a DNS label */
+    TITLE_SIZE_MAX = 80, /* the API's limit for execution names */
 };
 #define NESTED      "arn:aws:states:::states:startExecution"
 #define MACHINE_ARN TT_ARN_PREFIX "stateMachine:"
 #define ACTIVITY    TT_ARN_PREFIX "activity:"
 
 static const struct {
-    const char *kind, *plural; /* of the object */
+    const char *kind, *plural; /* of the backing object */
 } doers[] = {
     {"Task", "tasks"}, {"Approval", "approvals"}, {"Execution", "executions"}, {"Object", NULL}};
 enum { WORKER, PERSON, MACHINE, OURSELVES };
@@ -36,7 +37,7 @@ static size_t doer_of(struct tt_str resource)
     return is_nested ? MACHINE : tt_str_eq_c(resource, "approval") ? PERSON : WORKER;
 }
 
-/* Of what is remembered of a task. */
+/* Returns the executor of a task record. */
 static size_t remembered(yyjson_mut_val *task)
 {
     struct tt_str kind = tt_json_mut_get_str(task, "kind");
@@ -82,7 +83,7 @@ bool doer_has_activity(void *context, struct tt_str resource)
            tt_pass_get(play->pass, &ref, &view, NULL) != TT_OK || view.item != NULL;
 }
 
-/* ---- what is made ---- */
+/* ---- backing objects ---- */
 
 static yyjson_mut_val *work(const struct play *play, const struct tt_asl_task *task,
                             struct tt_str deadline)
@@ -111,7 +112,7 @@ static yyjson_mut_val *question(const struct play *play, const struct tt_asl_tas
                          TT_IN(tt_json_copy(doc, task->input)), TT_IN(deadline));
 }
 
-/* The other state machine, as clients call it. */
+/* Parses the child's StateMachineArn. */
 static struct tt_workflow_choice choice_of(const struct tt_asl_task *task)
 {
     struct tt_str arn = tt_json_mut_get_str(task->input, "StateMachineArn");
@@ -124,8 +125,8 @@ static struct tt_str machine_of(const struct play *play, const struct tt_asl_tas
     return tt_workflow_object_name(play->pass->arena, choice_of(task).title, TT_STR(""));
 }
 
-/* Executions of an express machine may share a name: each has a UUID behind it, as clients know it.
- */
+/* Returns the child execution's title. Express executions may share a name, so a UUID is appended,
+ * as clients expect. */
 static struct tt_str title_of(const struct play *play, const struct tt_asl_task *task)
 {
     struct tt_arena *arena = play->pass->arena;
@@ -143,7 +144,7 @@ static struct tt_str title_of(const struct play *play, const struct tt_asl_task 
     return title != NULL ? tt_str_c(title) : name;
 }
 
-/* title: see there. */
+/* Builds the spec of a child Execution. */
 static yyjson_mut_val *run(const struct play *play, const struct tt_asl_task *task,
                            struct tt_str title)
 {
@@ -162,7 +163,7 @@ static yyjson_mut_val *run(const struct play *play, const struct tt_asl_task *ta
     return is_good ? spec : NULL;
 }
 
-/* What has this name: another machine's execution, one that goes by this title, or nothing. */
+/* Whether a name is unused, taken by another execution, or taken by the one with this title. */
 enum taken { FREE, ANOTHERS, SAME };
 static enum taken look_up(const struct play *play, struct tt_str name, struct tt_str machine,
                           struct tt_str title)
@@ -181,7 +182,8 @@ static enum taken look_up(const struct play *play, struct tt_str name, struct tt
                : ANOTHERS;
 }
 
-/* Where clients look for this title, and where theirs lie: one that is there has to be found. */
+/* Returns the object name for an execution title by the same rule as the API, so that an existing
+ * execution is found. */
 static struct tt_str titled(const struct play *play, struct tt_str machine, struct tt_str title)
 {
     struct tt_arena *arena = play->pass->arena;
@@ -234,10 +236,10 @@ yyjson_mut_val *doer_remember(const struct play *play, const struct tt_asl_task 
                          TT_IN(sync), TT_IN(machine), TT_IN(spec));
 }
 
-/* ---- what it says ---- */
+/* ---- results ---- */
 
-/* Whoever may make such objects could put one of his own in its place, and answer himself. What was
- * remembered by older servers does not say which it is. */
+/* Reports whether the object has the recorded uid. Otherwise a user who may create such objects
+ * could substitute one and forge the result. Records from older servers have no uid. */
 static bool is_ours(yyjson_mut_val *task, const struct tt_view *view)
 {
     struct tt_str uid = tt_json_mut_get_str(task, "uid");
@@ -286,7 +288,7 @@ static bool hear_worker(const struct play *play, yyjson_mut_val *task, const str
     signal->worker = play_text(view, "status.worker");
     if ((tt_str_eq_c(phase, "Running") || signal->worker.ptr != NULL) &&
         begin(play, task, signal)) {
-        return true; /* he may be done already: that is heard next */
+        return true; /* a result, if any, is read next */
     }
     if (tt_str_eq_c(phase, "Succeeded")) {
         signal->kind = TT_ASL_TASK_SUCCEEDED;
@@ -322,18 +324,19 @@ static bool hear_person(const struct play *play, const struct tt_view *view,
 static int64_t time_of(const struct tt_view *view, const char *field)
 {
     uint64_t ms = 0;
-    (void)tt_time_parse(tt_view_str(view, field), &ms); /* our own */
+    (void)tt_time_parse(tt_view_str(view, field), &ms); /* written by this controller */
     return (int64_t)ms;
 }
 
-/* Those that older servers made do not say it before they have begun. */
+/* Returns the start time, or the creation time for a not yet started Execution of an older
+ * server. */
 static int64_t start_of(const struct tt_view *view)
 {
     int64_t start_ms = time_of(view, "status.startTime");
     return start_ms > 0 ? start_ms : time_of(view, "metadata.creationTimestamp");
 }
 
-/* .sync gives payloads as texts, .sync:2 as values. */
+/* Returns a payload as a JSON string for .sync and as a value for .sync:2. */
 static struct tt_json_in payload(const struct play *play, yyjson_mut_val *task, yyjson_val *value)
 {
     return value != NULL && tt_str_eq_c(tt_json_mut_get_str(task, "sync"), ".sync")
@@ -341,14 +344,14 @@ static struct tt_json_in payload(const struct play *play, yyjson_mut_val *task, 
                : tt_json_in_copy(value);
 }
 
-/* The title of the other state machine. */
+/* Returns the title of the child's state machine. */
 static struct tt_str machine_title(yyjson_mut_val *task, const struct tt_view *view)
 {
     struct tt_str machine = tt_json_mut_get_str(task, "machine");
     return machine.len > 0 ? machine : tt_view_str(view, "spec.stateMachine");
 }
 
-/* What StartExecution answers. */
+/* Builds the StartExecution response. */
 static struct tt_str receipt(const struct play *play, yyjson_mut_val *task,
                              const struct tt_view *view)
 {
@@ -359,7 +362,7 @@ static struct tt_str receipt(const struct play *play, yyjson_mut_val *task,
                               TT_IN(start_of(view))));
 }
 
-/* As DescribeExecution tells it, which is what Step Functions gives. */
+/* Builds the DescribeExecution response, which Step Functions uses as the task result. */
 static struct tt_str describe(const struct play *play, yyjson_mut_val *task,
                               const struct tt_view *view)
 {
@@ -407,7 +410,7 @@ static bool hear_machine(const struct play *play, yyjson_mut_val *task, const st
     }
     bool is_waited_for = tt_json_mut_get_str(task, "sync").len > 0;
     if (begin(play, task, signal) || (is_waited_for && submit(play, task, view, signal))) {
-        return true; /* it may have ended already: that is heard next */
+        return true; /* a result, if any, is read next */
     }
     if (is_waited_for && (phase.len == 0 || tt_str_eq_c(phase, "Running"))) {
         return false;
@@ -457,7 +460,7 @@ bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_vi
     }
 }
 
-/* ---- when nobody waits any more ---- */
+/* ---- cancellation ---- */
 
 int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
                  struct tt_err *err)
@@ -465,7 +468,7 @@ int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_
     struct tt_object object;
     struct tt_str uid, name, kind;
     if (doer_is_ourselves(task) || !is_ours(task, view)) {
-        return TT_OK; /* the object stays as it is */
+        return TT_OK; /* leave the object unchanged */
     }
     if (remembered(task) != MACHINE) {
         return tt_pass_delete(play->pass, view, -1, err);
@@ -474,7 +477,7 @@ int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_
         tt_view_controller(view, &kind, &name, &uid) && tt_str_eq(uid, tt_view_uid(&play->view));
     bool has_ended = tt_view_str(view, "status.completionTime").len > 0;
     if (!is_ours || has_ended || tt_json_mut_get_str(task, "sync").len == 0) {
-        return TT_OK; /* it is a record, or goes on by itself */
+        return TT_OK; /* kept as a record, or runs independently */
     }
     int r = tt_pass_edit(play->pass, view, &object, err);
     if (r == TT_OK &&

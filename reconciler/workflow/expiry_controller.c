@@ -1,20 +1,18 @@
-/* Executions that have ended, and how long they stay: the time they were given
- * (spec.ttlSecondsAfterFinished), unless there are too many. There may be millions, so that each
- * costs no key but 24 bytes here, and many go in one commit.
+/* Deletes finished executions after spec.ttlSecondsAfterFinished, or earlier if there are too many.
+ * There may be millions, so each costs a 24-byte heap entry instead of a queue key, and one commit
+ * deletes many.
  *
- *   observed: ended, with a wakeTime ──▶ its namespace's heap by time ──▶ pass: those that are due
- *                                          ▲                                  │
- *                                          └── still there: again ───────◀─ one commit
+ *   finished, with a wakeTime ──▶ its namespace's heap by time ──▶ pass takes those that are due
+ *                                   ▲                                  │
+ *                                   └── still exists: retry ───────◀─ one commit
  *
- * Too many: there are more executions than may be kept, or those that have ended are larger, and
- * their namespace has more than an equal part of that. Then those go first whose time is
- * nearest, but for those that have just ended: somebody may be about to ask. These lie in a heap of
- * their own, so that they do not stand before the others. So finished executions take a bounded
- * room, whoever starts them.
+ * Early eviction starts when the total count or the size of finished executions exceeds its limit,
+ * in the namespaces above an equal share. The executions closest to expiry are deleted first. Those
+ * that have just finished are exempt, because a client may be about to read them; they wait in a
+ * separate heap. Finished executions therefore use bounded memory.
  *
- * An object that has changed meanwhile is forgotten: its newer item was observed as well. When many
- * have, or were removed by others, that does not wait for their time: what is held here is memory
- * that the store has given up. */
+ * An entry whose object has changed is dropped, because the newer item was observed too. Stale
+ * entries pin memory that the store has released, so they are purged early when there are many. */
 #include <unistd.h>
 
 #include "base/intmath.h"
@@ -24,52 +22,52 @@
 #include "reconciler/workflow/workflow.h"
 
 enum {
-    TAKEN_MAX = 64,            /* executions of a pass */
-    TEXT_SIZE_MAX = 4 << 20,   /* bytes of their objects; the last one may go beyond */
-    ROWS_BESIDE = 4,           /* writes of one but for its history: its object and its own rows */
-    STALE_MAX = 64 << 20,      /* bytes of objects that are held though nobody needs them */
-    YOUNG_MS = 60 * 1000,      /* they have just ended */
-    LOOK_AGAIN_MS = 30 * 1000, /* whether there are too many */
+    TAKEN_MAX = 64,            /* executions per pass */
+    TEXT_SIZE_MAX = 4 << 20,   /* bytes of their objects; the last may exceed it */
+    ROWS_BESIDE = 4,           /* writes per execution besides its history */
+    STALE_MAX = 64 << 20,      /* bytes pinned by stale entries */
+    YOUNG_MS = 60 * 1000,      /* exempt from early eviction for this long */
+    LOOK_AGAIN_MS = 30 * 1000, /* interval of the limit check */
     NAMESPACES_MAX = 1 << 20,
     KEPT_MAX = 1000000,
-    OBJECT_SIZE = 1280,    /* bytes of one that is not large */
-    EXECUTION_SIZE = 2800, /* bytes of one of a few states with its history: of memory, at worst */
+    OBJECT_SIZE = 1280,    /* bytes of a typical object */
+    EXECUTION_SIZE = 2800, /* worst-case memory of a small execution with history */
 };
 
 struct due {
-    uint64_t at_ms;             /* Unix time: its place in the heap */
-    uint64_t wall_ms;           /* likewise: when its time is over */
-    const struct tt_item *item; /* referenced: the object as it was observed */
+    uint64_t at_ms;             /* Unix time; the heap key */
+    uint64_t wall_ms;           /* Unix time of expiry */
+    const struct tt_item *item; /* referenced; the object as observed */
 };
-/* The earliest first. Behind them lie those that the last pass has taken, whose commit may have
- * failed. */
+/* A min-heap by at_ms. The entries that the last pass took follow it in the array, because their
+ * commit may have failed. */
 struct heap {
     struct due *items;  /* owned */
-    size_t count;       /* of items, without those taken */
-    size_t taken_count; /* of those */
-    size_t room;        /* of items */
+    size_t count;       /* excluding taken entries */
+    size_t taken_count;
+    size_t room;        /* of `items` */
 };
 
 /* The finished executions of a namespace. */
 struct shelf {
-    struct heap young;   /* that have just ended, until they have not or their time is over */
-    struct heap old;     /* all others, by their time */
+    struct heap young;   /* just finished, until they age or expire */
+    struct heap old;     /* all others, by expiry time */
     uint64_t size;       /* bytes of all their objects */
-    uint64_t *all_size;  /* likewise, of all namespaces */
-    uint64_t stale_size; /* of these: they may be held though they are of no use */
+    uint64_t *all_size;  /* the total for all namespaces */
+    uint64_t stale_size; /* bytes possibly pinned by stale entries */
 };
 
 struct expiry {
-    struct tt_controller controller; /* what the engine holds */
-    struct tt_map *shelves;          /* namespace → struct shelf, owned */
-    struct tt_executions_kept max;   /* of all namespaces */
-    uint64_t size;                   /* bytes of all objects in shelves */
+    struct tt_controller controller; /* first member */
+    struct tt_map *shelves;          /* owned; namespace to struct ns_queue */
+    struct tt_executions_kept max;   /* for all namespaces together */
+    uint64_t size;                   /* bytes of all queued objects */
 };
 
-/* What has to go before its time: as long as either is left. */
+/* The excess to evict early. Eviction continues while either is non-zero. */
 struct surplus {
-    size_t count;  /* of executions */
-    uint64_t size; /* of their objects, in bytes */
+    size_t count;
+    uint64_t size; /* bytes of objects */
 };
 
 static struct expiry *expiry_of(struct tt_controller *controller)
@@ -86,7 +84,7 @@ static void push(struct heap *heap, struct due due)
         heap->room = heap->room == 0 ? 4 : 2 * heap->room;
         heap->items = tt_xrealloc(heap->items, heap->room * sizeof *heap->items);
     }
-    if (heap->taken_count > 0) { /* those stay behind it */
+    if (heap->taken_count > 0) { /* keep the taken entries after the heap */
         heap->items[used] = heap->items[heap->count];
     }
     size_t at = heap->count++;
@@ -148,7 +146,7 @@ static void forget_all(struct tt_controller *controller)
     expiry_of(controller)->size = 0;
 }
 
-/* ---- the plan ---- */
+/* ---- reconciling ---- */
 
 static bool is_there(const struct tt_pass *pass, const struct tt_item *item)
 {
@@ -156,7 +154,7 @@ static bool is_there(const struct tt_pass *pass, const struct tt_item *item)
     return now != NULL && now->mod_revision == item->mod_revision;
 }
 
-/* Drops what is gone by now; the rest of what the last pass took is due still. */
+/* Returns the entries that the last pass took to the heap, dropping those that were deleted. */
 static void give_back(struct shelf *shelf, const struct tt_pass *pass)
 {
     struct heap *old = &shelf->old;
@@ -179,14 +177,15 @@ static void let_age(struct shelf *shelf, uint64_t now_ms)
     }
 }
 
-/* All namespaces together hold little more than STALE_MAX, and no more than an eighth of the rest.
- */
+/* Reports whether a queue needs purging. In total, stale entries pin about STALE_MAX plus an eighth
+ * of the queued size at most. */
 static bool is_stale(const struct expiry *expiry, const struct shelf *shelf)
 {
     return shelf->stale_size > STALE_MAX / tt_map_count(expiry->shelves) + shelf->size / 8;
 }
 
-/* The heap is built anew in its own place: it never grows beyond what was read of it. */
+/* Drops the stale entries. Rebuilding in place is safe, because the heap never grows past the read
+ * position. */
 static void drop_stale(struct shelf *shelf, struct heap *heap, const struct tt_pass *pass)
 {
     size_t count = heap->count;
@@ -202,7 +201,7 @@ static void drop_stale(struct shelf *shelf, struct heap *heap, const struct tt_p
     }
 }
 
-/* ns "": of all. Those that run count, too. */
+/* Counts the running and finished executions of a namespace, or of all if ns is "". */
 static size_t count_executions(const struct tt_pass *pass, struct tt_str ns)
 {
     TT_AUTO_BUF struct tt_buf from;
@@ -234,7 +233,7 @@ static struct surplus surplus_of(const struct expiry *expiry, const struct tt_pa
                                 beyond(expiry->size, max->size, shelf->size, max->size / parts)};
 }
 
-/* ret_fits: false: it has to wait for the next pass. */
+/* Deletes one execution. Clears *ret_fits if it must wait for the next pass. */
 static int remove_one(struct tt_pass *pass, const struct tt_item *item, bool *ret_fits,
                       struct tt_err *err)
 {
@@ -246,7 +245,7 @@ static int remove_one(struct tt_pass *pass, const struct tt_item *item, bool *re
     return r == TT_OK && *ret_fits ? play_expire(&play, err) : r;
 }
 
-/* The next that has to go; false: there is none. One that was observed twice counts once. */
+/* Takes the next execution to delete, skipping duplicates. Returns false if there is none. */
 static bool take(struct heap *old, uint64_t now_ms, bool is_crowded,
                  const struct tt_item **ret_item)
 {
@@ -267,7 +266,7 @@ static bool take(struct heap *old, uint64_t now_ms, bool is_crowded,
     return false;
 }
 
-/* 0: nothing is left. */
+/* Returns the requeue delay, or 0 if the queue is empty. */
 static uint64_t requeue_after_of(const struct shelf *shelf, uint64_t now_ms)
 {
     uint64_t next_ms = now_ms + LOOK_AGAIN_MS;
@@ -300,7 +299,7 @@ static int remove_many(struct shelf *shelf, struct tt_pass *pass, struct surplus
             r = remove_one(pass, item, &fits, err);
         }
     }
-    if (r != TT_OK && r != TT_EBUSY) { /* told once, and the others go on without it */
+    if (r != TT_OK && r != TT_EBUSY) { /* report it once and drop it, so others proceed */
         struct due bad = old->items[old->count];
         old->items[old->count] = old->items[old->count + --old->taken_count];
         drop(shelf, &bad);
@@ -308,7 +307,7 @@ static int remove_many(struct shelf *shelf, struct tt_pass *pass, struct surplus
     return r;
 }
 
-/* key: a namespace. */
+/* Reconciles the namespace named by `key`. */
 static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                             struct tt_err *err)
 {
@@ -325,7 +324,7 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
         shelf->stale_size = 0;
     }
     if (shelf->young.count + shelf->old.count == 0) {
-        (void)tt_map_remove(expiry->shelves, key); /* it is there */
+        (void)tt_map_remove(expiry->shelves, key); /* found above */
         return TT_OK;
     }
     int r = remove_many(shelf, pass, surplus_of(expiry, pass, key, shelf), err);
@@ -333,9 +332,9 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
     return r;
 }
 
-/* ---- what there is ---- */
+/* ---- observing ---- */
 
-/* prev: of an execution, as it was before a change. */
+/* Accounts for the stale entry that a change of a finished execution leaves behind. */
 static void note_stale(const struct expiry *expiry, const struct tt_item *prev, struct tt_str ns,
                        struct tt_observer *observer)
 {
@@ -349,7 +348,8 @@ static void note_stale(const struct expiry *expiry, const struct tt_item *prev, 
     }
 }
 
-/* NULL: there are too many namespaces. */
+/* Returns the namespace's queue, creating it if necessary. Returns NULL if there are too many
+ * namespaces. */
 static struct shelf *shelf_of(struct expiry *expiry, struct tt_str ns)
 {
     struct shelf *shelf = tt_map_get(expiry->shelves, ns);
@@ -378,7 +378,7 @@ static void expiry_observe(struct tt_controller *self, const struct tt_change *c
     }
     if (!tt_observe_view(observer, change->item, &view) || !play_rests(&view, &due.wall_ms) ||
         due.wall_ms == 0 || !tt_time_parse(tt_view_str(&view, "status.completionTime"), &end_ms) ||
-        tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0) { /* a status is no order */
+        tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0) { /* only the spec can request deletion */
         return;
     }
     struct shelf *shelf = shelf_of(expiry_of(self), ref->ns);
@@ -404,7 +404,7 @@ struct tt_executions_kept tt_executions_kept_max(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES), page_size = sysconf(_SC_PAGESIZE);
     uint64_t memory = pages > 0 && page_size > 0 ? (uint64_t)pages * (uint64_t)page_size
-                                                 : UINT64_MAX; /* it does not say */
+                                                 : UINT64_MAX; /* unknown */
     size_t count = (size_t)tt_u64_min(KEPT_MAX, memory / 4 / EXECUTION_SIZE);
     return (struct tt_executions_kept){.count = count, .size = (uint64_t)count * OBJECT_SIZE};
 }

@@ -1,10 +1,10 @@
-/* Tasks of Lambda functions, in the forms that definitions have them:
+/* A definition can invoke a Lambda function in these forms:
  *
- *   arn:aws:lambda:…:function:NAME[:QUALIFIER]   the input is the payload, the answer the result
- *   arn:aws:states:::lambda:invoke               Parameters say which; members stand around both
- *   … .waitForTaskToken                          the answer only says that it has begun
+ *   arn:aws:lambda:...:function:NAME[:QUALIFIER]   payload and result are not wrapped
+ *   arn:aws:states:::lambda:invoke                 Parameters name the function; both wrapped
+ *   ... .waitForTaskToken                          the response only confirms the start
  *
- * Errors have the names that Step Functions gives them: Retry and Catch go by these. */
+ * Errors use the Step Functions names, because Retry and Catch match on them. */
 #include "reconciler/workflow/function.h"
 
 #include <stdio.h>
@@ -20,15 +20,15 @@ enum {
 #define CALLBACK     ".waitForTaskToken"
 #define MARK         ":function:"
 
-/* ---- which one ---- */
+/* ---- the function name ---- */
 
-/* "NAME", "ACCOUNT:function:NAME" or a whole ARN; a qualifier may follow. */
+/* Parses "NAME", "ACCOUNT:function:NAME" or a full ARN, with an optional qualifier. */
 static void take_name(struct function_task *ret, struct tt_str text)
 {
     ptrdiff_t at = text.len > 0 ? tt_str_find_str(text, TT_STR(MARK)) : -1;
     ret->qualifier = tt_str_skip(text, at >= 0 ? (size_t)at + sizeof MARK - 1 : 0);
     if (!tt_str_cut(&ret->qualifier, ':', &ret->name) ||
-        !tt_workflow_function(ret->name, ret->object)) { /* it becomes a part of a URL */
+        !tt_workflow_function(ret->name, ret->object)) { /* the name becomes part of a URL */
         ret->name = TT_STR("");
     }
 }
@@ -54,7 +54,7 @@ struct function_task function_task_of(const struct tt_view *task)
 
 /* ---- the request ---- */
 
-/* One without a path gets that of Lambda's API. */
+/* Returns the endpoint's URL, adding the Lambda API path if it has no path. */
 static yyjson_mut_val *url_of(yyjson_mut_doc *doc, struct tt_str endpoint, struct tt_str name)
 {
     TT_AUTO_BUF struct tt_buf url;
@@ -93,7 +93,7 @@ yyjson_mut_val *function_request(yyjson_mut_doc *doc, const struct function_task
         TT_IN(tt_view_str(endpoint, "spec.secret")));
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static struct tt_str header(yyjson_val *result, const char *name)
 {
@@ -114,13 +114,13 @@ static yyjson_mut_val *fail(yyjson_mut_doc *doc, struct tt_str error, yyjson_val
                          TT_IN(tt_utf8_head(tt_buf_view(&cause), CAUSE_SIZE_MAX)));
 }
 
-/* Lambda itself refused: "ResourceNotFoundException:http://…" has the name. Others say it by the
- * status only. */
+/* Builds the status for a Lambda service error. The name comes from a header such as
+ * "ResourceNotFoundException:http://..." or else from the status code. */
 static yyjson_mut_val *refuse(yyjson_mut_doc *doc, int64_t code, yyjson_val *result)
 {
     struct tt_str type = header(result, "x-amzn-errortype"), name = TT_STR("");
     char error[sizeof "Lambda." + TT_FUNCTION_NAME_SIZE];
-    (void)tt_str_cut(&type, ':', &name); /* there may be none */
+    (void)tt_str_cut(&type, ':', &name); /* may be absent */
     if (name.len == 0) {
         name = code == 404   ? TT_STR("ResourceNotFoundException")
                : code == 429 ? TT_STR("TooManyRequestsException")
@@ -133,7 +133,8 @@ static yyjson_mut_val *refuse(yyjson_mut_doc *doc, int64_t code, yyjson_val *res
     return fail(doc, tt_str(error, (size_t)size), yyjson_obj_get(result, "ResponseBody"));
 }
 
-/* It raised an error. AWS's emulator of the runtime tells that in the body only. */
+/* Reports whether the function raised an error. AWS's runtime emulator reports it only in the
+ * body. */
 static bool has_raised(yyjson_val *result)
 {
     yyjson_val *body = yyjson_obj_get(result, "ResponseBody");

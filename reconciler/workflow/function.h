@@ -1,8 +1,9 @@
-/* Tasks of Lambda functions: which function is meant, what its endpoint is asked, and what the
- * answer says. http_plan.c sends and hears it; functions without an endpoint are for workers.
+/* Lambda function tasks: identifies the function, builds the request to its endpoint and interprets
+ * the response. http_controller.c sends the request. Workers handle functions without an endpoint.
  *
- * Ownership: everything borrows from the task, or lies in the document that is given. Thread: the
- * plan's. Errors: NULL when the document's arena is full. */
+ * Ownership: results borrow from the task or are in the given document.
+ * Thread: the engine's loop.
+ * Errors: NULL when the document's arena is full. */
 #ifndef RECONCILER_WORKFLOW_FUNCTION_H
 #define RECONCILER_WORKFLOW_FUNCTION_H
 
@@ -10,18 +11,18 @@
 #include "reconciler/engine/effects/effect.h"
 
 struct function_task {
-    struct tt_str name;                 /* as Lambda knows it; "": the task is of no function */
+    struct tt_str name;                 /* the Lambda name; "": not a function task */
     struct tt_str qualifier;            /* version or alias; may be empty */
-    char object[TT_FUNCTION_NAME_SIZE]; /* name of the Function that answers for it */
-    bool is_service;                    /* lambda:invoke: there are members around the payload */
-    bool by_token;                      /* its result comes later, by the task's token */
+    char object[TT_FUNCTION_NAME_SIZE]; /* name of the Function object that serves it */
+    bool is_service;                    /* lambda:invoke, which wraps the payload */
+    bool by_token;                      /* .waitForTaskToken: the result arrives later */
 };
 struct function_task function_task_of(const struct tt_view *task);
 
-/* As the effector of HTTP tasks wants it; endpoint: a Function. */
+/* Builds the HTTP effector's input. `endpoint` is a Function. */
 yyjson_mut_val *function_request(yyjson_mut_doc *doc, const struct function_task *function,
                                  const struct tt_view *task, const struct tt_view *endpoint);
-/* The status of the task; result: what the effector said. */
+/* Builds the Task's status from the effector's result. */
 yyjson_mut_val *function_status(yyjson_mut_doc *doc, const struct function_task *function,
                                 yyjson_val *result);
 

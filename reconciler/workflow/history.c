@@ -1,12 +1,12 @@
-/* The history of an execution: rows (model/execution) that are only added and taken away, never
- * written again, and go with the object. When all together pass their maximum, the oldest go. */
+/* An execution's history consists of immutable rows (model/execution), which are deleted with the
+ * object. When their total size exceeds the limit, the oldest rows are removed. */
 #include "base/intmath.h"
 #include "reconciler/workflow/step.h"
 
 enum {
-    ROW_SIZE_MARGIN = 8 << 10, /* of a transaction, for keys and what else is added */
-    TRIMMED_MAX = 4,           /* rows taken away in a pass that adds one */
-    REMOVED_MAX = 64,          /* in one that does nothing else */
+    ROW_SIZE_MARGIN = 8 << 10, /* transaction bytes reserved for keys and overhead */
+    TRIMMED_MAX = 4,           /* rows removed by a pass that adds one */
+    REMOVED_MAX = 64,          /* rows removed by a cleanup pass */
 };
 
 static int find_rows(const struct play *play, struct tt_buf *ret_from, struct tt_buf *ret_to,
@@ -21,7 +21,7 @@ static int find_rows(const struct play *play, struct tt_buf *ret_from, struct tt
     return r;
 }
 
-/* Of this execution, the oldest first. */
+/* Opens a scan of the execution's history rows, oldest first. */
 static int scan_rows(const struct play *play, struct tt_scan **ret_scan, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf from;
@@ -52,8 +52,8 @@ int history_measure(struct play *play, struct tt_err *err)
     return r;
 }
 
-/* The oldest rows, `count` at most, until `size` bytes are gone. ret_left: of size; 0: all of it.
- */
+/* Removes at most `count` of the oldest rows, until `size` bytes are freed. *ret_left is the part
+ * of `size` that remains, or 0 if no rows are left. */
 static int remove_oldest(struct play *play, uint64_t size, size_t count, uint64_t *ret_left,
                          struct tt_err *err)
 {
@@ -86,7 +86,7 @@ int history_write(struct play *play, struct tt_err *err)
     struct tt_pass *pass = play->pass;
     if (play->journal.history.len == 0 || pass->write_count == TT_PASS_WRITES_MAX ||
         pass->write_size + play->journal.history.len + ROW_SIZE_MARGIN > TT_PASS_SIZE_MAX) {
-        return TT_OK; /* the step itself counts more */
+        return TT_OK; /* the step takes priority over its history */
     }
     struct tt_str id = tt_journal_row_id(&play->journal);
     return tt_pass_put_row(pass, TT_STR(TT_HISTORY_TABLE), id, tt_journal_row(&play->journal), err);

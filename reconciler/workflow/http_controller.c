@@ -1,14 +1,13 @@
-/* HTTP tasks: the worker of Tasks whose resource is `http:invoke`, or a function that has an
- * endpoint (kind Function).
+/* The built-in worker for Tasks whose resource is `http:invoke` or a function with an endpoint
+ * (kind Function).
  *
- *   new Task → taken, and the request wanted as an effect (engine/effect.h)
- *   answered → the Task's status says how it went
- * A finalizer keeps the Task until its effect is forgotten. The request carries a key that stays
- * the same for every try of it; whether one that got no answer was carried out is the target's to
- * know, and Retry's to decide.
+ * It claims a new Task, sends the request as an effect (engine/effects/effect.h) and writes the
+ * result to the Task's status. A finalizer keeps the Task until its effect is removed. Every
+ * attempt carries the same idempotency key. If a response is lost, only the target knows whether
+ * the request ran, and the state's Retry decides what happens.
  *
- * Tasks of functions without an endpoint are for workers. Those that nobody has taken are
- * remembered, so that an endpoint that comes later takes them. */
+ * Function tasks without an endpoint are left to workers. Unclaimed ones are indexed, so that a
+ * Function created later picks them up. */
 #include "lib/json/build.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/index.h"
@@ -18,28 +17,28 @@
 
 enum {
     TIMEOUT_MS_MAX = 60 * 1000,
-    FUNCTION_MS_MAX = 15 * 60 * 1000, /* as long as Lambda lets them run */
+    FUNCTION_MS_MAX = 15 * 60 * 1000, /* Lambda's limit */
     CAUSE_SIZE_MAX = 4096,
-    TEXT_SIZE_MAX = 120 << 10, /* within the request it may be twice as large */
-    IDLE_MAX = 1000000,        /* tasks of a namespace's functions that nobody has taken */
+    TEXT_SIZE_MAX = 120 << 10, /* escaping in the request may double it */
+    IDLE_MAX = 1000000,        /* unclaimed function tasks per namespace */
 };
 #define RESOURCE  "arn:aws:states:::http:invoke"
 #define FINALIZER WORKFLOW_GROUP "/request"
 #define CALL      "call"
 #define TOO_LARGE "States.DataLimitExceeded"
-#define ANY       "default" /* the Function of all that have none of their own */
+#define ANY       "default" /* the fallback Function */
 
 struct http_controller {
-    struct tt_controller base; /* what the engine holds */
-    struct tt_index *idle;     /* namespace → tasks of functions that nobody has taken */
+    struct tt_controller base; /* first member */
+    struct tt_index *idle;     /* namespace to unclaimed function tasks */
 };
 
 struct http_plan {
     struct tt_pass *pass;          /* borrowed */
     struct tt_view view;           /* the Task */
-    struct tt_object object;       /* its copy */
-    struct function_task function; /* its name "": an HTTP task */
-    struct tt_effect_row call;     /* the request */
+    struct tt_object object;       /* mutable copy */
+    struct function_task function; /* name "": an HTTP task */
+    struct tt_effect_row call;     /* the request's effect */
 };
 
 static bool is_function(const struct http_plan *plan)
@@ -47,10 +46,10 @@ static bool is_function(const struct http_plan *plan)
     return plan->function.name.len > 0;
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
-/* Its execution ends it in time. A deadline is told in whole seconds, which may be too early by
- * nearly one: with that added, nothing is cut off that has time left. */
+/* Returns the request timeout. The execution enforces the deadline itself; spec.deadline is
+ * truncated to seconds, so one second is added to avoid cancelling early. */
 static uint32_t timeout_of(const struct http_plan *plan)
 {
     uint64_t most_ms = is_function(plan) ? FUNCTION_MS_MAX : TIMEOUT_MS_MAX;
@@ -61,7 +60,7 @@ static uint32_t timeout_of(const struct http_plan *plan)
     return (uint32_t)(left_ms < most_ms ? left_ms : most_ms);
 }
 
-/* Its item is NULL: there is none. */
+/* Finds the task's Function, or the default one. ret->item is NULL if neither exists. */
 static int find_endpoint(const struct http_plan *plan, struct tt_view *ret, struct tt_err *err)
 {
     const char *const names[] = {plan->function.object, ANY};
@@ -83,7 +82,7 @@ static yyjson_mut_val *fail(const struct http_plan *plan, const char *error, str
                          TT_IN(error), TT_IN(cause));
 }
 
-/* Planned again, it would be as large as now. */
+/* Fails a Task whose request is too large, because a retry cannot succeed. */
 static int refuse(struct http_plan *plan, struct tt_err *err)
 {
     yyjson_mut_val *status = fail(plan, TOO_LARGE, TT_STR("the request is larger than allowed"));
@@ -92,8 +91,9 @@ static int refuse(struct http_plan *plan, struct tt_err *err)
                : TT_TOO_LARGE(err, "the task status");
 }
 
-/* The effector sends a text as it is, and functions get JSON: a text is written as that, which
- * servers from before know, too. True: it would grow too large, and the effector has to do it. */
+/* JSON-encodes a function's string payload, because the effector sends strings verbatim; older
+ * servers understand this form too. Returns true if the result would be too large, so that the
+ * effector must encode it. */
 static bool leaves_text(const struct http_plan *plan, yyjson_mut_val *input)
 {
     yyjson_mut_val *body = tt_json_member(input, TT_STR("RequestBody"));
@@ -157,9 +157,9 @@ static int take(struct http_plan *plan, struct tt_err *err)
                : TT_TOO_LARGE(err, "the task status");
 }
 
-/* ---- hearing ---- */
+/* ---- responses ---- */
 
-/* The names are those of Step Functions. */
+/* Builds the Task's status from the finished effect, with Step Functions error names. */
 static yyjson_mut_val *status_of(const struct http_plan *plan)
 {
     yyjson_mut_doc *doc = plan->object.doc;
@@ -188,7 +188,7 @@ static yyjson_mut_val *status_of(const struct http_plan *plan)
                 tt_utf8_head(tt_buf_view(&body), CAUSE_SIZE_MAX));
 }
 
-/* Its status is told, or nobody waits for it: it needs us no more. */
+/* Removes the effect and the finalizer once the Task has its result or is being deleted. */
 static int let_go(struct http_plan *plan, struct tt_err *err)
 {
     bool is_removed;
@@ -209,13 +209,13 @@ static int plan_task(struct http_plan *plan, struct tt_err *err)
         return let_go(plan, err);
     }
     if (plan->call.state == TT_EFFECT_OPEN) {
-        return TT_OK; /* its end wakes this key */
+        return TT_OK; /* its completion enqueues this key */
     }
     if (plan->call.state == TT_EFFECT_NONE) {
         return phase.len == 0 ? take(plan, err) : TT_OK;
     }
     if (!tt_str_eq_c(phase, "Running")) {
-        return let_go(plan, err); /* somebody has answered by its token meanwhile */
+        return let_go(plan, err); /* completed through its task token meanwhile */
     }
     yyjson_mut_val *status = status_of(plan);
     return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
@@ -237,7 +237,7 @@ static int reconcile_http(struct tt_controller *self, struct tt_pass *pass,
     return r == TT_OK ? plan_task(&plan, err) : r;
 }
 
-/* ---- what wakes it ---- */
+/* ---- observing ---- */
 
 static struct http_controller *self_of(struct tt_controller *base)
 {
@@ -246,7 +246,7 @@ static struct http_controller *self_of(struct tt_controller *base)
 
 struct waker {
     struct tt_observer *observer; /* borrowed */
-    struct tt_str ns;             /* of the tasks */
+    struct tt_str ns;
 };
 
 static void wake(void *ctx, struct tt_str task)
@@ -255,7 +255,8 @@ static void wake(void *ctx, struct tt_str task)
     tt_observe_object(waker->observer, waker->ns, task);
 }
 
-/* Most Tasks are for others: their text is enough to see that. */
+/* Indexes and enqueues an HTTP or function task. Most Tasks are for other workers, which a text
+ * search detects without parsing. */
 static void observe_task(const struct http_controller *self, const struct tt_change *change,
                          struct tt_observer *observer)
 {

@@ -1,14 +1,14 @@
-/* Tasks that make, change or delete an object of our API, in the execution's namespace:
+/* Tasks that create, update or delete an API object in the execution's namespace:
  *
- *   object:create   what Parameters say is made; it must not be there
- *   object:apply    it is made, or merged into what is there
- *   object:delete   it goes
- *   with .sync      the state waits until it is ready (model/object/ready.h), or gone; a Job that
- *                   fails, fails the state
+ *   object:create   creates the object in Parameters; it must not exist
+ *   object:apply    creates the object or merges into the existing one
+ *   object:delete   deletes the object
+ *   with .sync      waits until the object is ready (model/object/ready.h) or deleted; a
+ *                   failed Job fails the state
  *
- * Whether whoever wrote the state machine may do that was judged then (api/admission/plugins/state_machine.c),
- * and so kind and namespace are never data. What is refused fails the task; it is never tried
- * blindly again. */
+ * The author's permissions were checked when the state machine was written
+ * (api/admission/plugins/state_machine.c), so kind and namespace never come from execution data. A
+ * rejected write fails the task and is not retried automatically. */
 #include "lib/json/build.h"
 #include "model/object/ready.h"
 #include "reconciler/workflow/step.h"
@@ -46,7 +46,7 @@ yyjson_mut_val *object_task_remember(const struct play *play, const struct tt_as
                          TT_IN(is_sync ? ".sync" : ""), TT_IN(tt_json_copy(doc, task->input)));
 }
 
-/* ---- doing it ---- */
+/* ---- executing ---- */
 
 static int create(const struct play *play, const struct tt_kind *kind, yyjson_mut_val *wish,
                   struct tt_err *err)
@@ -86,10 +86,10 @@ static int act(const struct play *play, yyjson_mut_val *task, struct tt_err *err
         return TT_FAIL(err, TT_EBADREQUEST, "there is no such kind, or metadata.name is missing");
     }
     if (tt_str_eq_c(ref.group, WORKFLOW_GROUP) && tt_str_eq_c(ref.resource, "executions") &&
-        tt_str_eq(ref.name, play->view.ref.name)) { /* this pass writes it anyway */
+        tt_str_eq(ref.name, play->view.ref.name)) { /* this pass already writes it */
         return TT_FAIL(err, TT_EBADREQUEST, "an execution does not delete itself");
     }
-    (void)tt_json_remove_path(wish, "metadata.namespace"); /* it is the execution's own */
+    (void)tt_json_remove_path(wish, "metadata.namespace"); /* always the execution's namespace */
     int r = tt_pass_get(play->pass, &ref, &view, err);
     if (r != TT_OK) {
         return r;
@@ -105,7 +105,7 @@ static int act(const struct play *play, yyjson_mut_val *task, struct tt_err *err
     return view.item == NULL ? create(play, kind, wish, err) : change(play, &view, wish, err);
 }
 
-/* How it went is heard in the next pass. */
+/* The next pass reads the outcome. */
 int object_task_do(struct play *play, yyjson_mut_val *task, struct tt_err *err)
 {
     struct tt_err why;
@@ -117,12 +117,12 @@ int object_task_do(struct play *play, yyjson_mut_val *task, struct tt_err *err)
     }
     bool is_good = r == TT_OK || tt_json_put_str(play->object.doc, task, TT_STR("failed"),
                                                  tt_str_c(tt_err_cause(&why)));
-    (void)tt_json_remove(task, TT_STR("make")); /* it was there */
+    (void)tt_json_remove(task, TT_STR("make")); /* known to exist */
     play->is_unfinished = true;
     return is_good ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for the tasks of an execution");
 }
 
-/* ---- what became of it ---- */
+/* ---- results ---- */
 
 static bool wait(const struct play *play)
 {
@@ -131,7 +131,7 @@ static bool wait(const struct play *play)
     return false;
 }
 
-/* It is ready, or work that has failed: ret_failure says why, and stays empty otherwise. */
+/* Reports whether the object is ready or has failed. Sets *ret_failure only if it has failed. */
 static bool is_settled(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
                        struct tt_str *ret_failure)
 {

@@ -1,20 +1,19 @@
-/* StateMachines, and versions of them, as they were when executions began with them: rows that all
- * these executions share (model/execution/journal.h). One goes when nobody needs it:
+/* Removes unused snapshots of StateMachines and their versions. A snapshot is a row shared by all
+ * executions that started with that revision (model/execution/journal.h). It is unused when the
+ * object has changed or was deleted and no execution of that revision has a row.
  *
- *   the object has changed since, or is gone, and no execution of that revision has a row
+ * The decision cannot become stale before the commit: a starting execution compares the object, and
+ * revisions never repeat, so an old revision gets no new executions.
  *
- * That cannot be wrong by the time it is committed: who begins compares the object, whose
- * revision never comes back, so that an old one gets no further execution.
- *
- * A key is one of these objects, whose rows are looked at when it changes and when an execution of
- * it ends; a new leader looks at all of them once. */
+ * A key names one such object. It is enqueued when the object changes or one of its executions
+ * finishes. A new leader checks all snapshots once. */
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
 #define ALL         "machines"
 #define TABLE_START "t/" TT_MACHINE_TABLE "/"
 
-/* "<namespace>.<name>.<revision>"; names may have dots. */
+/* Parses a snapshot id, "<namespace>.<name>.<revision>". Names may contain dots. */
 static bool split(struct tt_str id, struct tt_object_ref *ret_ref, struct tt_str *ret_revision)
 {
     struct tt_str ns, rest = id;
@@ -34,7 +33,8 @@ static bool split(struct tt_str id, struct tt_object_ref *ret_ref, struct tt_str
 
 static const char *const resources[] = {"statemachines", "statemachineversions"};
 
-/* A StateMachine and a version of another may have the same name, but never the same revision. */
+/* Reports whether the object still has this revision. A StateMachine and a version may share a
+ * name, but never a revision. */
 static bool is_current(const struct tt_pass *pass, const struct tt_object_ref *ref,
                        struct tt_str revision)
 {
@@ -64,7 +64,8 @@ static bool is_used(const struct tt_pass *pass, struct tt_str revision)
     return tt_version_count_range(pass->version, tt_buf_view(&from), tt_buf_view(&to)) > 0;
 }
 
-/* Where the rows of a key lie; those of machines whose names go on with a dot lie there as well. */
+/* Computes the key range of an object's snapshots. It also covers state machines whose name
+ * continues with a dot. */
 static void find_rows(struct tt_str key, struct tt_buf *ret_from, struct tt_buf *ret_to)
 {
     struct tt_str ns, name;
@@ -97,8 +98,8 @@ static int reconcile_machine(struct tt_controller *self, struct tt_pass *pass, s
     return r;
 }
 
-/* An object that is not what it was, or an execution that may have been the last. One that
- * ends with its creation had no row. */
+/* Enqueues a changed state machine, or that of a finished or deleted execution. An execution that
+ * finishes at creation never had a row. */
 static void machine_observe(struct tt_controller *self, const struct tt_change *change,
                             const struct tt_object_ref *ref, struct tt_observer *observer)
 {

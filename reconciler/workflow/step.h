@@ -1,7 +1,8 @@
-/* One pass over an Execution: what the parts of its plan share.
+/* The state of one pass over an Execution, and the functions that the controller's files share.
  *
- * Ownership: everything lies in the pass but the machine. Thread: the plan's. Errors: those of
- * passes (engine/pass.h). */
+ * Ownership: everything except the compiled state machine is in the pass.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (engine/pass.h). */
 #ifndef RECONCILER_WORKFLOW_STEP_H
 #define RECONCILER_WORKFLOW_STEP_H
 
@@ -16,76 +17,79 @@
 struct play {
     struct tt_pass *pass;           /* borrowed */
     struct tt_view view;            /* the Execution */
-    const struct tt_index *inner;   /* borrowed; for play_may_start */
-    struct tt_object object;        /* its copy, for status and finalizers */
+    const struct tt_index *inner;   /* borrowed; for step_may_start_child */
+    struct tt_object object;        /* mutable copy */
     struct tt_asl_machine *machine; /* owned; NULL: not needed yet */
-    struct tt_asl_limits limits;    /* of the machine */
-    struct tt_asl_run run;          /* what steps are taken with */
-    struct tt_asl_outcome now;      /* after the last step; its state: "" when it has ended */
-    yyjson_mut_val *tasks;          /* those that matter still: a list of objects, see tasks.c */
-    uint64_t wake_ms;               /* when time goes on for it; 0: never */
-    struct tt_journal journal;      /* what is told of this pass's steps */
-    uint64_t history_size;          /* bytes of all rows, about */
-    bool has_stepped;               /* there is something new to write */
-    bool is_unfinished;             /* more is to be done than fits into this pass */
+    struct tt_asl_limits limits;
+    struct tt_asl_run run;          /* the interpreter's context */
+    struct tt_asl_outcome now;      /* of the last step; state "": finished */
+    yyjson_mut_val *tasks;          /* records of the open tasks (tasks.c) */
+    uint64_t wake_ms;               /* Unix time of the next timer; 0: none */
+    struct tt_journal journal;      /* history of this pass's steps */
+    uint64_t history_size;          /* approximate bytes of all history rows */
+    bool has_stepped;               /* there are changes to write */
+    bool is_unfinished;             /* work remains for another pass */
 };
 
-/* Takes a step; one that nobody waits for any more is none. */
+/* Advances the execution by one signal. Ignores a signal that the execution no longer waits for. */
 int play_step(struct play *play, const struct tt_asl_signal *signal,
               struct tt_err *err) TT_MUST_USE;
 
-/* Nothing is to be done about an Execution but by time (tt_journal_rest); ret_wake_ms: Unix time,
- * 0: not even then. */
+/* Reports whether an Execution needs no pass before its wake time (see the journal). *ret_wake_ms
+ * is that Unix time, or 0 if there is none. */
 bool play_rests(const struct tt_view *view, uint64_t *ret_wake_ms);
-/* Another execution in this one. */
+/* Reports whether the execution may start another child execution. */
 bool play_may_start(const struct play *play);
-/* The one around all others that this one stands in; itself, if there is none. */
+/* Returns the name of the root execution, which is its own if it is not nested. */
 struct tt_str play_outermost(const struct tt_view *view);
-/* Its time is over: it goes with all its rows, unless somebody else holds it. Needs pass, view and
- * object only. */
+/* Deletes an expired Execution with all its rows, or marks it for deletion if it has other
+ * finalizers. Uses only pass, view and object. */
 int play_expire(struct play *play, struct tt_err *err) TT_MUST_USE;
 
-/* tasks.c: a text of an object; an empty one says nothing: TT_STR_NONE. */
+/* Returns a string field of an object, or TT_STR_NONE if it is empty. */
 struct tt_str play_text(const struct tt_view *view, const char *field);
-/* Adds what the last step wants done, and gives up what it does not want any more. */
+/* Records the tasks that the last step scheduled and marks those that it cancelled. */
 int tasks_take_in(struct play *play, struct tt_err *err) TT_MUST_USE;
-/* Hears what workers say of the tasks, a step each. */
+/* Reads the tasks' backing objects and takes one step per new event. */
 int tasks_hear(struct play *play, struct tt_err *err) TT_MUST_USE;
-/* Makes and removes Task objects, as many as there is room for. */
+/* Creates and deletes backing objects, as many as fit in the pass. */
 int tasks_settle(struct play *play, struct tt_err *err) TT_MUST_USE;
 
-/* doer.c: what is remembered of a new task, with the spec of its object as `make`; NULL: no room.
- */
+/* Builds the record of a new task, with its object's spec in `make`. Returns NULL if the arena is
+ * full. */
 yyjson_mut_val *doer_remember(const struct play *play, const struct tt_asl_task *task);
-/* The text of a value, in the pass; "null" for none. */
+/* Serializes a value in the pass's arena. NULL yields "null". */
 struct tt_str play_json(const struct play *play, yyjson_val *val);
-/* object_task.c: tasks that act on objects: nothing stands for them. */
+/* Object tasks (object_task.c), which act on API objects directly and have no backing object. */
 bool doer_is_ourselves(yyjson_mut_val *task);
 yyjson_mut_val *object_task_remember(const struct play *play, const struct tt_asl_task *task);
 struct tt_object_ref object_task_ref(const struct play *play, yyjson_mut_val *task);
 int object_task_do(struct play *play, yyjson_mut_val *task, struct tt_err *err) TT_MUST_USE;
 bool object_task_hear(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
                       struct tt_asl_signal *signal);
-/* For steps (tt_asl_run): false for an activity, by its ARN, that nobody has made. Play: a pass. */
+/* Implements tt_asl_run.has_resource: returns false for the ARN of an activity that does not exist.
+ * `step` is a struct execution_step. */
 bool doer_has_activity(void *play, struct tt_str resource);
-/* The kind of the object, and the object. */
+/* Return the kind and the reference of a task's backing object. */
 const char *doer_kind(yyjson_mut_val *task);
 struct tt_object_ref doer_ref(const struct play *play, yyjson_mut_val *task);
-/* What the object (its item NULL: there is none) says that was not heard before; false: nothing. */
+/* Fills `signal` with the task's next unprocessed event, or returns false if there is none.
+ * view->item is NULL if the object does not exist. */
 bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
                struct tt_asl_signal *signal);
-/* Nobody waits for it any more. */
+/* Cancels a task: deletes its backing object, or stops a synchronous child execution. */
 int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
                  struct tt_err *err) TT_MUST_USE;
-/* history.c: how many rows there are. */
+/* Returns the number of history rows. */
 size_t history_count(const struct play *play);
-/* How large all rows are; a running execution remembers it. */
+/* Computes history_size from the rows, for an execution that has not stored it. */
 int history_measure(struct play *play, struct tt_err *err) TT_MUST_USE;
-/* Makes room for them; once in a pass, before the size of all is written down. */
+/* Adds this pass's events to history_size and removes the oldest rows beyond the limit. Call it
+ * once per pass, before history_size is written. */
 int history_trim(struct play *play, struct tt_err *err) TT_MUST_USE;
-/* Writes them, if there is room behind all other writes of the pass. */
+/* Writes this pass's events if they fit. Call it after all other writes. */
 int history_write(struct play *play, struct tt_err *err) TT_MUST_USE;
-/* Takes rows away; false: there are more. */
+/* Removes a batch of history rows. Sets *ret_is_done if none remain. */
 int history_remove(struct play *play, bool *ret_is_gone, struct tt_err *err) TT_MUST_USE;
 
 #endif

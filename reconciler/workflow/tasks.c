@@ -1,23 +1,24 @@
-/* Tasks of an execution: for each there is an object that whoever does it watches for (doer.c), and
- * whose status he answers in. What is remembered of them lies in the execution's row, an object
- * each:
+/* The tasks of an execution. Each has a backing object that its executor watches and completes
+ * through the status (executor.c). The execution's row holds one record per task:
  *
- *   number; name, kind   of the object; sync: of another execution: its end is waited for
- *   make           the spec to make it with; gone once it is made
- *   uid            of the object that was made: no other counts in its place
- *   refused        there is no object: there are too many executions
- *   drop           nobody waits for it any more: the object has to go
- *   started, submitted, heartbeat   what was heard of it already
+ *   number       the task's number
+ *   name, kind   of the backing object
+ *   sync         wait for the child execution to finish
+ *   make         the spec to create; removed once the object is created
+ *   uid          of the created object; no other object is accepted
+ *   refused      no object was created: too many nested executions
+ *   drop         the task is over, so its object must be deleted
+ *   started, submitted, heartbeat   events already processed
  *
- * Objects are made and removed level by level: what does not fit into one pass waits for the next,
- * and so does a task whose object another one has just written.
- * Failure: where somebody else's object has the name, or took the place of ours, the task fails. */
+ * Objects are created and deleted in a level-triggered way: work that does not fit in a pass waits
+ * for the next, as does a task whose object another task has just written. A task fails if another
+ * object has its object's name. */
 #include "lib/json/build.h"
 #include "reconciler/workflow/step.h"
 
 enum {
-    STEPS_MAX = 32,           /* answers taken in one pass */
-    MAKE_SIZE_MAX = 128 << 10 /* bytes of a pass, beyond which no further object is made */
+    STEPS_MAX = 32,           /* task results per pass */
+    MAKE_SIZE_MAX = 128 << 10 /* pass size beyond which no object is created */
 };
 
 static bool has(yyjson_mut_val *task, const char *member)
@@ -68,7 +69,7 @@ int tasks_take_in(struct play *play, struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- what workers say ---- */
+/* ---- task events ---- */
 
 struct tt_str play_text(const struct tt_view *view, const char *field)
 {
@@ -81,7 +82,8 @@ static bool is_end(const struct tt_asl_signal *signal)
     return signal->kind == TT_ASL_TASK_SUCCEEDED || signal->kind == TT_ASL_TASK_FAILED;
 }
 
-/* What an object says that was not heard before; false: nothing. */
+/* Reads a task's next event and marks the task for removal if the event is final. Returns false if
+ * there is none. */
 static bool news_of(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
                     struct tt_asl_signal *ret)
 {
@@ -91,7 +93,7 @@ static bool news_of(const struct play *play, yyjson_mut_val *task, const struct 
 
 int tasks_hear(struct play *play, struct tt_err *err)
 {
-    size_t count = yyjson_mut_arr_size(play->tasks); /* those of new steps have just begun */
+    size_t count = yyjson_mut_arr_size(play->tasks); /* tasks added by these steps have no events yet */
     yyjson_mut_val *task = yyjson_mut_arr_get_first(play->tasks);
     size_t steps = 0;
     for (size_t i = 0; i < count && play->now.status == TT_ASL_RUNNING; i++, task = task->next) {
@@ -108,7 +110,7 @@ int tasks_hear(struct play *play, struct tt_err *err)
             }
             continue;
         }
-        do { /* a fast worker has begun and ended */
+        do { /* a fast worker may have started and finished */
             r = play_step(play, &signal, err);
         } while (r == TT_OK && !is_end(&signal) && play->now.status == TT_ASL_RUNNING &&
                  news_of(play, task, &view, &signal));
@@ -125,18 +127,18 @@ int tasks_hear(struct play *play, struct tt_err *err)
 
 /* ---- objects ---- */
 
-/* Remembers which object it is. One that was there before is another's, whatever its uid. */
+/* Records the uid of the created object. An empty uid means that the object is not this task's. */
 static int note_made(struct play *play, yyjson_mut_val *task, struct tt_str uid, struct tt_err *err)
 {
-    (void)tt_json_remove(task, TT_STR("make")); /* it was there */
-    play->is_unfinished |= uid.len == 0;        /* no change will wake us */
+    (void)tt_json_remove(task, TT_STR("make")); /* known to exist */
+    play->is_unfinished |= uid.len == 0;        /* no change will enqueue the execution */
     return tt_json_put_str(play->object.doc, task, TT_STR("uid"),
                            uid.len > 0 ? uid : TT_STR("another's"))
                ? TT_OK
                : TT_TOO_LARGE(err, "the task list");
 }
 
-/* What is noted of an execution within this one that is not started; NULL: it is. */
+/* Returns the record member that explains why a child execution cannot start, or NULL if it can. */
 static const char *why_not_started(struct play *play, yyjson_mut_val *task)
 {
     struct tt_str name = tt_json_mut_get_str(task, "make.stateMachine");
@@ -196,7 +198,7 @@ static int remove_object(struct play *play, yyjson_mut_val *task, struct tt_err 
     return r == TT_OK && view.item != NULL ? doer_dismiss(play, task, &view, err) : r;
 }
 
-/* Its object, for another task of this pass: several may be about one object. */
+/* Reports whether this pass already writes the task's object, which several tasks may share. */
 static bool is_written(const struct play *play, yyjson_mut_val *task)
 {
     const struct tt_pass *pass = play->pass;

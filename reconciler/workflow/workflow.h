@@ -1,8 +1,9 @@
-/* The reconciler of workflows: takes Executions on, step by step, and makes the Tasks they wait
- * for. README.md says how.
+/* The workflow controllers, which advance Executions and create the Tasks that they wait for.
+ * README.md describes the design.
  *
- * Ownership: controllers are the caller's until tt_controller_free. Thread: the engine's loop.
- * Errors: told by the engine, which plans again. */
+ * Ownership: the caller owns a controller until tt_controller_free.
+ * Thread: the engine's loop.
+ * Errors: the engine logs them and retries the key. */
 #ifndef RECONCILER_WORKFLOW_WORKFLOW_H
 #define RECONCILER_WORKFLOW_WORKFLOW_H
 
@@ -12,20 +13,21 @@
 extern const struct tt_domain tt_workflow_domain; /* defined in domain.c */
 
 struct tt_controller *tt_execution_controller_new(void);
-/* Takes away executions that have ended and are over their time, or are too many. */
+/* The limits above which the expiry controller deletes finished executions before their TTL. */
 struct tt_executions_kept {
-    size_t count;  /* of all that there are */
-    uint64_t size; /* bytes of the objects of those that have ended */
+    size_t count;  /* all executions */
+    uint64_t size; /* bytes of finished Execution objects */
 };
 struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max);
-/* What takes a quarter of this machine's memory, and a million at most. */
+/* Returns limits that use a quarter of the host's memory, with at most a million executions. */
 struct tt_executions_kept tt_executions_kept_max(void);
-/* Takes away StateMachines as they were that nobody needs. */
+/* Creates the controller that removes unused state machine snapshots. */
 struct tt_controller *tt_state_machine_controller_new(void);
-/* Writes what executions do into executions.log of this directory, where their StateMachine wants
- * that. */
+/* Creates the controller that logs execution events to executions.log in `dir`, if the StateMachine
+ * enables logging. */
 struct tt_controller *tt_event_log_controller_new(const char *dir);
-/* Does HTTP tasks and calls functions; its engine needs the effectors "http" and "function". */
+/* Creates the controller that runs HTTP and function tasks. Its engine needs the effectors "http"
+ * and "function". */
 struct tt_controller *tt_http_controller_new(void);
 
 #endif

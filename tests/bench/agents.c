@@ -297,7 +297,7 @@ static void report(struct agents *agents)
     tt_json_c(&w, "first_error", agents->first_error);
     tt_json_object_end(&w);
     printf("%.*s\n", TT_STR_ARG(tt_buf_view(&line)));
-    (void)fflush(stdout); /* whoever reads it knows that it is gone */
+    (void)fflush(stdout); /* fails only if the reader has exited */
     memset(&agents->hist, 0, sizeof agents->hist);
 }
 

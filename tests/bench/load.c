@@ -1,13 +1,17 @@
-/* load: the load client. One JSON line on standard output says what was measured.
+/* The load generator's command line. It prints its measurements to standard output as one line of
+ * JSON.
  *
- *   load --mode k8s-create --endpoint 127.0.0.1:6443[,…] --ca FILE --cert FILE --key FILE
+ *   load --mode k8s-create --endpoint 127.0.0.1:6443[,...] --ca FILE --cert FILE --key FILE
  *        [--outstanding N] [--connections N] [--size BYTES] [--rate PER_SECOND] [--warmup S]
  *        [--seconds S] [--count N] [--objects N] [--watchers N] [--watch-streams N]
  *        [--namespace NAME] [--prefix TEXT] [--windows]
- * Modes: k8s-create k8s-pod k8s-update k8s-get k8s-list k8s-watch · etcd-put etcd-update etcd-range
- * etcd-watch. Connections are spread over the endpoints in turn.
- * --windows: a line on standard input ends the window being measured, with the second under way;
- * its report is printed and the next one begins at once. The end of standard input ends the run. */
+ *
+ * Modes: k8s-create, k8s-pod, k8s-update, k8s-get, k8s-list, k8s-watch, states, etcd-put,
+ * etcd-update, etcd-range, etcd-watch. Connections are assigned to the endpoints round-robin.
+ *
+ * With --windows, a line on standard input ends the measurement window at the end of the current
+ * second. The window's report is printed and the next window starts immediately. EOF on standard
+ * input ends the run. */
 #include <getopt.h>
 #include <openssl/err.h>
 #include <signal.h>
@@ -144,7 +148,7 @@ void load_report(const struct load *load)
     tt_json_c(&w, "first_error", load->first_error);
     tt_json_object_end(&w);
     printf("%.*s\n", TT_STR_ARG(tt_buf_view(&line)));
-    (void)fflush(stdout); /* whoever reads it knows that it is gone */
+    (void)fflush(stdout); /* fails only if the reader has exited */
     tt_buf_fini(&line);
 }
 

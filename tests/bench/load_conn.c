@@ -1,6 +1,7 @@
-/* A connection: blocking connect and handshake (set-up is not measured), then non-blocking under
- * epoll. Frames of a loop turn are coalesced and leave in full records. A connection that is lost
- * fails its operations and is opened again a moment later. */
+/* Manages one connection. The connect and the handshake block, because setup is not measured. After
+ * that, the socket is non-blocking and driven by epoll. Frames from one loop iteration are
+ * coalesced into full TLS records. A lost connection fails its operations and is reopened after a
+ * short delay. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +17,7 @@
 enum {
     OUT_MAX = 256 << 10,
     RECORD = 16384,
-    FILL_MAX = OUT_MAX - 2 * RECORD, /* leaves room for one more frame */
+    FILL_MAX = OUT_MAX - 2 * RECORD, /* leaves space for one more frame */
     STREAM_WINDOW = 1 << 20,
     CONN_WINDOW = 64 << 20,
     RETRY_NS = 100 * 1000 * 1000
@@ -100,7 +101,7 @@ static int on_close(nghttp2_session *session, int32_t stream_id, uint32_t error_
     return 0;
 }
 
-/* Says only how much goes into the next frame: send_body writes it. */
+/* Returns the size of the next DATA frame without copying data; send_body writes the frame. */
 static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *buf, size_t size,
                          uint32_t *data_flags, nghttp2_data_source *source, void *user)
 {
@@ -121,8 +122,8 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *b
     return (ssize_t)(rest < size ? rest : size);
 }
 
-/* A frame of the body goes straight to where records are made from; a full buffer leaves it for
- * the next fill. */
+/* Writes a DATA frame directly into the output buffer. If the buffer is full, the frame is deferred
+ * to the next fill. */
 static int send_body(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head,
                      size_t size, nghttp2_data_source *source, void *user)
 {
@@ -151,7 +152,8 @@ nghttp2_session_callbacks *load_callbacks(void)
     return cb;
 }
 
-/* Names are literals; values, too, or belong to the operation or the connection: none is copied. */
+/* Sets a header without copying it and returns 1. Names are literals. Values are literals or belong
+ * to the operation or the connection. */
 static size_t put(nghttp2_nv *nv, struct tt_str name, struct tt_str value)
 {
     memcpy(&nv->name, &name.ptr, sizeof nv->name);
@@ -218,7 +220,7 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
     }
 }
 
-/* ---- the socket ---- */
+/* ---- socket ---- */
 
 static int dial(const char *endpoint, struct tt_err *err)
 {
@@ -246,7 +248,7 @@ static int dial(const char *endpoint, struct tt_err *err)
     struct timeval patience = {.tv_sec = 3};
     int one = 1;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience); /* handshake */
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience); /* handshake timeout */
     return fd;
 }
 
@@ -258,7 +260,7 @@ static int open_session(struct load_conn *conn, struct tt_err *err)
     int r = nghttp2_option_new(&option);
     if (r == 0) {
         nghttp2_option_set_no_closed_streams(option, 1);
-        nghttp2_option_set_no_http_messaging(option, 1); /* whether headers are well-formed */
+        nghttp2_option_set_no_http_messaging(option, 1); /* skips header validation */
         r = nghttp2_session_client_new2(&conn->session, conn->load->callbacks, conn, option);
         nghttp2_option_del(option);
     }
@@ -312,7 +314,7 @@ void load_conn_lose(struct load_conn *conn, const char *why)
         (void)snprintf(load->first_error, sizeof load->first_error, "%s: %s", conn->endpoint, why);
     }
     SSL_free(conn->ssl);
-    close(conn->fd); /* leaves epoll with it */
+    close(conn->fd); /* also removes it from epoll */
     nghttp2_session_del(conn->session);
     conn->fd = -1;
     conn->ssl = NULL;
@@ -333,10 +335,11 @@ static void want_write(struct load_conn *conn, bool wanted)
     }
     conn->wants_write = wanted;
     struct epoll_event event = {.events = EPOLLIN | (wanted ? EPOLLOUT : 0u), .data.ptr = conn};
-    (void)epoll_ctl(conn->load->epoll, EPOLL_CTL_MOD, conn->fd, &event); /* it is registered */
+    (void)epoll_ctl(conn->load->epoll, EPOLL_CTL_MOD, conn->fd, &event); /* cannot fail: fd is registered */
 }
 
-/* Frames into the buffer until it holds some records; false: nothing to send. */
+/* Fills the output buffer with frames, up to several TLS records. Returns false if there is nothing
+ * to send. */
 static bool fill(struct load_conn *conn)
 {
     if (conn->out_sent < conn->out_size) {
@@ -402,7 +405,7 @@ void load_conn_read(struct load_conn *conn)
             return;
         }
         if (!SSL_has_pending(conn->ssl)) {
-            return; /* level-triggered: no second read only to hear EAGAIN */
+            return; /* level-triggered: avoids a read that returns EAGAIN */
         }
     }
 }

@@ -1,13 +1,13 @@
-/* Phases: prepare (write the objects, open the watches) → warm-up → measure → drain.
+/* Runs the phases: prepare (write the objects, open the watches), warm-up, measure, drain.
  *
- * Closed loop: as many operations as asked for are kept in flight, topped up once per turn. Open
- * loop: operations start when they are due, whatever is in flight, and their latency counts from
- * then, so that a stalled server is not flattered. With watches, the latencies are those from the
- * start of a write to its event at a watcher.
+ * A closed loop keeps the requested number of operations in flight and tops them up once per
+ * iteration. An open loop starts operations when they are due, regardless of how many are in
+ * flight, and measures latency from the due time, which avoids coordinated omission when the server
+ * stalls. In watch modes, latency is the time from the start of a write until a watcher receives
+ * its event.
  *
- * What is measured is one window, or several without a gap between them (--windows). A window is
- * made of seconds, each with a percentile of its own, so that a short bad time can be seen.
- */
+ * The measurement is one window, or several consecutive windows (--windows). Each second of a
+ * window has its own percentile, so that short latency spikes are visible. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/epoll.h>
@@ -40,11 +40,11 @@ void load_number(struct tt_buf *out, uint64_t number)
     tt_buf_append(out, digits, sizeof digits);
 }
 
-/* Sixteen bytes that are worked on at once; a comparison gives 0xff or 0 in each. */
+/* SIMD vector of 16 bytes. A comparison yields 0xff or 0 in each lane. */
 typedef uint8_t bytes16 __attribute__((vector_size(16)));
 
-/* Six bits of each random byte choose one of the 64 characters, by sums and comparisons: a table
- * would be asked for one byte at a time. */
+/* Maps the low six bits of each byte to a base64 character. Uses arithmetic and comparisons,
+ * because a lookup table would process one byte at a time. */
 static bytes16 to_base64(bytes16 random)
 {
     bytes16 six = random & 63;
@@ -78,7 +78,7 @@ void load_body_take(struct load *load, struct load_op *op, char *out, size_t siz
 {
     TT_ASSERT(size <= load_body_size(op) - op->body_sent);
     struct tt_str head = tt_str_head(tt_str_skip(tt_buf_view(&op->body), op->body_sent), size);
-    size_t skipped = op->body.len + op->pad_size; /* before the end */
+    size_t skipped = op->body.len + op->pad_size; /* offset of `end` */
     size_t to = op->body_sent + size;
     size_t tail_from = op->body_sent > skipped ? op->body_sent - skipped : 0;
     size_t tail = to > skipped ? to - skipped - tail_from : 0;
@@ -122,7 +122,8 @@ static void op_free(struct load *load, struct load_op *op)
     load->free_ops = op;
 }
 
-/* The next living connection of [first, first + count); NULL: none. */
+/* Returns the next open connection in [first, first + count), round-robin, or NULL if none is
+ * open. */
 static struct load_conn *pick(struct load *load, size_t first, size_t count, uint32_t *cursor)
 {
     for (size_t i = 0; i < count; i++) {
@@ -234,7 +235,7 @@ void load_op_done(struct load_op *op, bool was_cut)
 static void scan(struct load *load, struct tt_str bytes)
 {
     uint64_t began;
-    bool counts = load->phase == LOAD_MEASURE || load->phase == LOAD_DRAIN; /* late ones, too */
+    bool counts = load->phase == LOAD_MEASURE || load->phase == LOAD_DRAIN; /* includes late events */
     while (load_mark_next(&bytes, &began)) {
         if (counts && began >= load->measure_ns) {
             load->events++;
@@ -243,7 +244,8 @@ static void scan(struct load *load, struct tt_str bytes)
     }
 }
 
-/* A mark may lie across two pieces: the end of the last piece is kept, one byte short of a mark. */
+/* Scans a chunk of a watch stream for timestamp marks. A mark can span two chunks, so the last
+ * LOAD_MARK_SIZE - 1 bytes of each chunk are kept. */
 void load_watch_data(struct load_op *op, struct tt_str bytes)
 {
     struct load *load = op->conn->load;
@@ -259,9 +261,9 @@ void load_watch_data(struct load_op *op, struct tt_str bytes)
     memcpy(op->tail, bytes.ptr + bytes.len - op->tail_size, op->tail_size);
 }
 
-/* ---- the loop ---- */
+/* ---- event loop ---- */
 
-/* --count: no operation begins beyond it. */
+/* Reports whether --count operations have been started. */
 static bool is_enough(const struct load *load)
 {
     return load->options.count > 0 && load->sequence >= load->options.count;
@@ -311,7 +313,7 @@ static void reopen(struct load *load, uint64_t now)
     }
 }
 
-/* Whatever comes asks for the end of the window. */
+/* Reads standard input. Any data requests the end of the window, and EOF ends the run. */
 static void take_input(struct load *load)
 {
     char bytes[64];
@@ -320,7 +322,7 @@ static void take_input(struct load *load)
         return;
     }
     load->input_ended = true;
-    (void)epoll_ctl(load->epoll, EPOLL_CTL_DEL, STDIN_FILENO, NULL); /* it is registered */
+    (void)epoll_ctl(load->epoll, EPOLL_CTL_DEL, STDIN_FILENO, NULL); /* cannot fail: fd is registered */
 }
 
 static void turn(struct load *load, bool with_watches)
@@ -442,7 +444,7 @@ static void measure(struct load *load)
     }
     now = load_now();
     if (now >= load->second_ns + NS_PER_S / 2) {
-        second_end(load); /* a good part of one */
+        second_end(load); /* at least half of it has elapsed */
     }
     window_end(load, now);
 }

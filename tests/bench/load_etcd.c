@@ -1,5 +1,6 @@
-/* Requests to etcd: gRPC messages written by hand, for three small requests of its public protocol
- * (etcdserverpb KV and Watch; field numbers in the comments). */
+/* Builds requests to etcd. The gRPC messages are encoded by hand, because only three small requests
+ * of the public protocol (etcdserverpb KV and Watch) are needed. Comments name the field for each
+ * field number. */
 #include "tests/bench/load.h"
 
 enum { GRPC_PREFIX = 5, PREFIX_MAX = 30 };
@@ -13,7 +14,7 @@ static void put_varint(struct tt_buf *buf, uint64_t value)
     tt_buf_char(buf, (char)value);
 }
 
-/* A length-delimited field. */
+/* Appends a length-delimited field. */
 static void put_bytes(struct tt_buf *buf, unsigned field, struct tt_str bytes)
 {
     put_varint(buf, (uint64_t)field << 3 | 2);
@@ -36,7 +37,7 @@ static void end(struct load_op *op)
     }
 }
 
-/* Valid until the next one is made. */
+/* Returns the key for `kind` and `number`. The result is valid until the next call. */
 static struct tt_str key_of(struct load *load, const char *kind, uint64_t number)
 {
     struct tt_buf *key = &load->scratch;

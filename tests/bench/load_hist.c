@@ -1,4 +1,4 @@
-/* Latencies: the clock, marks in what is written, a histogram. */
+/* Latency measurement: the clock, timestamp marks in written values, and the histogram. */
 #include <endian.h>
 
 #include "base/clock.h"
@@ -43,7 +43,8 @@ bool load_mark_next(struct tt_str *bytes, uint64_t *ret_ns)
     return false;
 }
 
-/* Bucket of a value: its power of two and the next LOAD_HIST_SUB_BITS bits. */
+/* Returns the bucket for a value, which is determined by its power of two and the next
+ * LOAD_HIST_SUB_BITS bits. */
 
 static size_t bucket_of(uint64_t ns)
 {

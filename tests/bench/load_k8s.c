@@ -1,11 +1,12 @@
-/* Requests to tutti's Kubernetes API: ConfigMaps whose stored JSON has the wanted size, and pods;
- * and to its Step Functions API: one that was signed before. */
+/* Builds requests to tutti. For the Kubernetes API, these are Pods and ConfigMaps whose stored JSON
+ * has the configured size. For the Step Functions API, it is one presigned request. */
 #include <stdio.h>
 
 #include "tests/bench/load.h"
 
 enum {
-    /* What the server adds to what is sent: uid and creationTimestamp with their names. */
+    /* Bytes that the server adds to an object: uid and creationTimestamp, including the field
+     * names. */
     SERVER_ADDS = 91,
     LIST_LIMIT = 100
 };
@@ -32,7 +33,8 @@ static void object_path(const struct load *load, struct load_op *op, uint64_t nu
     load_number(&op->path, number);
 }
 
-/* `mark` is between prefix and number: it tells the created objects from the prepared ones. */
+/* Builds a ConfigMap. `infix` goes between the prefix and the number in its name and distinguishes
+ * created objects from prepared ones. */
 static void object_body(struct load *load, struct load_op *op, const char *mark, uint64_t number)
 {
     struct tt_buf *body = &op->body;
@@ -61,7 +63,8 @@ void load_k8s_create(struct load *load, struct load_op *op)
     object_body(load, op, load->phase == LOAD_WARMUP ? "-c0-" : "-c1-", op->sequence);
 }
 
-/* What a small service's pod says. It asks for so little that the number of pods fills a node. */
+/* Builds a Pod typical of a small service. Its resource requests are so small that a node reaches
+ * its pod limit first. */
 void load_k8s_pod(struct load *load, struct load_op *op)
 {
     struct tt_buf *body = &op->body;

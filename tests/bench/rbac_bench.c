@@ -1,7 +1,7 @@
-/* CPU of one decision by roles and bindings, and of compiling them: 300 roles of 12 rules, so many
- * bindings, callers in 5 groups.
+/* Measures the CPU time of one RBAC decision and of compiling the roles and bindings. Uses 300
+ * roles of 12 rules each, the given number of bindings, and callers that belong to 5 groups.
  *
- * rbac_bench [bindings]: prints one line per case, the median of 9 batches. */
+ * Usage: rbac_bench [bindings]. Prints one line per case, with the median of 9 batches. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -59,7 +59,7 @@ static void put_role(struct store_fixture *f, unsigned index)
     (void)store_fixture_put(f, key, json.ptr);
 }
 
-/* Who is bound where. */
+/* Subject and namespace of a binding. */
 struct bound {
     unsigned ns, name;
     bool is_group;
@@ -88,7 +88,8 @@ struct question {
     struct tt_rbac_request request;
 };
 
-/* Every caller is bound where it asks, itself or by one of its groups. */
+/* Creates QUERIES requests. Each caller has a binding in the request's namespace, either directly
+ * or through one of its groups. */
 static struct question *make_questions(struct tt_rng *rng, const struct bound *bound,
                                        uint64_t bound_count)
 {

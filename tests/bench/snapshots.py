@@ -1,15 +1,15 @@
-"""Where the snapshots and the log of a tutti server stand, as its data directory shows it.
+"""Tracks the state of a tutti server's snapshots and log by reading its data directory.
 
-A snapshot goes through these steps: its file grows under a temporary name; it is synced, renamed
-to snapshot-INDEX-TERM, and older ones than the newest two go; now whoever asked for it is answered.
-Then the log records it, its watermark says which segment is the first that is still needed, and
-the segments before that one are removed, one with each watermark.
+A snapshot file is written under a temporary name, synced, and renamed to snapshot-INDEX-TERM. All
+but the newest two snapshots are deleted, and the server responds to the request. Then the log
+records the snapshot, the log's watermark names the first segment that is still needed, and earlier
+segments are removed, one per watermark.
 
-The record was handed to the log's thread before the answer was sent. That thread writes all that
-it was handed, then a watermark, over and over; one watermark may have been under way already. So
-from the second watermark behind the answer on, the watermark knows the snapshot, and the log is
-truncated when the oldest segment in the directory is the one that it names. (Watermarks are written
-when the log grows: somebody must be writing.)
+The record is queued for the log thread before the response is sent. That thread repeatedly writes
+everything queued and then a watermark, and one watermark may already be in progress. The second
+watermark after the response therefore reflects the snapshot, and the log is truncated once the
+oldest segment in the directory is the one that this watermark names. Watermarks are written only
+when the log grows, so a client must be writing.
 """
 import concurrent.futures
 import os
@@ -24,11 +24,11 @@ POLL_S = 0.05
 SETTLED_MARKS = 2
 SNAPSHOT_NAME = re.compile("snapshot-([0-9a-f]{16})-[0-9a-f]{16}")
 SEGMENT_NAME = re.compile("segment-([0-9a-f]{16})")
-# As in raft/wal/log_format.h and log_watermark_encode: two slots, the higher generation counts.
+# Matches raft/wal/log_format.h and log_watermark_encode: two slots; the higher generation wins.
 WATERMARK_STRIDE = 4096
 WATERMARK_FIELDS = struct.Struct("<40xQQQ")  # generation, first segment needed, end
 SECTOR = 512
-# As in raft/node/node_snapshot.c: bytes of log that make a snapshot due.
+# Matches raft/node/node_snapshot.c: the log size, in bytes, that triggers a snapshot.
 DUE_MIN = 256 << 20
 DUE_PART_OF_FILE = 2
 
@@ -39,7 +39,7 @@ class DataDir:
         self.log = os.path.join(path, "member", "log")
 
     def newest(self):
-        """Index of the newest snapshot and the size of its file; zeros when there is none."""
+        """Returns the index and file size of the newest snapshot, or zeros if there is none."""
         found = [(int(match[1], 16), match[0]) for match in
                  map(SNAPSHOT_NAME.fullmatch, os.listdir(self.snapshots)) if match]
         if not found:
@@ -51,7 +51,8 @@ class DataDir:
         return any(name.endswith(".tmp") for name in os.listdir(self.snapshots))
 
     def watermark(self):
-        """Its generation, the first segment needed, and the end of the log in bytes."""
+        """Returns the watermark's generation, the first segment needed, and the log end in bytes.
+        """
         with open(os.path.join(self.log, "watermark"), "rb") as handle:
             slots = handle.read()
         generation, first, end = max(WATERMARK_FIELDS.unpack_from(slots, at)
@@ -64,21 +65,22 @@ class DataDir:
 
 
 class Snapshots:
-    """Takes snapshots of all servers at the same time and knows when the next becomes due."""
+    """Takes snapshots on all servers concurrently and tracks when the next one is due."""
 
     def __init__(self, cluster, limit_s=LIMIT_S):
         self.cluster = cluster
         self.limit_s = limit_s
         self.dirs = {name: DataDir(cluster.data_dirs[name]) for name in cluster.names()}
-        self.taken = {}  # name -> (index of the newest, end of the log when it was there)
+        self.taken = {}  # name -> (newest snapshot index, log end at that time)
 
     def together(self, step):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             return list(pool.map(step, self.dirs))
 
     def ask_all(self):
-        """When nobody writes: no snapshot is due or under way on any server afterwards. Returns the
-        seconds it took."""
+        """Requests a snapshot on every server and returns the elapsed seconds. If no client is
+        writing, no snapshot is due or in progress afterwards.
+        """
         begin = time.monotonic()
 
         def ask(name):
@@ -88,19 +90,22 @@ class Snapshots:
         return time.monotonic() - begin
 
     def settle_all(self):
-        """Waits until every log is truncated behind the newest snapshot. Somebody writes."""
+        """Waits until every log is truncated to the newest snapshot. Requires ongoing writes."""
         end = time.monotonic() + self.limit_s
         self.together(lambda name: self.settle(name, end))
 
     def take_all(self):
-        """Returns the seconds until every server has its new file (the one before the last is
-        gone by then), and until every log is truncated, too. Somebody writes."""
+        """Takes a snapshot on every server. Returns the seconds until every new file exists (the
+        third-newest is deleted by then) and until every log is truncated. Requires ongoing writes.
+        """
         begin = time.monotonic()
         steps = self.together(lambda name: self.take(name, begin))
         return max(file - begin for file, _ in steps), max(log - begin for _, log in steps)
 
     def take(self, name, begin):
-        """The same for one server, as points in time."""
+        """Takes a snapshot on one server. Returns the monotonic times at which the file was durable
+        and the log was truncated.
+        """
         directory = self.dirs[name]
         before = directory.newest()[0]
         answer = "no answer"
@@ -114,14 +119,14 @@ class Snapshots:
         return durable, time.monotonic()
 
     def ask(self, name, seconds):
-        """The answer comes when the file is durable."""
+        """Requests a snapshot. The server responds when the file is durable."""
         try:
             status, body = self.cluster.request(
                 name, "POST", "/tutti/v1/cluster/snapshot", b"{}", timeout=seconds)
         except TimeoutError:
             return "no answer"
         if status != 200:
-            time.sleep(POLL_S)  # one that was under way failed, or was asked for: asked again
+            time.sleep(POLL_S)  # another snapshot failed or was requested; the caller retries
         return f"{status} {body.decode(errors='replace')}"
 
     def settle(self, name, end):
@@ -145,7 +150,7 @@ class Snapshots:
         return BenchError(f"the snapshot of {name} is not done after {self.limit_s:.0f} s: {why}")
 
     def due_part(self):
-        """How much of the log that makes a snapshot due by itself is there, 1 being all."""
+        """Returns the largest log growth on any server as a fraction of the snapshot threshold."""
         parts = []
         for name, directory in self.dirs.items():
             due = max(DUE_MIN, directory.newest()[1] // DUE_PART_OF_FILE)
@@ -153,6 +158,6 @@ class Snapshots:
         return max(parts)
 
     def none_began(self):
-        """Since the last one was settled."""
+        """Reports whether no snapshot has started since the last one settled."""
         return not any(directory.is_taking() or directory.newest()[0] != self.taken[name][0]
                        for name, directory in self.dirs.items())

@@ -1,7 +1,9 @@
-/* CPU of bringing up a stack of N resources, as its reconciler does it: pass after pass, each of
- * them one transaction; flat, in ten layers, and as a chain. Then a pass that finds nothing to do.
+/* Measures the CPU time that the Stack controller needs to create a Stack of N resources, with one
+ * transaction per pass. The resources are independent, in ten layers, or in a chain. Also measures
+ * one idle pass afterwards.
  *
- * stack_bench [resources]: prints a line per form. Time per resource is the same for each N. */
+ * Usage: stack_bench [resources]. Prints one line per form. The time per resource should not depend
+ * on N. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -9,7 +11,7 @@
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/settle.h"
 
-enum { LAYERS = 10, TEXT_MAX = 8 << 20, RESOURCES_MAX = 7000 }; /* a Stack has at most 1 MiB */
+enum { LAYERS = 10, TEXT_MAX = 8 << 20, RESOURCES_MAX = 7000 }; /* a Stack is limited to 1 MiB */
 enum form { FLAT, LAYERED, CHAINED, FORM_COUNT };
 
 static double cpu_ms(void)
@@ -21,7 +23,8 @@ static double cpu_ms(void)
     return (double)ts.tv_sec * 1e3 + (double)ts.tv_nsec / 1e6;
 }
 
-/* What resource i refers to; itself: nothing. */
+/* Returns the index of the resource that resource `i` references, or `i` if it has no
+ * dependency. */
 static unsigned needed_by(unsigned count, enum form form, unsigned i)
 {
     unsigned layer = count / LAYERS;

@@ -1,6 +1,7 @@
-/* What the store costs: puts, gets and scans per second, memory per million objects, seconds to
- * encode and restore a snapshot. Usage: store_bench [objects [value_size [batch]]]. Prints one JSON
- * object; everything on one thread. */
+/* Measures the store on a single thread: puts, gets and scans per second, memory per million
+ * objects, and the time to encode and restore a snapshot.
+ *
+ * Usage: store_bench [objects [value_size [batch]]]. Prints one JSON object. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,8 +20,8 @@ struct bench {
     char *text; /* value_size bytes */
 };
 
-/* Processor time, not wall time: the work is one thread's and never waits, and so the figures hold
- * on a busy machine too. */
+/* Returns CPU time in seconds. The work is single-threaded and never blocks, so CPU time gives
+ * valid results even on a busy machine. */
 static double now_s(void)
 {
     struct rusage usage;
@@ -45,7 +46,7 @@ static double rss_mb(void)
 
 static struct tt_str key_of(uint64_t number, char out[80])
 {
-    /* Spread, as names of objects are. */
+    /* Scatter the keys, like real object names. */
     uint64_t spread = number * UINT64_C(0x9e3779b97f4a7c15);
     int n = snprintf(out, 80, "/api/v1/pods/team-%" PRIu64 "/web-%016" PRIx64, number % 50, spread);
     return tt_str(out, (size_t)n);
@@ -79,7 +80,7 @@ static void put(struct bench *b, uint64_t number, size_t value_size)
     }
 }
 
-/* Encoding included, as one thread does both here. */
+/* Returns puts per second, including command encoding, which runs on the same thread here. */
 static double put_rate(struct bench *b, uint64_t count, size_t value_size, bool existing)
 {
     double start = now_s();
@@ -90,7 +91,8 @@ static double put_rate(struct bench *b, uint64_t count, size_t value_size, bool 
     return (double)count / (now_s() - start);
 }
 
-/* An update as the API makes it: the key is compared and put. No key twice in a window. */
+/* Encodes an update as the API does: a compare and a put of the same key. A key must not occur
+ * twice in one window. */
 static struct tt_bytes *update_command(struct bench *b, uint64_t number, size_t value_size)
 {
     char key[80];
@@ -111,7 +113,8 @@ static struct tt_bytes *update_command(struct bench *b, uint64_t number, size_t 
     return command;
 }
 
-/* Applying alone: commands encoded beforehand, `window` at a time. */
+/* Returns applied commands per second. Commands are encoded beforehand, WINDOW at a time, and
+ * encoding is not timed. */
 static double apply_rate(struct bench *b, uint64_t count, size_t value_size)
 {
     enum { WINDOW = 4096, STRIDE = 7919 };

@@ -1,4 +1,4 @@
-"""The control machine: an inventory, ansible-playbook, and clients that write all the while."""
+"""The Ansible control node: an inventory, ansible-playbook, and clients that write continuously."""
 import base64
 import contextlib
 import glob
@@ -17,22 +17,23 @@ import yaml
 from nodes import BECOME
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-ANSIBLE = f"{ROOT}/ansible"  # where playbooks are started
+ANSIBLE = f"{ROOT}/ansible"  # working directory for playbooks
 CLUSTER = "trial"
 PATH = "/api/v1/namespaces/default/configmaps"
 TASK = re.compile(r"^TASK \[(?:\w+ : )?(.+)\] \*+$")
 RECAP = re.compile(r"^(\w+) +: ok=(\d+) +changed=(\d+) +unreachable=(\d+) +failed=(\d+)", re.M)
-# What no output may hold: private keys, tokens.
+# Matches secrets that must not appear in any output: private keys and tokens.
 SECRET = re.compile(r"PRIVATE KEY|tutti1\.(?:server|agent)\.|client-key-data")
 
 
 class Arguments(threading.Thread):
-    """Reads what all processes of all machines were started with, as anybody there can."""
+    """Scans the command lines of all processes on all machines for secrets, as any local user can.
+    """
 
     def __init__(self):
         super().__init__(daemon=True)
         self.ended = threading.Event()
-        self.secret = None  # the first command line that has one
+        self.secret = None  # the first command line that contains a secret
 
     def run(self):
         while not self.ended.wait(0.05):
@@ -60,12 +61,12 @@ class Control:
         self.dir = f"{nodes.dir}/control"
         self.kubeconfig = f"{self.dir}/admin.kubeconfig"
         self.output = ""
-        self.spent = {}  # seconds by task, of the last run
-        self.variables = {}  # of all hosts, besides those that follow from the test
+        self.spent = {}  # seconds per task in the last run
+        self.variables = {}  # variables for all hosts, in addition to the defaults
         os.makedirs(self.dir)
 
     def inventory(self, servers, agents=(), **variables):
-        """Writes it; variables that were given once stay."""
+        """Writes the inventory. Variables from earlier calls are retained."""
         self.variables.update(variables)
 
         def hosts(names):
@@ -100,7 +101,7 @@ class Control:
         )  # fmt: skip
 
     def play(self, name, *words, fails=False, **variables):
-        """Runs a playbook; what it changed, by host."""
+        """Runs a playbook and returns the number of changes per host."""
         lines, task, since = [], "", time.monotonic()
         self.spent = {}
         with Arguments() as watched, self.start(name, *words, **variables) as process:
@@ -117,7 +118,9 @@ class Control:
         return {host: int(changed) for host, _, changed, _, _ in RECAP.findall(self.output)}
 
     def interrupt(self, name, counts, **variables):
-        """Kills a run after a change by a task whose name counts; which, or None: it ended."""
+        """Runs a playbook and kills it after the first change by a task whose name `should_kill`
+        accepts. Returns that name, or None if the playbook completed.
+        """
         lines, task = [], ""
         with self.start(name, **variables) as process:
             for line in process.stdout:
@@ -131,7 +134,7 @@ class Control:
         return None
 
     def context(self):
-        """TLS as the administrator, and the servers' addresses."""
+        """Returns the administrator's TLS context and the server addresses."""
         with open(self.kubeconfig, encoding="utf-8") as handle:
             config = yaml.safe_load(handle)
         cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
@@ -147,7 +150,9 @@ class Control:
         return context, [url.removeprefix("https://").rsplit(":", 1) for url in urls]
 
     def text(self, method, path, body=None):
-        """One request as the administrator to the first server; its answer, which is no refusal."""
+        """Sends a request to the first server as the administrator, asserts that it succeeds, and
+        returns the response body.
+        """
         context, ((host, port), *_) = self.context()
         connection = http.client.HTTPSConnection(host, int(port), context=context, timeout=30)
         headers = {"Content-Type": "application/json"}
@@ -163,7 +168,7 @@ class Control:
 
 
 class Writer(threading.Thread):
-    """Writes one object after the other, at any server that answers, and takes the time of each."""
+    """Creates objects sequentially on any server that responds and records each latency."""
 
     def __init__(self, control, name, pause_s):
         super().__init__(daemon=True)
@@ -176,7 +181,9 @@ class Writer(threading.Thread):
         self.connection = None
 
     def attempt(self, name):
-        """Whether an answer came; the same request elsewhere is done once (Tutti-Request-Id)."""
+        """Tries to create one object and reports whether a non-5xx response arrived.
+        Tutti-Request-Id makes a retry on another server idempotent.
+        """
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
         headers = {"Content-Type": "application/json", "Tutti-Request-Id": f"{self.prefix}-{name}"}
         try:
@@ -221,9 +228,9 @@ class Writer(threading.Thread):
 
 
 class Load:
-    """Writers that make `per_s` writes a second together; none may fail, and none may be lost.
+    """Runs writers at a total of `per_s` writes per second. No write may fail or be lost.
 
-    How long they take is printed: a limit would be one for the machine that runs the test.
+    Latencies are printed but not checked, because a limit would depend on the test machine.
     """
 
     def __init__(self, control, name, per_s=300, writers=12):

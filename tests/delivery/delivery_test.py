@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""ansible/ on machines with a real systemd and sshd, step by step.
+"""Tests ansible/ step by step on machines with a real systemd and sshd.
 
-Usage: delivery_test.py --root DIR --package FILE.deb --runtime DIR --images FILE [STEP…]; without
-steps: all
+Usage: delivery_test.py --root DIR --package FILE.deb --runtime DIR --images FILE [STEP...]
+Runs all steps if none is given.
 """
 import argparse
 import contextlib
@@ -23,8 +23,8 @@ from nodes import Nodes, isolate, run, wait_for
 
 SERVERS = ["s1", "s2", "s3"]
 PODS = "/api/v1/namespaces/default/pods"
-# The images of the tests, one of them in the place of what holds a pod together. Where these
-# machines run, nobody may ask for more protection from the end of memory.
+# Imports the test images and tags one of them as the pod sandbox image. Processes on these machines
+# are not allowed to lower their OOM score adjustment.
 IMPORT = """
 set -e
 sed -i 's/^ *\\[plugins."io.containerd.grpc.v1.cri"\\]$/&\\nrestrict_oom_score_adj = true/' \\
@@ -34,12 +34,12 @@ ctr -n k8s.io images import --base-name tutti.local/sys /root/images.tar
 holder=$(containerd config dump | sed -n 's/.*sandbox_image = "\\(.*\\)"/\\1/p')
 ctr -n k8s.io images tag --force tutti.local/sys:pause "$holder"
 """
-# All that a server's machine shows of itself, and what may have been left behind.
+# Prints a server's journal, configuration and units, and any leftover temporary files.
 SAID = """
 journalctl --no-pager; cat /etc/tutti/* /usr/lib/systemd/system/tuttid* /dev/shm/*; true
 """
 ASK = "tuttictl --kubeconfig /etc/tutti/node.kubeconfig"
-# A folder of the machine's own, as a pod on it sees a part of it.
+# Bind-mounts a host directory into the agent's state, as for a pod's subPath mount.
 BOUND = """
 set -e
 mkdir -p /srv/kept /var/lib/tutti-agent/pods/1/parts/0
@@ -50,7 +50,7 @@ PACKAGING = ("Bring the package", "Install it")
 
 
 class Trial:
-    """The machines, who installs on them, and questions to the cluster."""
+    """Holds the machines and the control node, and queries the cluster."""
 
     def __init__(self, folder, options):
         self.dir = folder
@@ -61,7 +61,7 @@ class Trial:
         self.play = self.control.play
 
     def status(self, name="s1"):
-        """What that server says of the cluster."""
+        """Returns the cluster status as reported by the server `name`."""
         return json.loads(self.nodes.all[name].ssh(f"{ASK} cluster status -o json").stdout)
 
     def voters(self, name="s1"):
@@ -72,13 +72,15 @@ class Trial:
         assert changed and not any(changed.values()), f"{words}: {changed}: {self.control.output}"
 
     def stopped(self, reason, **variables):
-        """A run ends for that reason before it has changed anything."""
+        """Asserts that site.yml fails with `reason` before it changes anything."""
         changed = self.play("site", fails=True, **variables)
         assert reason in self.control.output and "othing was changed" in self.control.output
         assert not any(changed.values()), changed
 
     def finish(self, **variables):
-        """Runs site.yml, killed after each kind of change, until it gets through; these kinds."""
+        """Runs site.yml until it completes, killing it once after each task that makes a change.
+        Returns the names of those tasks.
+        """
         seen = set()
         while task := self.control.interrupt("site", lambda name: name not in seen, **variables):
             seen.add(task)
@@ -87,7 +89,9 @@ class Trial:
         return seen
 
     def next_package(self, change="true"):
-        """The same programs in a package of a later version, after a change to its files."""
+        """Repackages the executables with a later version, after running the shell command `change`
+        on the package's files. Returns the path of the package.
+        """
         tree = f"{self.dir}/next"
         shutil.rmtree(tree, ignore_errors=True)
         run("dpkg-deb", "-R", self.control.package, tree)
@@ -103,7 +107,7 @@ class Trial:
 
 
 def install(trial):
-    """Three bare machines become one cluster."""
+    """Three bare machines form one cluster."""
     trial.control.inventory(SERVERS)
     trial.play("site")
     spent = trial.control.spent
@@ -118,7 +122,8 @@ def install(trial):
 
 
 def metrics(trial):
-    """Prometheus watches the servers, loads the alerts, and answers what the dashboard asks."""
+    """Prometheus scrapes the servers, loads the alerts, and has data for the dashboard's queries.
+    """
     run("promtool", "test", "rules", f"{ROOT}/tests/delivery/alerts_test.yml")
     monitoring.grafana_reads_dashboard()
     assert not monitoring.short_ranges(), "too short for how often Prometheus asks by itself"
@@ -131,7 +136,7 @@ def metrics(trial):
 
 
 def again(trial):
-    """What is as it should be is left alone, and --check says so; old credentials are renewed."""
+    """A rerun changes nothing, with or without --check. Old credentials are renewed."""
     trial.unchanged()
     trial.unchanged("--check")
     os.utime(trial.control.kubeconfig, (1, 1))
@@ -159,7 +164,9 @@ def upgrade(trial):
 
 
 def back(trial):
-    """The former package and other options under load, by runs that are killed again and again."""
+    """A rollback to the previous package with new options succeeds under load, although the
+    playbook is killed repeatedly.
+    """
     trial.control.package = trial.former
     trial.control.inventory(SERVERS, tutti_server_options={"log-level": "warn"})
     with Load(trial.control, "back"):
@@ -168,7 +175,8 @@ def back(trial):
 
 
 def broken(trial):
-    """An upgrade that does not come up takes one server, and the former package brings it back."""
+    """An upgrade that fails to start affects only one server, and the previous package restores it.
+    """
     package = trial.next_package("printf '#!/bin/sh\\nexit 1\\n' >usr/bin/tuttid")
     with Load(trial.control, "broken"):
         trial.play("site", fails=True, tutti_package=package)
@@ -182,7 +190,7 @@ def broken(trial):
 
 
 def killed(trial):
-    """An upgrade under load gets through, too, by runs that are killed again and again."""
+    """An upgrade succeeds under load, although the playbook is killed repeatedly."""
     trial.control.package = trial.next_package()
     with Load(trial.control, "killed"):
         kills = trial.finish()
@@ -190,7 +198,7 @@ def killed(trial):
 
 
 def serve(trial, node):
-    """A pod that answers on that node; the id of its container."""
+    """Starts a pod that serves HTTP on `node` and returns its container ID."""
     shutil.copy(trial.images, f"{node.root}/root/images.tar")
     node.ssh(IMPORT)
     script = "mkdir /www && echo served >/www/index.html && httpd -f -p 80 -h /www"
@@ -209,7 +217,7 @@ def serve(trial, node):
 
 
 def node(trial):
-    """A node more touches that host and one server; its pods run on when its agent starts anew."""
+    """Adding a node affects only that host and one server. Its pods survive an agent restart."""
     trial.nodes.start("n1")
     new = trial.nodes.all["n1"]
     new.host_containers(trial.runtime)
@@ -225,7 +233,7 @@ def node(trial):
 
 
 def hindered(trial):
-    """Wrong addresses and a machine that is off stop the run before anything is changed."""
+    """Wrong addresses and a powered-off machine stop the run before anything is changed."""
     trial.stopped("does not have the address 10.94.7.99", tutti_address="10.94.7.99")
     trial.stopped("names s4, which is no server", tutti_replace="s3, s4")
     trial.stopped("cannot be changed on a running cluster", tutti_api_port=6444)
@@ -243,7 +251,7 @@ def hindered(trial):
 
 
 def lost_disk(trial):
-    """The server that began the cluster comes back with an empty disk: it begins no other one."""
+    """The bootstrap server returns with an empty disk and does not bootstrap a second cluster."""
     before = trial.status("s2")["clusterId"]
     trial.nodes.all["s1"].replace()
     trial.nodes.all["s1"].boot()
@@ -256,7 +264,8 @@ def lost_disk(trial):
 
 
 def majority(trial):
-    """Two of three servers are lost for good: the runbook's commands bring the cluster back."""
+    """After two of three servers are permanently lost, the runbook's commands recover the cluster.
+    """
     with open(f"{ROOT}/docs/ops/recovery.md", encoding="utf-8") as handle:
         section = handle.read().split("## Permanent loss of quorum")[1].split("\n## ")[0]
     for name in ("s2", "s3"):
@@ -273,7 +282,8 @@ def majority(trial):
 
 
 def restore(trial):
-    """All machines are lost: a cluster on new ones has what the backup has, Secrets, too."""
+    """After all machines are lost, a restore on new machines recovers the data, including Secrets.
+    """
     secret = {"metadata": {"name": "kept"}, "stringData": {"a": "b"}}
     trial.control.call("POST", "/api/v1/namespaces/default/secrets", secret)
     passphrase = "correct horse battery staple"
@@ -284,7 +294,7 @@ def restore(trial):
     trial.play("backup", tutti_passphrase=passphrase)
     trial.play("backup")
     backup = max(glob.glob(f"{trial.control.dir}/backups/{CLUSTER}-*/{CLUSTER}-*Z"))
-    # Those keys are not the keys of a cluster that has another authority.
+    # The saved keys do not belong to a cluster with a different CA.
     trial.nodes.all["s1"].ssh("cd /var/lib/tutti/pki && cat ca.crt ca.crt >new && cat new >ca.crt")
     trial.play("backup", fails=True)
     assert "cannot be restored without" in trial.control.output, trial.control.output
@@ -295,13 +305,13 @@ def restore(trial):
         trial.nodes.all[name].wait()
     trial.play("site", fails=True)
     assert "playbooks/restore.yml" in trial.control.output, trial.control.output
-    # As if the former machines had had other addresses.
+    # Simulate that the previous machines had different addresses.
     run("sed", "-i", "s/10[.]94[.]7[.]/10.94.8./", trial.control.kubeconfig)
     given = {"tutti_passphrase": passphrase, "tutti_confirm": CLUSTER,
              "tutti_backup": os.path.relpath(backup, ANSIBLE)}  # fmt: skip
     trial.play("restore", "--limit", "s2", fails=True, **given)
     assert "no --limit" in trial.control.output, trial.control.output
-    # Older playbooks kept them under another name.
+    # Older playbooks stored the keys under a different name.
     keys = f"{os.path.dirname(backup)}/keys"
     os.rename(keys, f"{keys}.away")
     trial.play("restore", fails=True, **given)
@@ -316,15 +326,15 @@ def restore(trial):
 
 
 def remove(trial):
-    """One server less, and all of it gone in the end; data only when told."""
+    """Removes one server, then uninstalls everything. Data is deleted only on request."""
     trial.nodes.all["s2"].kill()
     trial.play("remove", fails=True, tutti_remove="s3", tutti_confirm=CLUSTER)
-    trial.nodes.all["s3"].ssh("systemctl is-active tuttid-server")  # the others need it
+    trial.nodes.all["s3"].ssh("systemctl is-active tuttid-server")  # needed for quorum
     trial.nodes.all["s2"].boot()
     trial.nodes.all["s2"].wait()
     trial.nodes.all["s3"].ssh(f"{ASK} cluster check --wait 60")
     trial.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
-    # As if that run had been killed before it stopped the server.
+    # Simulate a run that was killed before it stopped the server.
     trial.nodes.all["s1"].ssh("systemctl start --no-block tuttid-server")
     trial.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
     look = "systemctl is-active tuttid-server"
@@ -339,7 +349,7 @@ def remove(trial):
     trial.play("uninstall", tutti_confirm=CLUSTER)
     look = "test ! -e /usr/bin/tuttid && test -e /var/lib/tutti/server/member"
     trial.nodes.all["s2"].ssh(look)
-    trial.play("site")  # what was kept counts again
+    trial.play("site")  # reuses the retained data
     assert trial.voters("s2") == ["s2", "s3"]
     trial.nodes.all["s2"].ssh(BOUND)
     trial.play("uninstall", tutti_confirm=CLUSTER, tutti_delete_data=True)
@@ -348,7 +358,7 @@ def remove(trial):
 
 
 def begin(trial):
-    """Bare machines, full disks, runs that are killed again and again: one cluster in the end."""
+    """Bare machines form a single cluster despite full disks and repeatedly killed runs."""
     for name in SERVERS:
         trial.nodes.all[name].replace()
         trial.nodes.all[name].boot()
@@ -365,7 +375,7 @@ def begin(trial):
     trial.play("site", fails=True)
     assert "No space left on device" in trial.control.output, trial.control.output
     full.ssh("umount /usr/lib/tutti")
-    full.ssh("dpkg --unpack /var/cache/tutti.deb")  # all files are there, but no user
+    full.ssh("dpkg --unpack /var/cache/tutti.deb")  # the files exist, but the user does not
     kills = trial.finish()
     assert len(kills) >= 8, kills
     assert len({trial.status(name)["clusterId"] for name in SERVERS}) == 1

@@ -1,4 +1,4 @@
-"""A real Prometheus that watches the cluster as docs/ops/monitoring.md says."""
+"""Runs a real Prometheus that monitors the cluster as described in docs/ops/monitoring.md."""
 import base64
 import contextlib
 import io
@@ -15,7 +15,7 @@ from control import ROOT
 
 URL = "http://127.0.0.1:9090/api/v1"
 FILES = f"{ROOT}/docs/ops/monitoring"
-JOB = "tutti-prod"  # as the documentation calls the cluster
+JOB = "tutti-prod"  # the cluster's name in the documentation
 
 
 def ask(path, **query):
@@ -24,7 +24,9 @@ def ask(path, **query):
 
 
 def configure(control, server):
-    """What the documentation shows, for these servers; the certificate is made on one of them."""
+    """Writes the documented configuration for these servers. The client certificate is created on
+    `server`.
+    """
     with open(f"{ROOT}/docs/ops/monitoring.md", encoding="utf-8") as handle:
         command, settings = re.findall(r"```(?:yaml)?\n(.*?)```", handle.read(), re.S)[:2]
     files = server.ssh(f"cd $(mktemp -d) && {{ {command} }} >&2 && tar -c . | base64").stdout
@@ -56,7 +58,9 @@ def prometheus(control, server):
 
 
 def rules_are_calm():
-    """Each alert was evaluated and none is due; the first evaluations may know one server only."""
+    """Reports whether every alert has been evaluated and none is active. The first evaluations may
+    see only one server.
+    """
     rules = [rule for group in ask("rules")["groups"] for rule in group["rules"]]
     wrong = [rule for rule in rules if rule["health"] not in ("ok", "unknown")]
     assert not wrong, wrong
@@ -64,13 +68,15 @@ def rules_are_calm():
 
 
 def alerts():
-    """What the alerts look at: a rule about a name that nobody has is in order, and never due."""
+    """Returns the metric names used by the alerts. A rule with an unknown metric is valid but never
+    fires.
+    """
     with open(f"{FILES}/alerts.yml", encoding="utf-8") as handle:
         return sorted(set(re.findall(r"\btutti_\w+", handle.read())))
 
 
 def short_ranges():
-    """Ranges that hold fewer than four samples when Prometheus asks once a minute, its default."""
+    """Returns the ranges that hold fewer than four samples at the default 1m scrape interval."""
     with open(f"{FILES}/alerts.yml", encoding="utf-8") as handle:
         text = handle.read() + "".join(dashboard())
     ranges = re.findall(r"\[(\w+)\]", text)
@@ -79,7 +85,7 @@ def short_ranges():
 
 
 def clusters():
-    """What the dashboard's list of clusters offers."""
+    """Returns the values that the dashboard's cluster selector offers."""
     with open(f"{FILES}/dashboard.json", encoding="utf-8") as handle:
         variables = json.load(handle)["templating"]["list"]
     asked = next(item["query"]["query"] for item in variables if item["name"] == "job")
@@ -92,7 +98,7 @@ def watched_servers():
 
 
 def grafana_reads_dashboard():
-    """By the library that its makers publish for dashboards; the server itself is not run."""
+    """Parses the dashboard with Grafana's dashboard library. The Grafana server is not run."""
     if not shutil.which("go"):
         print("the dashboard is not read by Grafana's library: Go is not installed", flush=True)
         return
@@ -101,7 +107,7 @@ def grafana_reads_dashboard():
 
 
 def dashboard():
-    """What the dashboard asks, as Grafana fills it in."""
+    """Returns the dashboard's queries, with variables interpolated as Grafana does."""
     with open(f"{FILES}/dashboard.json", encoding="utf-8") as handle:
         panels = json.load(handle)["panels"]
     return [

@@ -1,9 +1,8 @@
-"""Machines to install on: a real systemd and sshd each, without virtual machines or images.
+"""Provides target machines with a real systemd and sshd, without virtual machines or images.
 
-All share one root file system (tools/delivery.sh), each with an overlay of its own, and each has
-its own network, on a bridge that nothing else is on. `isolate` puts the whole test into its own
-namespaces first: with the test's end all of it is gone, and the machine's own network and mounts
-are never touched.
+All machines share one root file system (tools/delivery.sh). Each has its own overlay and its own
+network namespace on a private bridge. `isolate` first moves the whole test into new namespaces, so
+everything is cleaned up when the test exits and the host's network and mounts are never modified.
 """
 import contextlib
 import os
@@ -18,13 +17,13 @@ SUBNET = "10.94.7"
 BOOT_S = 90
 MARK = "TUTTI_DELIVERY_ISOLATED"
 SSHD = "UseDNS no\nPasswordAuthentication no\nPermitRootLogin prohibit-password\nMaxStartups 100\n"
-# In the place of sudo on the machines only: a task that asks for it on the control machine fails.
+# Replaces sudo on the target machines only, so a task that uses become on the control node fails.
 BECOME = "/root/become"
 BECOMING = """#!/bin/sh
 while [ "$1" != /bin/sh ]; do shift; done
 exec "$@"
 """
-# For containers on a node: what a machine lets root do.
+# Grants root the privileges of a real machine, which a node needs to run containers.
 FREEDOM = ["--capability=all", "--system-call-filter=@known @keyring bpf"]
 HOST_CONTAINERS = """
 mount -o remount,bind,rw /proc/sys
@@ -42,7 +41,7 @@ def run(*command, **options):
 
 
 def isolate():
-    """Starts this program again in namespaces of its own, or leaves with SKIP."""
+    """Re-executes this process in new namespaces, or exits with SKIP if that is not possible."""
     if os.environ.get(MARK):
         run("mount", "-t", "tmpfs", "tmpfs", "/run/netns")
         run("ip", "link", "set", "lo", "up")
@@ -60,7 +59,7 @@ def isolate():
 
 
 def wait_for(what, look, limit_s=120):
-    """What `look` returns as soon as it is something; nobody listening is nothing yet."""
+    """Polls `probe` and returns its first truthy result. An OSError counts as not ready."""
     end = time.monotonic() + limit_s
     while True:
         with contextlib.suppress(OSError):
@@ -71,7 +70,7 @@ def wait_for(what, look, limit_s=120):
 
 
 class Node:
-    """One machine; `number` is the end of its address."""
+    """One machine. `number` is the last octet of its address."""
 
     def __init__(self, nodes, name, number):
         self.nodes = nodes
@@ -82,7 +81,7 @@ class Node:
         self.process = None
 
     def create(self):
-        """A new disk; its network stays when there was one."""
+        """Creates a new disk. An existing network namespace is reused."""
         for part in ("upper", "work", "root"):
             os.makedirs(f"{self.dir}/{part}")
         layers = f"lowerdir={self.nodes.base},upperdir={self.dir}/upper,workdir={self.dir}/work"
@@ -137,12 +136,12 @@ class Node:
         return done
 
     def host_containers(self, packages):
-        """Makes it able to run containers, once a runtime is installed from these packages."""
+        """Prepares the machine to run containers once a runtime is installed from `packages`."""
         shutil.copytree(packages, f"{self.root}/var/lib/packages")
         self.ssh(f"set -e{HOST_CONTAINERS}")
 
     def kill(self):
-        """Off, as by its power switch."""
+        """Stops the machine abruptly, as in a power failure."""
         if self.process is not None:
             self.process.kill()
             self.process.wait()
@@ -150,7 +149,9 @@ class Node:
             wait_for(f"end of {self.name}", self.is_off)
 
     def is_off(self):
-        """Ends what outlived systemd-nspawn: it would go on answering."""
+        """Kills processes that outlived systemd-nspawn, which would otherwise keep responding.
+        Returns True if there were none.
+        """
         listed = run("ip", "netns", "pids", self.name, capture_output=True, text=True).stdout
         for pid in listed.split():
             with contextlib.suppress(ProcessLookupError):
@@ -158,7 +159,7 @@ class Node:
         return not listed
 
     def replace(self):
-        """The same address, a new disk."""
+        """Replaces the disk and keeps the address."""
         self.kill()
         run("umount", self.root)
         shutil.rmtree(self.dir)
@@ -166,7 +167,7 @@ class Node:
 
 
 class Nodes:
-    """Machines by their names, started together."""
+    """A set of machines, indexed by name and started together."""
 
     def __init__(self, folder, base):
         self.dir = folder

@@ -1,5 +1,5 @@
-/* Any bytes through the text decoders of base/: nothing may be read or written out of bounds, and
- * what is accepted must survive the way back. */
+/* Fuzzes the text decoders of base/. They must not access memory out of bounds, and accepted input
+ * must survive a round trip. */
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -25,7 +25,7 @@ static void check_base64(struct tt_str text)
     if (size >= 0) {
         TT_AUTO_FREE char *again = tt_xmalloc(tt_base64_encoded_size((size_t)size) + 1);
         size_t len = tt_base64_encode(bytes, (size_t)size, again);
-        TT_ASSERT(tt_str_eq(tt_str(again, len), text)); /* strict: one text per bytes */
+        TT_ASSERT(tt_str_eq(tt_str(again, len), text)); /* the encoding is canonical */
     }
 }
 
@@ -51,7 +51,7 @@ static void check_quote(struct tt_str text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    /* A copy of exactly this size, so that one byte too many is noticed. */
+    /* Use an exactly sized copy, so that the sanitizer detects a one-byte overrun. */
     TT_AUTO_FREE char *copy = tt_xmemdup(data, size);
     struct tt_str text = tt_str(copy, size);
     uint64_t u64;

@@ -1,5 +1,5 @@
-/* Container logs: whatever a container made its runtime write, the filter ends, takes only what it
- * was given, and never passes the byte limit. */
+/* Fuzzes the container log filter. For any log content, the filter must terminate, consume only the
+ * given input, and never exceed the byte limit. */
 #include "agent/probes/probe.h"
 #include "agent/server/log_line.h"
 
@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         TT_ASSERT(input.len <= before && tt_buf_ok(&out));
         TT_ASSERT(filter.bytes == out.len && out.len <= filter.bytes_max);
         if (input.len == before) {
-            break; /* the rest is no whole record, or the limit is reached */
+            break; /* incomplete record, or limit reached */
         }
     }
     tt_buf_fini(&out);

@@ -1,5 +1,5 @@
-/* What a container runtime sends: any bytes as any reply are refused or decoded within the arena's
- * bound, and what was decoded can be encoded again. */
+/* Fuzzes the decoding of container runtime responses. Any input must be rejected or decoded within
+ * the arena's limit, and a decoded message must encode again. */
 #include "agent/runtime/cri.h"
 #include "base/mem.h"
 #include "proto/cri.pb-c.h"

@@ -1,4 +1,4 @@
-/* Answers of something that may be a HAProxy. */
+/* Fuzzes the parsers for HAProxy responses. */
 #include "reconciler/provider/haproxy_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
     (void)haproxy_complaint(text);
     if (haproxy_read(text, &json, NULL) == TT_OK && tt_buf_ok(&json)) {
         int r = tt_json_read(arena, tt_buf_view(&json), &doc, NULL);
-        TT_ASSERT(r == TT_OK || r == TT_ETOOLARGE); /* whatever it said, we write JSON */
+        TT_ASSERT(r == TT_OK || r == TT_ETOOLARGE); /* the output is always valid JSON */
     }
     return 0;
 }

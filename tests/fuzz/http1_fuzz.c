@@ -1,14 +1,15 @@
-/* The HTTP server behind a stream of our own making: the first byte chooses HTTP/1.1 or HTTP/2, the
- * second how the rest is cut into reads. The handler answers, streams, holds or aborts by the first
- * byte of the path. Checked: no memory error, no leak, every exchange ends, accounts come out even
- * (the server asserts that when a connection goes). */
+/* Fuzzes the HTTP server through a fake TLS stream. The first byte selects HTTP/1.1 or HTTP/2, and
+ * the second byte selects the read size for the rest. The first character of the path selects
+ * whether the handler responds, streams, holds or aborts the request. Checks that there are no
+ * memory errors or leaks, that every exchange ends, and that the accounting balances, which the
+ * server asserts when a connection closes. */
 #include <unistd.h>
 
 #include "lib/http/server_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Stands in for lib/tls/stream.c. */
+/* Fake that replaces lib/tls/stream.c. */
 struct tt_tls_stream {
     struct tt_tls_stream_config config;
     size_t queued;
@@ -105,11 +106,11 @@ static void on_request(void *ctx, struct tt_http_exchange *ex)
     TT_ASSERT(request->body.ptr[request->body.len] == '\0');
     if (choice == 's') {
         tt_http_stream_begin(ex, 200, NULL, 0, NULL);
-        TT_IGNORE(tt_http_stream_write(ex, &part, 1)); /* a refusal is fine */
+        TT_IGNORE(tt_http_stream_write(ex, &part, 1)); /* may be rejected */
         tt_http_stream_end(ex);
     } else if (choice == 'a') {
         tt_http_stream_abort(ex);
-    } else if (choice != 'h') { /* held ones are cancelled when the connection goes */
+    } else if (choice != 'h') { /* held requests are cancelled on close */
         tt_http_respond(ex, choice == 'n' ? 204 : 200, NULL, 0, &part, 1);
     }
 }

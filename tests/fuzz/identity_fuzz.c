@@ -1,5 +1,5 @@
-/* Certificates (DER), requests and bundles (PEM), join tokens: whatever is accepted is canonical.
- */
+/* Fuzzes certificates (DER), CSRs and bundles (PEM), and join tokens. Accepted input must be
+ * canonical. */
 #include <openssl/x509.h>
 #include <string.h>
 
@@ -51,7 +51,7 @@ static void try_pem(struct tt_str text)
     tt_buf_fini(&bundle);
 }
 
-/* A signed request yields exactly the identity the caller named. */
+/* Checks that signing a CSR yields exactly the identity that the caller specified. */
 static void try_csr(struct tt_str text)
 {
     static struct tt_pki_ca *ca;

@@ -1,5 +1,5 @@
-/* Any bytes into the JSON parser; what parses must write back to text that parses to an equal
- * document, never deeper than allowed. */
+/* Fuzzes the JSON parser. A parsed document must respect the depth limit and serialize to text that
+ * parses to an equal document. */
 #include "lib/json/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's

@@ -1,5 +1,6 @@
-/* A line of any bytes as a JSONPath, looked up in the JSON behind it: whatever is found lies in the
- * document, a definite path finds at most one value, and a budget ends everything else. */
+/* Fuzzes JSONPath. The first line of the input is the path, and the rest is the JSON document.
+ * Every match must be part of the document, a definite path must match at most one value, and the
+ * budget must bound all other evaluations. */
 #include "lib/json/path.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's

@@ -1,4 +1,5 @@
-/* kubeconfigs: what is accepted has an endpoint and a context; nothing leaks. */
+/* Fuzzes the kubeconfig parser. An accepted kubeconfig must have an endpoint and a context, and no
+ * memory may leak. */
 #include "api/client/kubeconfig.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

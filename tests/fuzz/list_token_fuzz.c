@@ -1,5 +1,5 @@
-/* Continue tokens of lists: what is accepted stays below the list's prefix and survives the way
- * back. */
+/* Fuzzes list continue tokens. An accepted token must stay under the list's key prefix and survive
+ * a round trip. */
 #include "api/routes/objects/list_token.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

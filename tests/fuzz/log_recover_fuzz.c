@@ -1,7 +1,6 @@
-/* Recovery of the log from arbitrary bytes. The input is a little program: it lays out batches
- * (sealed with right CRCs, so that the decoder behind them is reached), then damages the image.
- * Whatever comes out must be a verdict; an accepted log must be readable and open again the same
- * way. */
+/* Fuzzes log recovery. The input is a small program that writes batches and then corrupts the
+ * image. The batches have valid CRCs, so that the record decoder is reached. Recovery must always
+ * reach a verdict. An accepted log must be readable and must reopen with the same state. */
 #include "raft/storage/disk_memory.h"
 #include "raft/wal/log.h"
 #include "raft/wal/log_model.h"
@@ -26,14 +25,15 @@ static uint64_t take(struct input *in, size_t size)
 }
 
 struct image {
-    uint8_t *bytes; /* of all segments */
-    uint64_t at;    /* sector of the next batch, from the first segment's first */
+    uint8_t *bytes; /* contents of all segments */
+    uint64_t at;    /* next batch's sector, relative to the first segment */
     uint64_t batch;
     uint64_t chain;
-    struct log_model model; /* after all records that were legal */
+    struct log_model model; /* state after all valid records */
 };
 
-/* One batch whose joined payload is `payload`; the header in front is filled in. */
+/* Fills in the batch header at the start of `payload` and writes the payload to the image as one
+ * batch. Does nothing if the batch does not fit. */
 static void lay(struct image *image, uint8_t *payload, size_t size, uint32_t records)
 {
     uint64_t count = (size + LOG_PAYLOAD - 1) / LOG_PAYLOAD;
@@ -77,7 +77,8 @@ static void lay_header(struct image *image, struct input *in)
     lay(image, payload, LOG_BATCH_HEADER + LOG_RECORD_HEADER + LOG_BASE_SIZE, 1);
 }
 
-/* A record that can follow, but for the few that the input bends. */
+/* Creates a record that is valid in the current state, except for the few that the input
+ * corrupts. */
 static struct log_record make_record(const struct image *image, struct input *in)
 {
     const struct log_state *state = &image->model.state;
@@ -104,7 +105,7 @@ static struct log_record make_record(const struct image *image, struct input *in
 
 static void lay_records(struct image *image, struct input *in)
 {
-    static uint8_t payload[16 << 10]; /* scratch of this function */
+    static uint8_t payload[16 << 10]; /* scratch buffer */
     size_t size = LOG_BATCH_HEADER;
     uint32_t records = 1 + (uint32_t)take(in, 1) % 8;
     bool snapshot = false;
@@ -174,7 +175,7 @@ static void lay_watermark(struct tt_disk_memory *memory, const struct image *ima
 
 static void check_accepted(struct tt_wal *wal, const struct tt_wal_recovered *found)
 {
-    static struct tt_wal_entry entries[TT_WAL_READ_COUNT_MAX]; /* scratch of this function */
+    static struct tt_wal_entry entries[TT_WAL_READ_COUNT_MAX]; /* scratch buffer */
     for (uint64_t index = found->first_index; index <= found->last_index;) {
         struct tt_wal_plan plan;
         int r = tt_wal_plan(wal, index, 1 << 20, &plan, NULL);
@@ -221,7 +222,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
     TT_ASSERT(r == 0);
     size_t segments = 1 + take(&in, 1) % SEGMENTS_MAX;
     lay_header(&image, &in);
-    struct image marked = image; /* the watermark sees the log as it was at some point */
+    struct image marked = image; /* the earlier state that the watermark records */
     for (size_t steps = 0; in.size > 8 && steps < 64; steps++) {
         uint64_t what = take(&in, 1) % 16;
         if (what == 0) {

@@ -1,5 +1,5 @@
-/* The manifest reader: any text is refused or gives objects that are within the bounds, that say
- * apiVersion and kind, and that know a line of the text for each of their fields. */
+/* Fuzzes the manifest reader. Any text must be rejected or yield objects that are within the
+ * limits, have an apiVersion and a kind, and map each field to a line of the text. */
 #include "ctl/common/manifest.h"
 
 #include "model/patch/three_way.h"
@@ -15,7 +15,7 @@ static void check_object(const struct ctl_object *object, size_t line_count)
     TT_ASSERT(tt_json_check(object->root, TT_YAML_VALUES_MAX + 1, NULL) == TT_OK);
     yyjson_mut_val *metadata = tt_json_member(object->root, TT_STR("metadata"));
     if (yyjson_mut_is_obj(metadata)) {
-        /* Too deep or too large is an answer too. */
+        /* This may fail if the object is too deep or too large. */
         TT_IGNORE(tt_applied_set(object->doc, object->root, NULL));
     }
 }

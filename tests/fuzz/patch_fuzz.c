@@ -1,5 +1,5 @@
-/* Patches of all kinds on a Pod: the first byte chooses the kind, the rest is the patch, or what is
- * applied. What comes out must still encode, and decode again. */
+/* Fuzzes all patch types against a Pod. The first byte selects the type, and the rest is the patch
+ * or the applied configuration. The result must encode and decode again. */
 #include "model/patch/server_side_apply.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
@@ -13,7 +13,7 @@ static const char pod[] =
 
 static struct tt_kinds *kinds_of_process(void)
 {
-    static struct tt_kinds *kinds; /* built once: a fuzzer has one thread and no end */
+    static struct tt_kinds *kinds; /* built once and never freed; single-threaded */
     if (kinds == NULL) {
         struct tt_registry *registry = NULL;
         TT_ASSERT(tt_registry_new(&registry, NULL) == TT_OK);
@@ -23,7 +23,8 @@ static struct tt_kinds *kinds_of_process(void)
     return kinds;
 }
 
-/* The Pod belongs to one manager already, so that there is something to be in conflict about. */
+/* Applies `text` with server-side apply. Another field manager owns the Pod first, so that
+ * conflicts are possible. */
 static int apply(struct tt_object *object, struct tt_str text, bool force, struct tt_issues *issues)
 {
     struct tt_manager manager = {.name = TT_STR("first"), .now_ms = 1};
@@ -61,7 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
     tt_buf_init(&buf, 4 << 20);
     uint32_t splice = 0;
     tt_issues_init(&issues, arena);
-    TT_IGNORE(tt_object_validate(&object, &issues, NULL)); /* any verdict is fine */
+    TT_IGNORE(tt_object_validate(&object, &issues, NULL)); /* any result is acceptable */
     if (tt_object_encode(&object, &buf, &splice, NULL) == TT_OK) {
         TT_ASSERT(tt_object_stored(kind, arena, tt_buf_view(&buf), 0, &again, NULL) == TT_OK);
         TT_ASSERT(buf.ptr[splice - 1] == '{');

@@ -1,8 +1,8 @@
-/* Any bytes as a peer's frame: refused, or a message within every limit whose pieces are its
- * attachment, and that survives being encoded and decoded again.
+/* Fuzzes the decoding of peer frames. A frame must be rejected, or yield a message that is within
+ * all limits, whose chunks exactly cover its attachment, and that survives a round trip.
  *
- * The first two bytes of the input say how much of the rest is the head, so that a change of either
- * part keeps the other one whole. */
+ * The first two bytes of the input give the size of the head, so that mutating either the head or
+ * the attachment leaves the other intact. */
 #include "base/intmath.h"
 #include "base/mem.h"
 #include "raft/node/node.h"
@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the nam
 
 enum { HEAD_AT = 4, TAG_SIZE = 1, CLUSTER_SIZE = 8 };
 
-/* Takes every piece as the node would; returns what is left of the attachment. */
+/* Consumes every chunk as the node would. Returns the number of attachment bytes that remain. */
 static size_t take_pieces(const Tt__Peer__Message *message, struct peer_attachment attachment)
 {
     struct tt_bytes *pieces[PEER_PIECES_MAX];
@@ -39,7 +39,7 @@ static void check_again(uint64_t cluster, Tt__Peer__Message *message,
                         const struct peer_attachment *attachment)
 {
     if (tt__peer__message__get_packed_size(message) > PEER_HEAD_SIZE_MAX) {
-        return; /* it came in a shorter form than ours */
+        return; /* the input was shorter than its re-encoding */
     }
     struct tt_bytes *parts[] = {peer_encode(cluster, message),
                                 tt_bytes_slice(attachment->frame, attachment->at,
@@ -48,7 +48,7 @@ static void check_again(uint64_t cluster, Tt__Peer__Message *message,
     Tt__Peer__Message *again = NULL;
     struct peer_attachment rest;
     int r = peer_decode(cluster, frame, &again, &rest, NULL);
-    /* Unknown fields travel along and may decide otherwise the second time. */
+    /* Unknown fields are preserved and can change the result of the second decode. */
     TT_ASSERT(r != 0 || message->base.n_unknown_fields > 0 ||
               again->body_case == message->body_case);
     if (message->body_case == TT__PEER__MESSAGE__BODY_SNAPSHOT_OFFER) {
@@ -62,7 +62,8 @@ static void check_again(uint64_t cluster, Tt__Peer__Message *message,
     tt_bytes_unref(parts[1]);
 }
 
-/* The frame: a head that begins with our cluster, then the attachment. */
+/* Builds a frame from the input: a head that starts with the `cluster` field, followed by the
+ * attachment. */
 static struct tt_bytes *frame_of(uint64_t cluster, const uint8_t *data, size_t size)
 {
     size_t head = size >= 2 ? tt_size_min(data[0] | (size_t)data[1] << 8, size - 2) : 0;

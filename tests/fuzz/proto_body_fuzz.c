@@ -1,4 +1,5 @@
-/* Any bytes as a protobuf body: what converts must be JSON. */
+/* Fuzzes the conversion of protobuf request bodies. A successful conversion must produce valid
+ * JSON. */
 #include "lib/json/json.h"
 #include "model/object/protobuf.h"
 
@@ -6,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the nam
 
 static struct tt_kinds *kinds_of_process(void)
 {
-    static struct tt_kinds *kinds; /* built once: a fuzzer has one thread and no end */
+    static struct tt_kinds *kinds; /* built once and never freed; single-threaded */
     if (kinds == NULL) {
         struct tt_registry *registry = NULL;
         TT_ASSERT(tt_registry_new(&registry, NULL) == TT_OK);

@@ -1,4 +1,5 @@
-/* Quantities and durations: what parses formats to text that parses to the same value. */
+/* Fuzzes quantities and durations. A parsed value must format to text that parses to the same
+ * value. */
 #include "model/schema/quantity.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's

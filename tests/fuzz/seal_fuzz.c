@@ -1,4 +1,5 @@
-/* The decoder of sealed values: any bytes either fail to unseal or were sealed by us. */
+/* Fuzzes the decryption of values that are encrypted at rest. Decryption must fail unless the input
+ * is an unmodified encrypted value. */
 #include "lib/tls/seal.h"
 
 #include <stdio.h>
@@ -9,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct fixed {
     struct tt_seal_ring *ring; /* one root key */
-    struct tt_buf sealed;      /* a valid value: the input is laid over it */
+    struct tt_buf sealed;      /* valid ciphertext that the input mutates */
 };
 
 static struct fixed *fixed_new(void)
@@ -40,7 +41,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct tt_str input = tt_str((const char *)data, size);
     TT_ASSERT(tt_unseal(fixed->ring, TT_STR("name"), input, &plain, NULL) != 0);
 
-    /* As a patch of a valid value, so that the key id and the wrapping are reached. */
+    /* Use the input to mutate a valid value, so that the key ID and key unwrapping code is
+     * reached. */
     TT_AUTO_BUF struct tt_buf patched;
     tt_buf_init(&patched, TT_SEAL_SIZE_MAX);
     tt_buf_str(&patched, tt_buf_view(&fixed->sealed));

@@ -1,4 +1,4 @@
-/* Label and field selectors from any text, matched against an object. */
+/* Fuzzes the parsing of label and field selectors and matches them against an object. */
 #include "model/object/selector.h"
 #include "model/schema/registry.h"
 

@@ -1,7 +1,7 @@
-/* A snapshot file as another server may send it. By the first byte either raw bytes, or chunks
- * {u8 claimed size × 64, u8 packed size, bytes} that get right checksums, a good header and the
- * right hash here, so that what expands them is reached. Reading ends, within the bounds, and says
- * the same twice. */
+/* Fuzzes snapshot files as received from another server. The first byte selects raw bytes or a list
+ * of chunks {u8 claimed size / 64, u8 packed size, bytes}. Chunks are given valid checksums, a
+ * valid header and a valid hash, so that decompression is reached. Reading must terminate, stay
+ * within the limits, and agree with verification. */
 #include <openssl/evp.h>
 
 #include "base/crc32c.h"
@@ -15,7 +15,7 @@ enum { INDEX = 7, TERM = 3, FILE_SIZE_MAX = 1 << 20 };
 
 static const char DIR[] = "/snapshots";
 
-/* Header and configuration of a good file. */
+/* Appends the header and configuration of a valid file to `head`. */
 static void good_head(struct tt_disk_memory *memory, struct tt_buf *head)
 {
     const struct tt_disk *disk = tt_disk_memory_disk(memory);
@@ -43,7 +43,8 @@ static void append_chunk(struct tt_buf *file, uint32_t claimed, struct tt_str pa
     tt_buf_str(file, packed);
 }
 
-/* The chunks of the input behind a good head, with an end mark and the right hash. */
+/* Appends the chunks from `input`, an end marker and the correct hash to `file`, which already
+ * holds a valid header. */
 static void build(struct tt_str input, struct tt_buf *file)
 {
     static const uint8_t end[SNAPSHOT_CHUNK_HEADER_SIZE];
@@ -66,7 +67,7 @@ static void build(struct tt_str input, struct tt_buf *file)
     tt_buf_append(file, hash, sizeof hash);
 }
 
-/* Code of the first failure, 0 when the whole file was read. */
+/* Reads the whole file. Returns the first error code, or 0 on success. */
 static int read_all(struct tt_snapshot_file *file, size_t file_size)
 {
     struct tt_str chunk = TT_STR_NONE;

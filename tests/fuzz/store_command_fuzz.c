@@ -1,6 +1,6 @@
-/* Any bytes as a command: refused or applied, and then the state is sound; and what the reader of
- * canonical commands takes, protobuf-c takes too and understands alike. Each input is cut into
- * commands of {u16 size, bytes} so that sequences are reached too. */
+/* Fuzzes store commands. A command must be rejected or applied, and the state must remain valid.
+ * Any command that the canonical reader accepts must decode identically with protobuf-c. The input
+ * is split into commands of {u16 size, bytes}, so that sequences are covered too. */
 #include "base/intmath.h"
 #include "store/apply.h"
 #include "tests/support/command_same.h"

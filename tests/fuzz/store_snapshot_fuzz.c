@@ -1,6 +1,6 @@
-/* Any bytes as a snapshot stream: restored or refused, never a crash. By the first byte either raw
- * bytes, or payloads {u16 size, bytes} that are framed with right checksums here, behind a head
- * that is good, so that mutations reach the records. */
+/* Fuzzes the snapshot stream reader, which must restore or reject any input without crashing. The
+ * first byte selects raw bytes or a list of payloads {u16 size, bytes}. Payloads follow a valid
+ * head and are framed with valid checksums, so that mutations reach the records. */
 #include "base/crc32c.h"
 #include "base/intmath.h"
 #include "store/snapshot.h"

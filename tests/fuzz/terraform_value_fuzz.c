@@ -1,11 +1,11 @@
-/* What a Terraform provider sends: any bytes as a value of any type are refused or read, and what
- * was read can be written, and then stays the same however often. The first byte says how long the
- * type is, which comes as JSON. */
+/* Fuzzes the values that a Terraform provider sends. Any input, for any type, must be rejected or
+ * decoded. A decoded value must encode again and then remain stable across further round trips. The
+ * first byte is the length of the type, which follows as JSON. */
 #include "reconciler/terraform/value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* False: refused, on reading or on writing. */
+/* Decodes `bytes` and encodes the value into `written`. Returns false if either step fails. */
 static bool pass_on(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str bytes,
                     struct tt_buf *written)
 {
@@ -17,7 +17,8 @@ static bool pass_on(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_s
     return tt_buf_ok(written);
 }
 
-/* The first time, fields that lack are added, which may put sets in another order. */
+/* Checks that the second and third round trips give the same bytes. The first one adds missing
+ * fields, which can reorder sets. */
 static void check(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str bytes)
 {
     struct tt_buf written[3];

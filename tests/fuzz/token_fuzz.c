@@ -1,6 +1,6 @@
-/* Bearer tokens: as they come from strangers, and with claims that our own key has signed, so that
- * what lies behind the signature is reached too. Whatever is accepted has all that is relied upon.
- */
+/* Fuzzes bearer tokens. The input is used both as an untrusted token and as claims signed with a
+ * trusted key, so that the code after signature verification is reached. An accepted token must
+ * have every claim that callers rely on. */
 #include "api/auth/account_token.h"
 #include "api/auth/jwt.h"
 

@@ -1,5 +1,5 @@
-/* Frames and hellos between servers: any split of any bytes gives the same frames or the same end.
- */
+/* Fuzzes the frames and hello messages between servers. The frames and the final result must not
+ * depend on how the input is split. */
 #include "base/intmath.h"
 #include "raft/transport/transport_frame.h"
 
@@ -7,7 +7,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { PAYLOAD_SIZE_MAX = 4096 };
 
-/* Reads all of it in steps; returns frames read, negative when it ended in an error. */
+/* Reads the input `step` bytes at a time. Returns the number of frames, or -1 minus that number if
+ * reading ended in an error. */
 static int read_in_steps(const uint8_t *data, size_t size, size_t step)
 {
     struct tt_frame_reader reader;
@@ -39,6 +40,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int whole = read_in_steps(data, size, size > 0 ? size : 1);
     TT_ASSERT(read_in_steps(data, size, 1) == whole);
     TT_ASSERT(read_in_steps(data, size, 7) == whole);
-    TT_IGNORE(tt_hello_decode(tt_str((const char *)data, size), &hello, NULL)); /* must only not crash */
+    TT_IGNORE(tt_hello_decode(tt_str((const char *)data, size), &hello, NULL)); /* only checks for crashes */
     return 0;
 }

@@ -1,5 +1,5 @@
-/* Queries and paths: whatever is accepted has no NUL, no dot segment and no slash inside a segment,
- * and encoding a decoded part gives something that decodes to the same. */
+/* Fuzzes URI queries and paths. Accepted input must have no NUL, no dot segment and no slash inside
+ * a segment, and each decoded part must survive a round trip. */
 #include <string.h>
 
 #include "lib/http/uri.h"

@@ -1,5 +1,5 @@
-/* Any bytes as a definition. One that passes the check is run, its tasks answered with their input:
- * no step may fail, and each state that is kept can be gone on from. */
+/* Fuzzes state machine definitions. A valid definition is executed, and its tasks return their
+ * input. No step may fail, and the execution must be able to resume from every saved state. */
 #include "lib/asl/asl.h"
 
 enum { STEPS_MAX = 30 };

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""A client that means harm: one kind of flood against one server, for some seconds.
+"""A malicious client that runs one kind of flood against one server for a given time.
 
 Usage: abuse.py KIND PORT PKI SECONDS
 
-It prints a line at the first blow, from which on the seconds count, and at the end how many blows
-it struck (JSON), so that a test can tell an attack from an idle loop.
-Frames of HTTP/2 are written by hand: no client library would send these.
+Prints a line at the first hit, which starts the clock, and the number of hits (JSON) at the end, so
+that a test can distinguish an attack from an idle loop. HTTP/2 frames are built by hand because no
+client library would send them.
 """
 import json
 import os
@@ -20,10 +20,10 @@ import time
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, CONTINUATION = 0, 1, 3, 4, 6, 9
 END_STREAM, END_HEADERS = 1, 4
-START_S = 30  # for the first blow
-STRANGERS = 9000  # connections kept
-BODIES = 150  # begun before it counts
-PEERS = 400  # connections kept
+START_S = 30  # timeout for the first hit
+STRANGERS = 9000  # unauthenticated connections held open
+BODIES = 150  # bodies started before hits are counted
+PEERS = 400  # peer connections held open
 LIST = "/api/v1/namespaces/default/configmaps"
 
 
@@ -33,7 +33,7 @@ def frame(kind, flags, stream, payload=b""):
 
 
 def request_block(path):
-    """The header block of a GET, without the dynamic table and without Huffman codes."""
+    """Returns the header block of a GET, without the dynamic table or Huffman coding."""
     name = path.encode()
     return b"\x82\x87\x04" + bytes([len(name)]) + name + b"\x01\x09127.0.0.1"
 
@@ -60,7 +60,7 @@ class Attack:
             self.blows += count
 
     def gathered(self, enough):
-        """One more of a crowd, which is a blow only once it is large enough."""
+        """Counts one more connection. Hits are recorded only once there are `threshold`."""
         with self.lock:
             self.crowd += 1
             blows = 0 if self.crowd < enough else self.crowd if self.crowd == enough else 1
@@ -84,7 +84,7 @@ class Attack:
         return sock
 
     def again(self, blow):
-        """blow() over and over, also after the server has had enough of a connection."""
+        """Calls hit() until the attack ends, even after the server closes a connection."""
         while self.going():
             try:
                 blow()
@@ -211,7 +211,7 @@ class Attack:
         self.threads(2, blow)
 
     def connections(self):
-        """Of one identity, of nobody, and of those who never say a word."""
+        """Opens authenticated, anonymous and idle TCP connections in turn."""
         kinds = [lambda: self.tls("h2"), lambda: self.tls("h2", ""), self.tcp]
 
         def blow():
@@ -224,8 +224,9 @@ class Attack:
         self.threads(2, blow)
 
     def idle_strangers(self):
-        """More than anybody has room for: from one address, from many, half of a handshake, a whole
-        one without a certificate. They come back when they are thrown out, and never ask."""
+        """Exceeds the limit on unauthenticated connections, from one address and from many. Some
+        start a TLS handshake; none sends a request.
+        """
         hello = client_hello()
 
         def come():
@@ -241,8 +242,9 @@ class Attack:
         self.threads(2, come)
 
     def silent_peers(self):
-        """On a port between servers: half of a handshake, or a whole one, and then no word. Who is
-        let in stays, and another one comes for each who is thrown out."""
+        """Opens connections to the peer port that stall during or after the handshake. Accepted
+        connections stay open, and each one that the server closes is replaced.
+        """
         hello = client_hello()
 
         def blow():
@@ -259,7 +261,7 @@ class Attack:
         self.threads(1, blow)
 
     def unfinished_bodies(self):
-        """To the one route that takes a body from anybody, of known length and in chunks."""
+        """Sends incomplete bodies, sized and chunked, to the only unauthenticated POST route."""
         heads = [b"Content-Length: 2000000\r\n\r\n",
                  b"Transfer-Encoding: chunked\r\n\r\n1e8480\r\n"]
 
@@ -283,7 +285,7 @@ def is_open(sock):
 
 
 def client_hello():
-    """The first bytes of a TLS client: a handshake that never goes on."""
+    """Returns a TLS ClientHello, for a handshake that is never completed."""
     incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
@@ -295,7 +297,7 @@ def client_hello():
 
 def main():
     kind, port, pki, seconds = sys.argv[1:5]
-    os.nice(5)  # the machine is the server's, as far as the scheduler can tell
+    os.nice(5)  # give the server scheduling priority
     attack = Attack(int(port), pki, float(seconds))
     getattr(attack, kind)()
     print(json.dumps({"blows": attack.blows}), flush=True)

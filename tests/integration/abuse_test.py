@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Whoever floods a server does not take it from the others: an honest client goes on without an
-error and about as fast as in quiet, and the server's memory stays bounded.
+"""Tests that a flood does not affect other clients: a legitimate client sees no errors and about
+the same latency as without the attack, and the server's memory stays bounded.
 
 Usage: abuse_test.py [--seed N] [unittest arguments]
 """
@@ -16,16 +16,16 @@ from cluster import Cluster, run_tests
 from workload import PATH, configmap
 
 FACTOR = 3
-FLOOR_S = 0.05  # below this a latency says more about the machine than about the server
+FLOOR_S = 0.05  # lower latencies measure the host rather than the server
 QUIET_S = 1
 ATTACK_S = 3
-TRIES = 5  # a busy machine may spoil some; errors are never forgiven
+TRIES = 5  # a busy host may distort latencies; errors always fail the test
 RSS_MAX_MIB = 200
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def p99(latencies):
-    """Infinite when nothing was answered in time."""
+    """Returns the 99th percentile, or infinity if no request completed in time."""
     return sorted(latencies)[int(len(latencies) * 0.99)] if latencies else math.inf
 
 
@@ -35,7 +35,7 @@ class Abuse(unittest.TestCase):
         cls.cluster = Cluster(count=1)
         cls.cluster.__enter__()
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
-        # The worst there is: an administrator, whom no rule of authorisation holds back.
+        # Worst case: the attacker is an administrator, so authorization rejects nothing.
         cls.cluster.issue("user", "mallory", "--groups", "tutti:admins")
         cls.server = cls.cluster.servers["s1"]
         with cls.server.client() as client:
@@ -49,8 +49,9 @@ class Abuse(unittest.TestCase):
         return int(line.split()[1]) // 1024
 
     def honest(self, seconds, newcomers=False):
-        """Latencies of reads and writes, one after the other; any error fails the test. newcomers:
-        every tenth comes on a new connection."""
+        """Returns the latencies of alternating writes and reads; any error fails the test. With
+        `reconnect`, every tenth request uses a new connection.
+        """
         latencies = []
         until = time.monotonic() + seconds
         with self.server.client() as client:
@@ -70,8 +71,9 @@ class Abuse(unittest.TestCase):
         return latencies
 
     def attacked(self, kind, newcomers):
-        """Latencies from the first blow on, and how many blows were struck: none when the attacker
-        himself came to nothing on a busy machine."""
+        """Runs an attack and returns the latencies from its first hit on and the number of hits,
+        which is 0 if the attacker failed to start on a busy host.
+        """
         command = [sys.executable, f"{HERE}/abuse.py", kind, str(self.server.api_port),
                    self.cluster.pki, str(ATTACK_S)]  # fmt: skip
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as attacker:
@@ -85,7 +87,9 @@ class Abuse(unittest.TestCase):
         return latencies, blows
 
     def withstand(self, kind, blows_min, newcomers=False):
-        """In one of the tries, each of which measures the quiet and the attack anew."""
+        """Asserts that latency stays within the limit in at least one attempt. Each attempt
+        measures both the baseline and the attack.
+        """
         for _ in range(TRIES):
             quiet = p99(self.honest(QUIET_S, newcomers))
             latencies, blows = self.attacked(kind, newcomers)

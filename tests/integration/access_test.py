@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Who may do what, as people meet it: roles and bindings made and used by an unmodified kubectl,
-impersonation, reviews, rights that end while they are used.
+"""Tests authorization end to end: roles and bindings created and used by an unmodified kubectl,
+impersonation, access reviews, and permissions that are revoked while in use.
 
 Usage: access_test.py --server PATH-OF-api_testd [unittest arguments]
 """
@@ -18,7 +18,7 @@ from api_server import Server
 PROGRAM = None
 TIMEOUT_S = 60
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
-CUT_S = 5  # within which a stream ends when its right has ended
+CUT_S = 5  # deadline for closing a stream after its permission is revoked
 
 
 def setUpModule():
@@ -60,7 +60,7 @@ def refused(*args, **more):
 
 
 def can(user, *question, groups=()):
-    """What `kubectl auth can-i` says; it ends with 1 for no."""
+    """Returns the result of `kubectl auth can-i`, which exits with 1 for "no"."""
     done = kubectl("auth", "can-i", *question, user=user, groups=groups)
     answer = done.stdout.split()  # "yes", or "no - " and the reason
     assert answer and answer[0] in ("yes", "no"), done.stderr
@@ -181,7 +181,7 @@ class Roles(unittest.TestCase):
 
 
 class Escalation(unittest.TestCase):
-    """Whoever may write roles gives away only what he has."""
+    """A user who may write roles can grant only the permissions that they hold."""
 
     @classmethod
     def setUpClass(cls):
@@ -296,7 +296,7 @@ class Reviews(unittest.TestCase):
 
 
 class Ending(unittest.TestCase):
-    """A right that was revoked is gone for what goes on, too."""
+    """Revoking a permission also affects requests in progress."""
 
     def test_a_stream_is_cut(self):
         run("create", "clusterrolebinding", "wat", "--clusterrole=view", "--user=nobody")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What the API refuses, and that it says all of it: malformed bodies, details of a Status, expiry.
+"""Tests how the API rejects requests: malformed bodies, Status details and expired revisions.
 
 Usage: api_refusals_test.py --server PATH-OF-api_testd [unittest arguments]
 """
@@ -10,7 +10,7 @@ from api_test import CONFIGMAPS, ApiTest, configmap
 
 
 class MalformedBodies(ApiTest):
-    """What is not understood changes nothing, and says what it did not understand."""
+    """A malformed request changes nothing, and the error identifies the malformed part."""
 
     DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
     MERGE = {"Content-Type": "application/merge-patch+json"}
@@ -116,7 +116,7 @@ class MalformedBodies(ApiTest):
 
 
 class Details(ApiTest):
-    """What clients read of a Status besides its message."""
+    """The fields of a Status that clients read besides its message."""
 
     def test_a_missing_namespace_is_what_was_not_found(self):
         path = "/api/v1/namespaces/nowhere/configmaps"
@@ -158,7 +158,7 @@ class Details(ApiTest):
 
 
 class Expiry(ApiTest):
-    """What asks for history that is gone: 410 Expired, and how to go on."""
+    """Requests for compacted history get 410 Expired and a way to continue."""
 
     def test_pages_watches_and_lists_of_the_past_expire(self):
         for i in range(6):
@@ -175,7 +175,7 @@ class Expiry(ApiTest):
         again = answer.json["metadata"]["continue"]
         rest = self.call("GET", f"{CONFIGMAPS}?continue={again}").json
         names = [item["metadata"]["name"] for item in rest["items"]]
-        self.assertEqual(names, ["e2", "e4", "e5", "e9"])  # the same place, the present revision
+        self.assertEqual(names, ["e2", "e4", "e5", "e9"])  # same position, current revision
         self.assertGreater(int(rest["metadata"]["resourceVersion"]), int(newest))
         answer = self.call("GET", f"{CONFIGMAPS}?watch=true&resourceVersion={old}")
         self.refused(answer, 410, "Expired", f"too old resource version: {old} ({newest})")

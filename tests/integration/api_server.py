@@ -1,4 +1,4 @@
-"""A test API server as a process, and HTTP requests to it with any of its identities."""
+"""Runs the test API server as a process and sends it HTTP requests as any of its users."""
 import http.client
 import json
 import os
@@ -14,7 +14,7 @@ TIMEOUT_S = 20
 
 
 class Server:
-    """api_testd in a directory of its own; use as a context manager."""
+    """An api_testd process in a temporary directory. Use as a context manager."""
 
     def __init__(self, program):
         self.program = program
@@ -44,7 +44,7 @@ class Server:
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def stop(self):
-        """Ends the process and returns its exit code."""
+        """Stops the process and returns its exit code."""
         if self.process.poll() is None:
             self.process.terminate()
             try:
@@ -57,13 +57,13 @@ class Server:
         return self.process.returncode
 
     def fail_next(self, count, code):
-        """The next `count` proposals fail with this error, a number of base/err_codes.h."""
+        """Makes the next `count` proposals fail with `code`, a value from base/err_codes.h."""
         self.process.stdin.write(f"fail {count} {code}\n".encode())
         self.process.stdin.flush()
         assert self.process.stdout.readline() == b"failing\n"
 
     def compact(self, revision):
-        """Forgets the history up to this revision."""
+        """Compacts the history up to `revision`."""
         self.process.stdin.write(f"compact {revision}\n".encode())
         self.process.stdin.flush()
         assert self.process.stdout.readline() == b"compacted TT_OK\n"
@@ -72,7 +72,7 @@ class Server:
         return os.path.join(self.dir, name)
 
     def memory(self):
-        """Bytes the process has in memory."""
+        """Returns the resident memory of the process, in bytes."""
         with open(f"/proc/{self.process.pid}/statm", encoding="ascii") as handle:
             return int(handle.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
@@ -91,14 +91,14 @@ class Server:
         return context
 
     def connect(self, user="admin"):
-        """A new connection; user None: without a client certificate."""
+        """Returns a new connection, without a client certificate if `user` is None."""
         context = self.context(user)
         return http.client.HTTPSConnection(
             "127.0.0.1", self.port, context=context, timeout=TIMEOUT_S
         )
 
     def connect_slow(self):
-        """A connection of which the server's kernel takes little that is not read."""
+        """Returns a connection with small TCP buffers, so that unread data stays in the server."""
         connection = self.connect()
         plain = socket.socket()
         plain.settimeout(TIMEOUT_S)
@@ -110,7 +110,7 @@ class Server:
         return connection
 
     def call(self, method, path, body=None, user="admin", headers=None):
-        """One request on its own connection: an Answer."""
+        """Sends one request on a new connection and returns the Response."""
         connection = self.connect(user)
         try:
             sent = dict(headers or {})
@@ -144,7 +144,7 @@ class Answer:
 
 
 class Watch:
-    """A watch stream, event by event."""
+    """A watch stream that is read one event at a time."""
 
     def __init__(self, connection, path):
         self.connection = connection
@@ -152,7 +152,7 @@ class Watch:
         self.response = connection.getresponse()
 
     def next(self):
-        """The next event, None at the end of the stream."""
+        """Returns the next event, or None at the end of the stream."""
         line = self.response.readline()
         return json.loads(line) if line else None
 

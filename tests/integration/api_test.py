@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The served API over HTTPS, as a client without a library sees it: what it answers and refuses.
+"""Tests the API with plain HTTPS requests: its responses and the requests that it rejects.
 
 Usage: api_test.py --server PATH-OF-api_testd [unittest arguments]
 """
@@ -14,9 +14,9 @@ from api_server import Server
 PROGRAM = None
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
 LOGS_LEFT = 12
-WRITERS = 40  # of one object, at once
-ATTEMPTS = 256  # of a write whose compare fails
-LOG_SIZE = 3 << 20  # of the pod `big`
+WRITERS = 40  # concurrent writers of one object
+ATTEMPTS = 256  # server-side attempts for a write whose comparison fails
+LOG_SIZE = 3 << 20  # log size of the pod `big`
 SECRETS = "/api/v1/namespaces/default/secrets"
 
 
@@ -25,7 +25,7 @@ def configmap(name, **data):
 
 
 class ApiTest(unittest.TestCase):
-    """One server for all tests of a class."""
+    """Base class that shares one server among the tests of a class."""
 
     @classmethod
     def setUpClass(cls):
@@ -99,7 +99,7 @@ class Writes(ApiTest):
         connections = [self.server.connect() for _ in range(WRITERS)]
         for connection in connections:
             connection.connect()
-        for index, connection in enumerate(connections):  # all of them at once
+        for index, connection in enumerate(connections):  # send all before reading any
             body = json.dumps({"data": {f"k{index}": "1"}})
             connection.request("PATCH", path, body, headers)
         codes = [connection.getresponse().status for connection in connections]
@@ -304,16 +304,16 @@ class Logs(ApiTest):
             connection = self.server.connect_slow()
             connection.request("GET", self.pods + "/big/log")
             self.assertEqual(connection.getresponse().status, 200)
-            for _ in range(4):  # while the agent says the rest of it
+            for _ in range(4):  # let the agent send the rest of the log
                 self.call("GET", self.pods + "/one/log")
             connection.close()
         self.call("GET", self.pods + "/one/log")
 
     def test_what_a_client_did_not_take_of_a_log_is_freed(self):
-        self.leave_logs()  # the first time takes memory that the allocator keeps for the next
+        self.leave_logs()  # warm-up: the allocator keeps this memory for the next run
         before = self.server.memory()
         self.leave_logs()
-        if not self.server.is_sanitized():  # such a one keeps what was freed, and tells leaks
+        if not self.server.is_sanitized():  # sanitizers retain freed memory and report leaks
             self.assertLess(self.server.memory() - before, LOGS_LEFT * LOG_SIZE // 2)
 
     def test_a_bound_pod_is_bound_once_and_goes_gracefully(self):
@@ -376,7 +376,7 @@ class Deletions(ApiTest):
     def test_dry_run_of_a_collection_looks_at_all_of_it(self):
         made = []
         for name in ("heavy-a", "heavy-b"):
-            body = configmap(name, text="x" * (600 << 10))  # one fills a transaction
+            body = configmap(name, text="x" * (600 << 10))  # each fills a transaction
             body["metadata"]["labels"] = {"heavy": "yes"}
             body["metadata"]["finalizers"] = ["example.com/a"]
             answer = self.call("POST", CONFIGMAPS, body)
@@ -503,7 +503,7 @@ class Watches(ApiTest):
         self.refused(answer, 422, "Invalid")
 
     def bookmarks_of_three_seconds(self):
-        """Their number, and how long the stream was open."""
+        """Returns the number of bookmarks in a 3 s watch and how long the stream was open."""
         revision = self.call("GET", CONFIGMAPS).revision
         query = f"watch=1&resourceVersion={revision}&allowWatchBookmarks=true&timeoutSeconds=3"
         begun = time.monotonic()
@@ -515,7 +515,7 @@ class Watches(ApiTest):
         return count, time.monotonic() - begun
 
     def test_bookmarks_come_each_second(self):
-        for _ in range(3):  # the clocks' ticks are late where the machine is busy
+        for _ in range(3):  # timers fire late on a busy host
             count, open_s = self.bookmarks_of_three_seconds()
             self.assertLess(count, open_s + 1, "more than one a second")
             if count in (2, 3) and abs(open_s - 3) < 1:
@@ -756,7 +756,7 @@ class Operations(ApiTest):
 
 
 def main(module, usage=__doc__):
-    """The tests of a module, whose first two arguments name the server."""
+    """Runs the tests of `module`. The first two arguments must be --server PATH."""
     global PROGRAM
     if len(sys.argv) < 3 or sys.argv[1] != "--server":
         sys.exit(usage)

@@ -1,12 +1,12 @@
-"""An AWS for tests: moto (tools/moto.sh) behind a front of ours, which can misbehave as AWS does.
+"""An AWS emulator for tests: moto (tools/moto.sh) behind a proxy that injects AWS's failures.
 
     with Aws() as aws:
-        aws.lose("RunInstances")       its next answer is lost, after the effect
-        aws.blind("DescribeInstances", 2)   the next two show nothing: what was made comes late
-        aws.slow("RunInstances")       it is refused once: too many requests
-        aws.ec2("DescribeInstances")   as somebody else would ask; an ElementTree
+        aws.lose("RunInstances")            drops the next response, after the effect
+        aws.blind("DescribeInstances", 2)   the next two are empty (eventual consistency)
+        aws.slow("RunInstances")            throttles the next request
+        aws.ec2("DescribeInstances")        queries moto directly; returns an ElementTree
 
-The front speaks TLS, as AWS does; moto behind it does not.
+The proxy uses TLS, as AWS does; moto does not.
 """
 import collections
 import http.client
@@ -36,7 +36,7 @@ THROTTLED = b"""<?xml version="1.0"?><Response><Errors><Error><Code>RequestLimit
 
 
 class Front(BaseHTTPRequestHandler):
-    """Hands requests on, and answers back, unless it was told otherwise."""
+    """Forwards requests and responses, injecting any queued fault."""
 
     protocol_version = "HTTP/1.1"
 
@@ -82,7 +82,7 @@ class Front(BaseHTTPRequestHandler):
 
 
 class Aws:
-    """The emulator, its front, and a client of its own."""
+    """The emulator, its proxy, and a client that bypasses the proxy."""
 
     def __init__(self):
         self.dir = tempfile.mkdtemp(prefix="tutti-aws-")
@@ -156,7 +156,7 @@ class Aws:
         self.tell("slow", action, times)
 
     def request(self, service, method="POST", path="/", body=b""):
-        """Straight to moto: it looks at who is asked, not at the signature."""
+        """Sends a request directly to moto, which checks the service but not the signature."""
         scope = f"AKIA/{DAY}/eu-central-1/{service}/aws4_request"
         is_rest = service in ("s3", "route53")
         kind = "application/xml" if is_rest else "application/x-www-form-urlencoded"
@@ -170,7 +170,7 @@ class Aws:
         body = urllib.parse.urlencode({"Action": action, "Version": version, **fields}).encode()
         answer = self.request(service, body=body)
         assert answer.status == 200, answer.body
-        # Names without their namespace.
+        # Strip the XML namespaces.
         root = xml.etree.ElementTree.fromstring(answer.body)
         for element in root.iter():
             element.tag = element.tag.rpartition("}")[2]
@@ -180,14 +180,14 @@ class Aws:
         return self.query("ec2", action, **fields)
 
     def instances(self, uid):
-        """(id, state) of each that was made for this object."""
+        """Returns (id, state) of each instance created for the object with this UID."""
         root = self.ec2("DescribeInstances", Filter_1_Name="tag:infra.tutti.dev/uid",
                         Filter_1_Value_1=uid)  # fmt: skip
         return [(item.findtext("instanceId"), item.findtext("instanceState/name"))
                 for item in root.iterfind("reservationSet/item/instancesSet/item")]  # fmt: skip
 
     def secret(self, name="aws"):
-        """A Secret with an account in it."""
+        """Returns a Secret with credentials for the emulator."""
         with open(f"{self.dir}/ca.crt", encoding="ascii") as file:
             return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
                     "stringData": {"accessKeyId": "AKIATEST", "secretAccessKey": "never-to-be-seen",
@@ -196,9 +196,9 @@ class Aws:
 
 
 class AwsTest(unittest.TestCase):
-    """A cluster that knows an account of the emulator, as the Secret aws."""
+    """Base class with a cluster that has the emulator's credentials in the Secret `aws`."""
 
-    options = ()  # further ones of every server
+    options = ()  # extra options for every server
 
     @classmethod
     def setUpClass(cls):
@@ -215,7 +215,7 @@ class AwsTest(unittest.TestCase):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
 
     def make(self, path, wish):
-        made = self.call("POST", path, wish, (201, 409))  # 409: the answer before was lost
+        made = self.call("POST", path, wish, (201, 409))  # 409: an earlier response was lost
         name = wish["metadata"]["name"]
         return made["metadata"].get("uid") or self.get(path, name)["metadata"]["uid"]
 
@@ -223,7 +223,7 @@ class AwsTest(unittest.TestCase):
         return self.call("GET", f"{path}/{name}")
 
     def ready(self, path, name):
-        """The condition: status, reason and message."""
+        """Returns the status, reason and message of the object's first condition."""
         for condition in self.get(path, name).get("status", {}).get("conditions", []):
             return condition["status"], condition["reason"], condition.get("message", "")
         return None, None, ""

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Buckets, target groups and names in AWS: kept as objects want them, others left alone.
+"""Tests that S3 buckets, target groups and Route 53 records are reconciled.
 
-AWS is moto behind a front that loses answers (aws.py).
+Resources that tutti does not own must not change. AWS is emulated by moto behind a proxy that drops
+responses (aws.py).
 
 Usage: aws_services_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -28,7 +29,7 @@ class Services(AwsTest):
         return answer.status, answer.body.decode()
 
     def is_safe(self, name):
-        """Encrypted, closed to the public, and tagged as its object says."""
+        """Reports whether the bucket is encrypted, blocks public access and has its tags."""
         return (
             "AES256" in self.s3("GET", f"/tutti-{name}?encryption")[1]
             and self.s3("GET", f"/tutti-{name}?publicAccessBlock")[1].count("true") == 4
@@ -44,7 +45,7 @@ class Services(AwsTest):
             self.assertEqual(self.s3("DELETE", f"/tutti-data?{what}")[0], 204)
         self.assertFalse(self.is_safe("data"))
         wish = self.get(BUCKETS, "data")
-        wish["spec"]["versioning"] = True  # which has it looked at
+        wish["spec"]["versioning"] = True  # triggers a refresh
         self.call("PUT", f"{BUCKETS}/data", wish)
         wait_for("it is put back", lambda: self.is_safe("data"))
         wait_for("all of it", lambda: "Enabled" in self.s3("GET", "/tutti-data?versioning")[1])
@@ -60,7 +61,7 @@ class Services(AwsTest):
         self.assertEqual(self.s3("GET", "/tutti-data/file"), (200, "hello"))
 
     def looks_from_time_to_time(self):
-        """What somebody changes is told of one bucket, and put back in the other."""
+        """Checks that periodic refresh reports drift in one bucket and repairs it in another."""
         self.make(BUCKETS, self.bucket("told", driftPolicy="Report", deletionPolicy="Delete"))
         for name in ("data", "told"):
             self.wait_ready(BUCKETS, name)
@@ -137,7 +138,7 @@ class Services(AwsTest):
         return re.search("hostedzone/([A-Z0-9]+)<", answer)[1]
 
     def records_of(self, zone):
-        """{(name, type): values} in Route 53."""
+        """Returns {(name, type): values} for the zone's records in Route 53."""
         path = f"/2013-04-01/hostedzone/{zone}/rrset"
         text = self.aws.request("route53", "GET", path).body.decode()
         found = {}
@@ -170,7 +171,7 @@ class Services(AwsTest):
         wait_for("it is changed", lambda: self.records_of(zone).get(
             ("www.example.com.", "A")) == ["192.0.2.3"])  # fmt: skip
         self.remove(RECORDS, "www")
-        for value in ("mine", 'it "is" & 1'):  # also when they are what it wants
+        for value in ("mine", 'it "is" & 1'):  # even if the values already match
             other = wish("note", "TXT", [value])
             other["metadata"]["name"] = "other"
             self.make(RECORDS, other)

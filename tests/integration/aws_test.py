@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Servers in AWS: one instance for each, whoever dies and whatever gets lost.
+"""Tests that each Server gets exactly one EC2 instance despite failovers and lost responses.
 
-AWS is moto behind a front that loses answers, shows things late and asks for less haste (aws.py).
+AWS is emulated by moto behind a proxy that drops responses, delays visibility and throttles
+requests (aws.py).
 
 Usage: aws_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -17,7 +18,7 @@ API = "/apis/infra.tutti.dev/v1/namespaces/default"
 SERVERS = f"{API}/servers"
 RULES = f"{API}/firewallrules"
 POOLS = f"{API}/serverpools"
-# A hall: its machines are there as long as it has power.
+# Provider for a data centre whose machines exist as long as the file `power` does.
 HALL = """#!/usr/bin/python3
 import os, sys
 power = os.path.dirname(os.path.realpath(__file__)) + "/power"
@@ -50,7 +51,7 @@ class Servers(AwsTest):
         return [i for i, state in self.aws.instances(uid) if state in ("pending", "running")]
 
     def allowed(self, uid):
-        """What the security group of a Server lets in."""
+        """Returns the (port, CIDR) pairs that the Server's security group allows."""
         root = self.aws.ec2("DescribeSecurityGroups", Filter_1_Name="tag:infra.tutti.dev/uid",
                             Filter_1_Value_1=uid)  # fmt: skip
         return {(item.findtext("fromPort"), source.text)
@@ -89,7 +90,7 @@ class Servers(AwsTest):
         self.assertEqual(self.alive(uid), [first])
         self.assertEqual(self.allowed(uid), set())
         self.aws.blind("DescribeInstances", 2)
-        self.make(RULES, self.rule("web", [80, 443]))  # which has it looked at
+        self.make(RULES, self.rule("web", [80, 443]))  # triggers a refresh
         wait_for("it lets them in", lambda: self.ready(RULES, "web")[1] == "Enforced")
         self.assertEqual(self.allowed(uid), {("80", "0.0.0.0/0"), ("443", "0.0.0.0/0")})
         self.assertEqual(self.alive(uid), [first])
@@ -105,7 +106,7 @@ class Servers(AwsTest):
         self.remove(SERVERS, "web")
 
     def what_is_left_of_a_rule_stays(self, uid, group):
-        """When that is its policy, though the Server itself is put back."""
+        """Checks that a rule's drift is only reported, even though its Server repairs drift."""
         rule = self.get(RULES, "web")
         rule["spec"].update(ports=[80, 443], driftPolicy="Report")
         self.call("PUT", f"{RULES}/web", rule)
@@ -120,7 +121,9 @@ class Servers(AwsTest):
         self.assertEqual(self.allowed(uid), {("80", "0.0.0.0/0")})
 
     def looks_from_time_to_time(self, uid):
-        """One rule is put back; a machine that may stay ended does."""
+        """Checks that periodic refresh repairs a rule but only reports a terminated instance whose
+        policy is to report drift.
+        """
         told = self.server("told")
         told["spec"]["driftPolicy"] = "Report"
         told_uid = self.make(SERVERS, told)
@@ -156,7 +159,7 @@ class Servers(AwsTest):
         os.unlink(f"{self.dir}/power")
         rule = self.rule("all", [80])
         rule["spec"]["servers"] = {}
-        self.make(RULES, rule)  # which has them looked at
+        self.make(RULES, rule)  # triggers a refresh of the Servers
 
         def is_healed():
             members = self.get(POOLS, "web")["status"]["members"]

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-"""Load balancers: the servers of a real HAProxy follow their objects, whatever becomes of it or of
-the leader.
+"""Tests that a real HAProxy follows the backend objects across restarts and leader failover.
 
 Usage: balancer_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -21,7 +20,7 @@ TOOL = 'cd "$1" && source tools/lib.sh && source tools/haproxy.sh && shift && "$
 
 
 class Web(http.server.ThreadingHTTPServer):
-    """A server that says its name; /slow takes until `go` is set."""
+    """A web server that responds with its name. /slow blocks until `go` is set."""
 
     def __init__(self, name, port=0):
         super().__init__(("127.0.0.1", port), Handler)
@@ -31,7 +30,7 @@ class Web(http.server.ThreadingHTTPServer):
         threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.05}).start()
 
     def handle_error(self, request, client_address):
-        """A check hangs up as soon as it has seen the status."""
+        """Ignores errors, because a health check disconnects once it has read the status."""
 
     def stop(self):
         self.go.set()
@@ -54,7 +53,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Balancer:
-    """A HAProxy, by tools/haproxy.sh."""
+    """An HAProxy process managed by tools/haproxy.sh."""
 
     def __enter__(self):
         self.dir = tempfile.mkdtemp(prefix="tutti-haproxy-")
@@ -78,7 +77,7 @@ class Balancer:
         self.tool("haproxy_stop", self.dir)
 
     def get(self, path="/", method="GET"):
-        """What a client gets: status and text."""
+        """Sends a request through the load balancer and returns the status and body."""
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         try:
             connection.request(method, path)
@@ -88,7 +87,7 @@ class Balancer:
             connection.close()
 
     def names(self):
-        """Who answers."""
+        """Returns the names of the backends that respond."""
         return {self.get()[1] for _ in range(8)}
 
 
@@ -100,7 +99,7 @@ class LoadBalancers(unittest.TestCase):
         cls.make("web", cls.balancer.api)
         cls.make("lost", free_ports(1)[0])
         silent = cls.enterClassContext(socket.create_server(("127.0.0.1", 0)))
-        cls.make("silent", silent.getsockname()[1])  # it is called, and never says a word
+        cls.make("silent", silent.getsockname()[1])  # accepts connections, never responds
 
     @classmethod
     def make(cls, name, port):
@@ -117,7 +116,7 @@ class LoadBalancers(unittest.TestCase):
         wish = {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
                 "metadata": {"name": name}, "spec": spec}  # fmt: skip
         path = f"{GROUP}/namespaces/{namespace}/loadbalancerbackends"
-        self.cluster.call("POST", path, wish, codes=(201, 409))  # 409: the answer before was lost
+        self.cluster.call("POST", path, wish, codes=(201, 409))  # 409: an earlier response was lost
 
     def serve(self, name):
         server = Web(name)
@@ -199,13 +198,13 @@ class LoadBalancers(unittest.TestCase):
         leader.start(wait=True)
 
     def order(self, *orders):
-        """Somebody's hand, by the runtime API."""
+        """Sends commands to HAProxy's runtime API, as a manual change would."""
         with socket.create_connection(("127.0.0.1", self.balancer.api), 10) as api:
             api.sendall(("; ".join(orders) + "\n").encode())
             return b"".join(iter(lambda: api.recv(4096), b"")).decode()
 
     def who_may_not_read_all_sees_what_he_may(self):
-        """Readers may not read stacks."""
+        """Checks that `tuttictl drift` works for a reader, who may not read Stacks."""
         cluster = self.cluster
         cluster.issue("user", "eve", "--groups", "tutti:readers")
         path = f"{cluster.dir}/eve.kubeconfig"
@@ -239,7 +238,7 @@ class LoadBalancers(unittest.TestCase):
         differences = self.cluster.drift()["LoadBalancerBackend/report"]
         self.assertEqual(differences, {"weight": ("7", "50")})
         self.balancer.stop()
-        self.balancer.start()  # which has lost them all: nobody's hand
+        self.balancer.start()  # losing all servers in a restart is not drift
         wait_for("all are back", lambda: self.balancer.names() == {"repair", "report", "ignore"})
         self.is_said("report", "Up")
         self.is_said("ignore", "Up")

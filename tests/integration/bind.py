@@ -1,9 +1,9 @@
-"""A real BIND for tests, what tests of record sets share, and a way to a name server on which
-messages wait, get lost or are spoilt.
+"""Support for record set tests: a real BIND, a base class, and a DNS proxy that can delay, drop or
+corrupt messages.
 
-    with Bind() as bind, Way(bind.port) as way:
-        stop = way.stop("done", "update")   # the zone is changed, nobody has heard of it
-        …                                   # make somebody send an update to way.server
+    with Bind() as bind, DnsProxy(bind.port) as proxy:
+        stop = proxy.stop("done", "update")  # the zone has changed; the response is held
+        ...                                  # cause an update to be sent to proxy.server
         stop.wait()
         stop.lose()
 """
@@ -24,7 +24,7 @@ HELD_S = 60
 
 
 class Bind:
-    """A BIND with one zone, by tools/bind.sh."""
+    """A BIND process with one zone, managed by tools/bind.sh."""
 
     def __enter__(self):
         self.dir = tempfile.mkdtemp(prefix="tutti-bind-")
@@ -50,7 +50,7 @@ class Bind:
         return sorted(done.stdout.split("\n")[:-1])
 
     def referral(self, name):
-        """The data of the records with which it refers to others, glue included."""
+        """Returns the record data of the referral for `name`, including glue."""
         done = subprocess.run(
             ["dig", "@127.0.0.1", "-p", str(self.port), "+norecurse", "+noall", "+authority",
              "+additional", "+time=2", name, "NS"], capture_output=True, text=True, timeout=30,
@@ -59,7 +59,7 @@ class Bind:
         return sorted(words[4] for words in records if words[3] != "SOA")
 
     def serial(self):
-        """Counted up by each update that changes something."""
+        """Returns the zone's serial number, which each effective update increments."""
         return int(self.ask(ZONE, "SOA")[0].split()[2])
 
     def update(self, lines):
@@ -67,7 +67,7 @@ class Bind:
 
 
 class Stop:
-    """A step at which one message waits until the test lets it go."""
+    """A step at which one message is held until the test releases it."""
 
     def __init__(self, step, kind):
         self.place = (step, kind)
@@ -79,12 +79,12 @@ class Stop:
         assert self.is_there.wait(HELD_S), f"no {self.place[1]} has {self.place[0]}"
 
     def go_on(self, instead=None):
-        """instead: what goes on in its place."""
+        """Releases the message, or sends `instead` in its place."""
         self.instead = instead
         self.may_go.set()
 
     def lose(self):
-        """The connection ends here."""
+        """Drops the message and closes the connection."""
         self.go_on(b"")
 
     def hold(self, message):
@@ -94,10 +94,11 @@ class Stop:
 
 
 class Way:
-    """A way to the name server at `port`, over TCP.
+    """A TCP proxy for the name server at `port`.
 
-    Each message, a "look" or an "update", has `arrived` here, is `done` by the server, and has
-    `ended` when whoever sent it has read the answer and closed the connection."""
+    Each message, a query or an update, passes three steps: `arrived` at the proxy, `done` by the
+    server, and `ended` once the client has read the response and closed the connection.
+    """
 
     def __init__(self, port):
         self.port = port
@@ -111,11 +112,11 @@ class Way:
         return self
 
     def __exit__(self, *_):
-        self.listener.shutdown(socket.SHUT_RDWR)  # it accepts no more
+        self.listener.shutdown(socket.SHUT_RDWR)  # unblocks accept()
         self.listener.close()
 
     def stop(self, step, kind):
-        """The next message that comes there waits."""
+        """Returns a Breakpoint that holds the next message of this kind at this step."""
         self.next = Stop(step, kind)
         return self.next
 
@@ -143,7 +144,7 @@ class Way:
                 self.come("ended", message)
 
     def come(self, step, message):
-        """What goes on; nothing: the connection ends."""
+        """Returns the message to forward; an empty one closes the connection."""
         kind = "update" if len(message) > 4 and message[4] >> 3 & 15 == 5 else "look"
         with self.lock:
             stop = self.next
@@ -154,7 +155,7 @@ class Way:
 
 
 def read_message(connection):
-    """A message behind its size; nothing at the end."""
+    """Returns one message with its length prefix, or b"" at the end of the stream."""
     message = b""
     while len(message) < 2 or len(message) < 2 + int.from_bytes(message[:2], "big"):
         piece = connection.recv(1 << 16)
@@ -165,7 +166,7 @@ def read_message(connection):
 
 
 class RecordTest(unittest.TestCase):
-    """Three servers, a BIND, and the key to its zone in a Secret."""
+    """Base class with three servers, a BIND, and the zone's TSIG key in a Secret."""
 
     @classmethod
     def setUpClass(cls):
@@ -206,7 +207,7 @@ class RecordTest(unittest.TestCase):
                  lambda: self.bind.ask(f"{name}.{ZONE}") == sorted(values), 60)  # fmt: skip
 
     def knows(self, name, value):
-        """The object says that the newest wish, this value, is in the zone."""
+        """Waits until the status reports that the latest spec, with `value`, is in the zone."""
 
         def is_known():
             item = self.call("GET", f"{PATH}/{name}")

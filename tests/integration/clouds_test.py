@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""docs/examples/clouds/run: one Stack over a hall, a cloud and a Terraform provider, as its reader
-plays it. The script itself fails when something does not come back or is left.
+"""Runs docs/examples/clouds/run: one Stack across a data centre, a cloud and a Terraform provider.
+The script itself fails if a resource is not recovered or is left behind.
 
 Usage: clouds_test.py
 """
@@ -17,7 +17,7 @@ SETS_UP = "source tools/lib.sh && source tools/packages.sh && source tools/moto.
 
 
 def why_not():
-    """Why it cannot be played here, or None."""
+    """Returns the reason why the example cannot run on this host, or None."""
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ssh", "ssh-keygen", "sshd"))):
         return "network namespaces need root, ip, ssh and sshd"
     moto = subprocess.run(["bash", "-c", SETS_UP], cwd=ROOT, env=dict(os.environ, TT_ROOT=ROOT),
@@ -31,7 +31,7 @@ def why_not():
 
 class Clouds(unittest.TestCase):
     def test_all_three_come_back_and_a_project_is_taken_over(self):
-        said = play("clouds")  # BASE_PORT moves its ports
+        said = play("clouds")  # BASE_PORT overrides its ports
         self.assertRegex(said, r"\d\.\d{3} s  page +hall 10\.[\d.]+, cloud 1[\d.]+\n")
         if shutil.which("terraform"):
             self.assertRegex(said, r"\d\.\d{3} s  notes +written by terraform\n")

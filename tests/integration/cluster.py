@@ -1,12 +1,12 @@
-"""A cluster of real server processes for tests: certificates, start, kill, pause, restart, HTTP.
+"""A test cluster of real server processes: certificates, start, kill, pause, restart, HTTP.
 
     with Cluster() as cluster:
         cluster.servers["s1"].kill()
         cluster.client().call("GET", "/tutti/v1/cluster").json
 
-The programs are $TUTTI_BUILD/tuttid and tuttictl, else those of build/, else of build/dev. With
-relay=True the servers reach each other through relay.py, which can cut them off from each other.
-Every wait is for a condition and has a limit; every process ends with the test, however it ends.
+tuttid and tuttictl are taken from $TUTTI_BUILD, build/ or build/dev, in that order. With relay=True
+the servers connect to each other through relay.py, which can partition them. Every wait has a
+condition and a timeout. Every process exits with the test, however the test ends.
 """
 import glob
 import http.client
@@ -30,7 +30,7 @@ SKIP = 77
 
 
 def programs():
-    """The directory of tuttid and tuttictl."""
+    """Returns the directory that contains tuttid and tuttictl."""
     for directory in (os.environ.get("TUTTI_BUILD"), f"{ROOT}/build", f"{ROOT}/build/dev"):
         if directory and os.access(f"{directory}/tuttid", os.X_OK):
             return directory
@@ -38,17 +38,18 @@ def programs():
 
 
 def seed_from(arguments):
-    """The seed of this run, from --seed or drawn; always printed."""
+    """Prints and returns the seed of this run: --seed, or a random one."""
     seed = arguments.seed if arguments.seed is not None else random.randrange(1 << 32)
     print(f"seed {seed}", flush=True)
     return seed
 
 
 def free_ports(count):
-    """That many ports that are this process's until it ends.
+    """Returns `count` ports that are reserved until this process exits.
 
-    A socket stays bound to each: no other run is given it, no connection goes out from it, also
-    while a server is between two starts. Listeners that allow reuse, as ours do, may share it."""
+    A socket stays bound to each port, so that no other test run or outgoing connection gets it,
+    even while a server restarts. Listeners that set SO_REUSEADDR, as tutti's do, can share it.
+    """
     first = random.randrange(*PORTS)
     found = []
     for offset in range(PORTS[1] - PORTS[0]):
@@ -60,7 +61,7 @@ def free_ports(count):
             holder.close()
             continue
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.detach()  # nobody closes it
+        holder.detach()  # stays open until exit
         found.append(port)
         if len(found) == count:
             return found
@@ -85,7 +86,7 @@ def wait_for(what, condition, timeout_s=READY_S, step_s=0.02, strict=False):
 
 
 class Unknown(Exception):
-    """A request whose effect is not known: timeout, reset, 5xx."""
+    """The outcome of a request is unknown: timeout, connection reset or 5xx."""
 
 
 class Answer:
@@ -106,10 +107,10 @@ class Answer:
 
 
 class Client:
-    """Requests to one server over one kept connection, which is made again when it breaks."""
+    """Sends requests to one server over a persistent connection, reconnecting after errors."""
 
     def __init__(self, port, context, timeout_s=5, place=None):
-        """place: the machine from which it calls, if not this one."""
+        """`place` is the machine to connect from (lan.py), or None for this host."""
         self.port = port
         self.place = place
         self.context = context
@@ -137,7 +138,7 @@ class Client:
         return connection
 
     def call(self, method, path, body=None, headers=None):
-        """The Answer, whatever its code; OSError or HTTPException when there is none."""
+        """Returns the Response for any status; raises OSError or HTTPException if none arrives."""
         if isinstance(body, (dict, list)):
             body = json.dumps(body)
         sent = {"Content-Type": "application/json"} if body is not None else {}
@@ -155,7 +156,7 @@ class Client:
             raise
 
     def try_call(self, *args, **kwargs):
-        """As call, but Unknown for no answer and for a 5xx that does not say what happened."""
+        """Returns the Response, or raises Unknown if none arrives or its status is 5xx."""
         try:
             answer = self.call(*args, **kwargs)
         except (OSError, http.client.HTTPException) as error:
@@ -166,7 +167,7 @@ class Client:
 
 
 class Server:
-    """One tuttid server process with its directory."""
+    """One tuttid server process and its directory."""
 
     def __init__(self, cluster, name, data_dir=None):
         self.cluster = cluster
@@ -176,10 +177,10 @@ class Server:
         self.log_path = f"{self.dir}/log"
         self.api_port, self.peer_port = free_ports(2)
         self.peer_address = f"127.0.0.1:{self.peer_port}"
-        self.membership = []  # --bootstrap LIST or --join …
-        self.options = []  # of this one only
+        self.membership = []  # --bootstrap LIST or --join ...
+        self.options = []  # extra options for this server
         self.process = None
-        self.pid = 0  # of tuttid, also when a wrapper started it
+        self.pid = 0  # of tuttid, even when a wrapper started it
         self.paused = False
         os.makedirs(self.dir, exist_ok=True)
 
@@ -196,17 +197,18 @@ class Server:
         ]  # fmt: skip
 
     def api_options(self):
-        """Where its API listens: for other machines, too, if the cluster has an address."""
+        """Returns the API listen options; other machines can connect if the cluster has an address.
+        """
         if not self.cluster.address:
             return ["--api-listen", f"127.0.0.1:{self.api_port}"]
         return ["--api-listen", f"0.0.0.0:{self.api_port}",
                 "--api-advertise", f"{self.cluster.address}:{self.api_port}"]  # fmt: skip
 
     def start(self, wrapper=(), wait=False):
-        """Starts it, below the wrapper's command if one is given."""
+        """Starts the server, under the `wrapper` command if one is given."""
         assert self.process is None
         with open(self.log_path, "ab") as log:
-            # The kernel ends the process with this one.
+            # The kernel kills the server when the test process exits.
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", *self.cluster.enter, *wrapper, *self.command()],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
@@ -221,7 +223,7 @@ class Server:
         return self.process is not None and self.process.poll() is None
 
     def wait_ready(self, timeout_s=READY_S):
-        """Until it answers a linearizable read, so that it is caught up with a leader."""
+        """Waits until the server serves a linearizable read, and so has caught up with a leader."""
 
         def ready():
             assert self.alive(), f"{self.name} ended with {self.process.returncode}: {self.tail()}"
@@ -234,7 +236,7 @@ class Server:
         wait_for(f"{self.name} is ready: {self.log_path}", ready, timeout_s)
 
     def wait_end(self, timeout_s=READY_S):
-        """Its exit code (negative: signal)."""
+        """Waits for the server to exit and returns its exit code (negative for a signal)."""
         code = self.process.wait(timeout_s)
         self.process = None
         return code
@@ -245,13 +247,13 @@ class Server:
         self.wait_end()
 
     def stop(self):
-        """A clean stop: its exit code."""
+        """Stops the server gracefully and returns its exit code."""
         self.resume()
         self.process.send_signal(signal.SIGTERM)
         return self.wait_end()
 
     def pause(self):
-        """Stops it; returns when every thread of it stands still."""
+        """Suspends the server with SIGSTOP and waits until all its threads have stopped."""
         self.process.send_signal(signal.SIGSTOP)
         self.paused = True
         wait_for(f"{self.name} stands still", self.is_still, 10, 0.001)
@@ -272,7 +274,7 @@ class Server:
         return Client(self.api_port, self.cluster.context(user), timeout_s, self.cluster.place)
 
     def status(self):
-        """What it says about the cluster, {} when it does not answer."""
+        """Returns the server's view of the cluster, or {} if it does not respond."""
         try:
             with self.client(timeout_s=1) as client:
                 answer = client.call("GET", "/tutti/v1/cluster")
@@ -289,14 +291,16 @@ class Server:
 
 
 class Cluster:
-    """Servers below one directory, from their certificates to their end."""
+    """Manages a set of servers and their certificates in one temporary directory."""
 
     def __init__(self, count=3, relay=False, address="", options=(), place=None):
-        """address: where other machines reach the servers; "": nowhere. options: further ones of
-        every server. place: the machine on which they are (lan.py); None: this one."""
+        """`address` is where other machines reach the servers ("" for loopback only). `options` are
+        added to every server. `place` is the machine that runs them (lan.py), or None for this
+        host.
+        """
         self.address = address
         self.place = place
-        self.enter = place.enter if place else []  # the command that leads there
+        self.enter = place.enter if place else []  # command prefix to run on that machine
         self.dir = tempfile.mkdtemp(prefix="tutti-test-")
         self.build = programs()
         self.pki = f"{self.dir}/pki"
@@ -305,7 +309,7 @@ class Cluster:
         self.with_relay = relay
         self.options = options
         self.keep = False
-        self.log_level = "debug"  # of servers and agents
+        self.log_level = "debug"  # for servers and agents
         self.contexts = {}
         self.ctl("pki", "init", "--dir", self.pki, "--cluster", "tutti-test")
         self.issue("user", "admin", "--groups", "tutti:admins")
@@ -345,8 +349,9 @@ class Cluster:
         return done.stdout
 
     def drift(self, *args):
-        """What tuttictl says that somebody has changed outside: found and wanted by kind/name and
-        field. Something must have been."""
+        """Returns the drift that tuttictl reports as {"kind/name": {field: (actual, desired)}}.
+        Fails if there is none.
+        """
         said = json.loads(self.ctl("drift", *args, "-o", "json", code=2))
         return {f"{one['kind']}/{one['name']}": {
             what["field"]: (what.get("actual"), what.get("desired")) for what in one["differences"]}
@@ -356,7 +361,7 @@ class Cluster:
         self.ctl("pki", "issue", "--dir", pki or self.pki, role, name, *args)
 
     def add_server(self, name, data_dir=None):
-        """A server with a certificate, not started."""
+        """Adds a server and issues its certificate, without starting it."""
         hosts = ("--hosts", f"localhost,127.0.0.1,{self.address}") if self.address else ()
         self.issue("server", name, "--hours", "24", *hosts)
         server = self.servers[name] = Server(self, name, data_dir)
@@ -375,14 +380,15 @@ class Cluster:
             server.start()
         for server in self.first:
             server.wait_ready()
-        # Certificates issued from now on say as of when: they count after a revocation, too.
+        # With a kubeconfig, new certificates record when they were issued, so they are valid even
+        # after an earlier revocation.
         pair = ("--cert", f"{self.pki}/admin.crt", "--key", f"{self.pki}/admin.key")
         self.ctl("kubeconfig", *(f"--server=127.0.0.1:{s.api_port}" for s in self.first),
                  "--ca", f"{self.pki}/ca.crt", *pair, "-o", f"{self.dir}/admin.kubeconfig",
                  )  # fmt: skip
 
     def context(self, user):
-        """The TLS side of a user ("": no certificate)."""
+        """Returns the TLS context of a user, without a client certificate if `user` is ""."""
         if user not in self.contexts:
             context = ssl.create_default_context(cafile=f"{self.pki}/ca.crt")
             if user:
@@ -395,14 +401,14 @@ class Cluster:
         return server.client(user, timeout_s)
 
     def call(self, method, path, body=None, headers=None, codes=(200,)):
-        """JSON from any server that runs; again while there is no leader."""
+        """Returns the JSON response of any running server, retrying while there is no leader."""
 
         def done():
             try:
                 with self.client(timeout_s=15) as client:
                     answer = client.call(method, path, body, headers)
             except (OSError, http.client.HTTPException):
-                return None  # that server was killed just then
+                return None  # the server was just killed
             return answer if answer.code < 500 else None
 
         answer = wait_for(f"{method} {path}", done, 60)
@@ -413,7 +419,7 @@ class Cluster:
         return [s for s in self.servers.values() if s.alive() and not s.paused]
 
     def find_leader(self):
-        """The running server that leads by its own word, None when there is none."""
+        """Returns the running server that claims leadership in the highest term, or None."""
         best, best_term = None, 0
         for server in self.running():
             status = server.status()
@@ -425,7 +431,7 @@ class Cluster:
         return wait_for("a leader", self.find_leader, timeout_s)
 
     def wait_equal(self, servers=None, timeout_s=READY_S):
-        """Until all have applied the same index; their states must then be the same."""
+        """Waits for equal applied indexes, asserts equal state hashes, and returns the hash."""
         seen = {}
 
         def equal():
@@ -441,14 +447,14 @@ class Cluster:
 
 
 class Settings:
-    """Of this run: its seed and how long random tests last."""
+    """Settings of this run: the seed and the length of randomized tests."""
 
     seed = 0
     rounds = 1
 
 
 def run_tests(description):
-    """The main of a test program: unittest with --seed, and --long for more rounds."""
+    """Runs the tests of the main module, with the options --seed and --long (more rounds)."""
     import argparse
     import faulthandler
     import unittest

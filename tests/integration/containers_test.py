@@ -1,7 +1,8 @@
-"""Real containers through real agents: two nodes with a containerd each, three servers.
+"""Tests real containers with three servers and two nodes, each with an agent and a containerd.
 
-Everything slow is started once and waited for where it is looked at; each test is about one promise
-and leaves the cluster as the next one needs it (they run in the order of their numbers)."""
+Slow workloads are started once, and each test waits for those that it checks. The tests run in
+numeric order, and each leaves the cluster in the state that the next one needs.
+"""
 import collections
 import glob
 import http.client
@@ -25,10 +26,10 @@ from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, mounts_below, why_not  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
-COUNTERS = ("counter", "counter-2")  # one for each client that follows
+COUNTERS = ("counter", "counter-2")  # one for each client that follows logs
 PODS = "/api/v1/namespaces/default/pods"
 REPLICAS = 3
-ROTATED_LINES = 400000  # about 30 MB of log, three times what one file may hold
+ROTATED_LINES = 400000  # about 30 MB of log, three times the file size limit
 SERVE = """
 mkdir -p /www && ln -s /config /www/config && echo "$POD_NAME" > /www/index.html
 for port in PORTS; do
@@ -86,7 +87,7 @@ def probe(command, **more):
 
 
 def helpers():
-    """The pods that tests look at later, and what they need."""
+    """Returns the pods that later tests check, with their ConfigMap and Secrets."""
     both = [
         {"name": "FROM_MAP", "valueFrom": {"configMapKeyRef": {"name": "values", "key": "word"}}},
         {"name": "FROM_SECRET", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "token"}}},
@@ -134,7 +135,7 @@ def helpers():
 
 
 def status_of(pod_object):
-    """Status of the first container, {} while there is none."""
+    """Returns the status of the first container, or {} if there is none yet."""
     return (pod_object["status"].get("containerStatuses") or [{}])[0]
 
 
@@ -152,7 +153,7 @@ def id_of(pod_object):
 
 
 class ContainersTest(unittest.TestCase):
-    """One cluster for all."""
+    """All tests share one cluster."""
 
     @classmethod
     def setUpClass(cls):
@@ -177,7 +178,7 @@ class ContainersTest(unittest.TestCase):
         failed = len(result.failures) + len(result.errors)
         super().run(result)
         if len(result.failures) + len(result.errors) > failed:
-            type(self).cluster.keep = True  # shows the ends of the logs
+            type(self).cluster.keep = True  # prints the log tails
 
     @classmethod
     def apply(cls, *objects):
@@ -201,7 +202,7 @@ class ContainersTest(unittest.TestCase):
         return self.wait_pod(name, "runs", lambda p: "running" in status_of(p).get("state", {}))
 
     def web(self):
-        """The live pods of the Deployment by name."""
+        """Returns the Deployment's pods that are not being deleted, by name."""
         items = self.get(f"{PODS}?labelSelector=app%3Dhello")["items"]
         return {p["metadata"]["name"]: p for p in items
                 if "deletionTimestamp" not in p["metadata"]}  # fmt: skip
@@ -224,7 +225,7 @@ class ContainersTest(unittest.TestCase):
             return None
 
     def pages(self, path="/"):
-        """What the web servers say, by port."""
+        """Returns the response of each web server, by port."""
         found = {port: self.fetch(port, path) for port in self.ports}
         return {port: text for port, text in found.items() if text is not None}
 
@@ -245,7 +246,7 @@ class ContainersTest(unittest.TestCase):
 
         wait_for(f"pod {name} is gone", gone, timeout_s, 0.02)
 
-    # ---- what a user sees first ----
+    # ---- basics ----
 
     def test_01_a_deployment_serves_its_config_map(self):
         names = set(self.wait_web())
@@ -325,11 +326,11 @@ class ContainersTest(unittest.TestCase):
         wait_for("the token is dead", lambda: who()[0] == 401)
 
     def access(self, pod_object):
-        """Where the node keeps what is mounted of the pod's ServiceAccount."""
+        """Returns the path of the pod's ServiceAccount volume on its node."""
         names = [volume["name"] for volume in pod_object["spec"]["volumes"]]
         return self.volume(pod_object, next(n for n in names if n.startswith("kube-api-access-")))
 
-    # ---- containers that end ----
+    # ---- container restarts ----
 
     def test_04_a_killed_container_is_restarted_and_counted(self):
         before = self.web()
@@ -377,14 +378,14 @@ class ContainersTest(unittest.TestCase):
             self.follow(command, name)
 
     def clients(self):
-        """How ours and, where it is there, kubectl are asked for logs."""
+        """Returns the `logs` command lines of tuttictl and, if installed, kubectl."""
         ours = [self.ctl.program, "logs", f"--kubeconfig={self.ctl.kubeconfig}"]
         theirs = ["kubectl", f"--kubeconfig={self.ctl.kubeconfig}",
                   f"--cache-dir={self.cluster.dir}/cache", "logs"]  # fmt: skip
         return [ours, theirs] if shutil.which("kubectl") else [ours]
 
     def follow(self, command, name):
-        """A follower sees the lines as they come, and the end when the container is killed."""
+        """Checks that `logs -f` streams new lines and exits when the container is killed."""
         counter = self.wait_running(name)
         with subprocess.Popen([*command, name, "-f", "--tail=1"], stdout=subprocess.PIPE,
                               text=True) as follower:  # fmt: skip
@@ -401,7 +402,7 @@ class ContainersTest(unittest.TestCase):
         self.assertEqual(done.stdout, f"line {last}\n")
 
     def test_06_logs_are_rotated_and_lose_nothing(self):
-        # The writer is not more than two steps ahead of its reader, who has a file of 10 MB more.
+        # The writer stays at most two steps ahead of the reader; one rotated file (10 MB) is kept.
         step = 20000
         script = (f"i=1; while [ $i -lt {ROTATED_LINES} ]; do seq $i $((i + {step - 1})); "
                   f"until [ -e /shared/$i ]; do sleep 0.05; done; sleep 0.3; i=$((i + {step})); "
@@ -447,7 +448,7 @@ class ContainersTest(unittest.TestCase):
         shy = self.wait_pod("shy", "is ready no more", lambda p: not is_ready(p))
         self.assertEqual(restarts(shy), 0)
 
-    # ---- the end of a pod ----
+    # ---- pod termination ----
 
     def assert_nothing_left(self, pod_object):
         node, uid = self.node_of(pod_object), pod_object["metadata"]["uid"]
@@ -477,7 +478,7 @@ class ContainersTest(unittest.TestCase):
         self.assert_nothing_left(polite)
         self.assert_nothing_left(deaf)
 
-    # ---- processes that end ----
+    # ---- process failures ----
 
     def test_10_a_killed_agent_adopts_what_runs(self):
         self.wait_web()
@@ -515,7 +516,9 @@ class ContainersTest(unittest.TestCase):
         leader.start(wait=True)
 
     def check_endpoint_comes_back(self):
-        """Clients that patch a status with Kubernetes' own types send port 0 along."""
+        """Checks that the agent restores its port, which typed Kubernetes clients set to 0 when
+        they patch the status.
+        """
         at = "/api/v1/nodes/n1"
         told = self.get(at)["status"]["daemonEndpoints"]
         wrong = {"status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": 0}}}}
@@ -566,11 +569,12 @@ class ContainersTest(unittest.TestCase):
         self.assertEqual(node.agent.process.pid, pid)
         self.assertTrue(self.ctl.ok("logs", "reader"))
 
-    # ---- what is told about it ----
+    # ---- Events ----
 
     def reasons(self, kind, name):
-        """Counts by reason of the Events about an object: those of an agent that was restarted are
-        others."""
+        """Returns an object's Event counts by reason, summed because a restarted agent creates new
+        Events.
+        """
         items = self.get("/api/v1/events?fieldSelector="
                          f"involvedObject.kind%3D{kind},involvedObject.name%3D{name}")["items"]
         counts = collections.Counter()
@@ -599,16 +603,16 @@ class ContainersTest(unittest.TestCase):
         self.assertRegex(metrics, r"(?m)^tutti_events_written_total [1-9]")
         self.assertRegex(metrics, r"(?m)^tutti_events_dropped_total \d")
 
-    # ---- what a pod relies on ----
+    # ---- pod spec features ----
 
     def waiting(self, name, reason="CreateContainerConfigError"):
-        """The message of a container that does not start for this reason."""
+        """Waits until the container is waiting for `reason` and returns the message."""
         found = self.wait_pod(name, f"waits: {reason}", lambda p: status_of(p).get(
             "state", {}).get("waiting", {}).get("reason") == reason)  # fmt: skip
         return status_of(found)["state"]["waiting"]["message"]
 
     def ended(self, name):
-        """How the only container of a pod that is not restarted ended."""
+        """Waits for a single-container pod to finish and returns its terminated state."""
         found = self.wait_pod(name, "ended", lambda p: p["status"]["phase"] in
                               ("Succeeded", "Failed") and status_of(p)["state"])  # fmt: skip
         return status_of(found)["state"]["terminated"]
@@ -711,7 +715,7 @@ class ContainersTest(unittest.TestCase):
                  lambda: os.path.exists(f"{self.volume(paired, 'shared')}/late"))
         self.delete(f"{PODS}/paired")
 
-    # ---- what is not there yet ----
+    # ---- unsupported features ----
 
     def test_15_what_has_no_effect_is_said(self):
         odd = pod("odd", container("exec sleep 1000"), schedulingGates=[{"name": "a/b"}])
@@ -728,7 +732,7 @@ class ContainersTest(unittest.TestCase):
             self.assertIn(f"Warning: {expected}", done.stderr)
 
     def test_17_a_pod_without_a_network_waits_and_goes_at_once(self):
-        # These nodes have no CNI configuration: there is a network for hostNetwork only.
+        # These nodes have no CNI configuration, so only hostNetwork pods can start.
         alone = pod("alone", container("exec sleep 1000"), grace_s=30, hostNetwork=False)
         self.apply(alone)
         wait_for("its Event tells why", lambda: "FailedCreatePodSandBox" in
@@ -736,9 +740,9 @@ class ContainersTest(unittest.TestCase):
         self.assertIn("network is not ready", self.ctl.ok("describe", "pod/alone"))
         self.assertEqual(self.pod("alone")["status"]["phase"], "Pending")
         self.delete(f"{PODS}/alone")
-        self.wait_gone("alone", 25)  # its grace is 30 s
+        self.wait_gone("alone", 25)  # its grace period is 30 s
 
-    # ---- a lost node ----
+    # ---- node failure ----
 
     def test_16_pods_of_a_lost_node_are_replaced(self):
         before = self.wait_web(60)

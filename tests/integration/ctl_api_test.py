@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""tuttictl against one API server whose node n1 seems to have an agent: logs of many kinds, options
-before the command, templates, sizes and roll-outs.
+"""Tests tuttictl against one API server with a fake agent on node n1: logs, options before the
+command, templates, scaling and rollouts.
 
 Usage: ctl_api_test.py --server PATH-OF-api_testd [unittest arguments]
 """
@@ -122,7 +122,7 @@ class Logs(CtlTest):
     def test_of_a_workload(self):
         done = self.run_ctl("logs", "deployment/web", "-c", "c")
         self.assertEqual(len(done.stdout.splitlines()), 1)
-        self.assertIn("/web-2/c?", done.stdout)  # the one that runs
+        self.assertIn("/web-2/c?", done.stdout)  # the running pod
         self.assertIn("pod/web-2 of the 2 of deployment.apps/web", done.stderr)
         for owner in ("deploy/web", "svc/web", "rs/expr"):
             self.assertEqual(len(self.ok("logs", owner, "--all-pods").splitlines()), 2, owner)
@@ -222,7 +222,7 @@ class Delete(CtlTest):
         make("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace",
                                     "metadata": {"name": "many"}})  # fmt: skip
         connection = server.connect()
-        for i in range(10001):  # ROUND_MAX of tuttictl and one more
+        for i in range(10001):  # tuttictl's ROUND_MAX + 1
             body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": f"c{i}"}}
             connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
             response = connection.getresponse()
@@ -235,7 +235,7 @@ class Delete(CtlTest):
 
 
 class Prune(CtlTest):
-    """What is in no manifest any more goes, and nothing else does."""
+    """Pruning deletes the objects that are no longer in a manifest, and nothing else."""
 
     CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
 
@@ -335,7 +335,7 @@ class Rollouts(CtlTest):
         self.fails(2, "only Deployments", "rollout", "status", "pod/web-1")
 
     def check_set(self, kind, plural, status, told):
-        """One revision after the other, as the reconciler keeps them."""
+        """Checks the rollout commands on a kind whose history is in ControllerRevisions."""
         path, labels = f"/apis/apps/v1/namespaces/default/{plural}", {"set": plural}
         spec = {"serviceName": "x"} if kind == "StatefulSet" else {}
         template = {"metadata": {"labels": labels},
@@ -373,7 +373,7 @@ class Rollouts(CtlTest):
 
 
 class Revisions(CtlTest):
-    """Going back, against ReplicaSets as the reconciler leaves them."""
+    """Rollbacks, with ReplicaSets as the Deployment controller creates them."""
 
     @classmethod
     def setUpClass(cls):

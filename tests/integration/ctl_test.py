@@ -1,6 +1,7 @@
-"""tuttictl against a real cluster, as people use it: manifests, looking, waiting, deleting, the
-cluster itself, identities, and the two ways back after a disaster. kubectl takes turns with it
-where it is there."""
+"""Tests tuttictl against a real cluster: apply, get, wait, delete, cluster administration,
+identities, and both forms of disaster recovery. Also tests interoperation with kubectl, if it is
+installed.
+"""
 import concurrent.futures
 import json
 import os
@@ -14,7 +15,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import SKIP, Cluster, Server, wait_for  # noqa: E402
 
-AT_ONCE_S = 15  # half the time-out of a request, which is what tries again and again come to
+AT_ONCE_S = 15  # half the request timeout, which a command that keeps retrying would reach
 MANIFEST = """\
 apiVersion: v1
 kind: ConfigMap
@@ -67,7 +68,7 @@ spec:
 
 
 class Ctl:
-    """tuttictl with a kubeconfig of its own."""
+    """Runs tuttictl with a dedicated kubeconfig."""
 
     def __init__(self, cluster, servers, user="admin"):
         self.program = f"{cluster.build}/tuttictl"
@@ -102,7 +103,9 @@ class Ctl:
 
 
 def check_apply(ctl):
-    """Created, unchanged, configured; a field given up goes; others' fields stay."""
+    """Checks created, unchanged and configured, and that a field removed from a manifest is
+    deleted.
+    """
     out = ctl.ok("apply", "-f", "-", stdin=MANIFEST)
     assert out.splitlines() == [
         "namespace/shop created", "configmap/one created", "deployment.apps/web created",
@@ -119,7 +122,7 @@ def check_apply(ctl):
 
 
 def check_kubectl(ctl):
-    """kubectl sees nothing to change in what tuttictl applied, and the other way round."""
+    """Checks that kubectl finds nothing to change in what tuttictl applied, and vice versa."""
     kubectl = shutil.which("kubectl")
     if kubectl is None:
         print("skipped: kubectl is not there", flush=True)
@@ -149,7 +152,7 @@ def check_kubectl(ctl):
 
 
 def check_rollout(ctl, kubectl):
-    """Revisions are kept: kubectl lists them and goes back to one."""
+    """Checks that both clients can list revisions and roll back."""
     path = "{.spec.template.spec.containers[0].image}"
     image = ("get", "deploy/web", "-n", "shop", f"-o=jsonpath={path}")
 
@@ -179,7 +182,7 @@ def check_rollout(ctl, kubectl):
 
 
 def check_refusals(ctl, directory):
-    """Lines of the offending fields, exit codes, and nothing changed."""
+    """Checks that invalid manifests change nothing and report line numbers and exit codes."""
     path = f"{directory}/bad.yaml"
     with open(path, "w", encoding="utf-8") as handle:
         handle.write(BAD)
@@ -197,11 +200,11 @@ def check_refusals(ctl, directory):
 
 
 def check_looking(ctl):
-    """Tables, selectors, names, describe, watch."""
+    """Checks tables, selectors, names, describe and watch."""
     out = ctl.ok("get", "ns")
     assert out.splitlines()[0].split() == ["NAME", "STATUS", "AGE"], out
     names = ctl.ok("get", "cm,deploy", "-n", "shop", "-o", "name").splitlines()
-    ours = [name for name in names if name != "configmap/kube-root-ca.crt"]  # every namespace's
+    ours = [name for name in names if name != "configmap/kube-root-ca.crt"]  # in every namespace
     assert ours == ["configmap/one", "deployment.apps/web"], names
     assert ctl.json("get", "pods", "-n", "shop", "-l", "app=none")["items"] == []
     pods = wait_for("a pod",
@@ -227,7 +230,7 @@ def check_looking(ctl):
 
 
 def check_waiting(ctl):
-    """Waiting sees the change when it happens, and says what is missing when it does not."""
+    """Checks that `wait` sees a change promptly and reports what is missing on timeout."""
     ctl.ok("wait", "cm/one", "-n", "shop", "--for=jsonpath={.data.a}=1")
     err = ctl.fails(7, "wait", "cm/one", "-n", "shop", "--for=jsonpath={.data.z}", "--timeout=1s")
     assert "is not set" in err, err
@@ -242,19 +245,19 @@ def check_waiting(ctl):
 
 
 def check_cluster(ctl, cluster):
-    """Status has what scripts rely on; leadership moves."""
+    """Checks the status fields that scripts rely on, and leadership transfer."""
     status = ctl.json("cluster", "status")
     assert status["leader"] in cluster.servers and status["revision"] > 0, status
     assert {"name", "id", "role", "state", "lastIndex"} <= set(status["members"][0]), status
     other = next(name for name in cluster.servers if name != status["leader"])
     assert f"{other} leads now" in ctl.ok("cluster", "transfer-leader", other)
-    # Each server looks at itself ten times a second, and another one may be asked now.
+    # Each server refreshes its status ten times a second, and any of them may respond.
     wait_for(f"{other} in the status", lambda: ctl.json("cluster", "status")["leader"] == other)
     ctl.ok("cluster", "snapshot")
 
 
 def check_help(ctl):
-    """Every command that is listed has help, and so have the families of commands."""
+    """Checks that every listed command and command group has help and is documented."""
     names = [line[2:27].strip() for line in ctl.ok("--help").splitlines() if line[:2] == "  "]
     assert {"get", "pki init", "cluster status", "version"} <= set(names), names
     for name in names:
@@ -274,7 +277,7 @@ def check_help(ctl):
 
 
 def check_gate(ctl, cluster):
-    """One server at a time may stop, and only while the others are in order."""
+    """Checks that `cluster check` lets one server stop at a time, if the others are healthy."""
     assert "all 3 voters are in order" in ctl.ok("cluster", "check", "--wait", "10")
     names = [server.name for server in cluster.first]
     for name in names:
@@ -291,13 +294,13 @@ def check_gate(ctl, cluster):
 
 
 def reissue(cluster, name):
-    """A removed server's certificate is revoked: a new one has to show that it is newer."""
+    """Issues a new certificate for a removed server, provably newer than its revocation."""
     Ctl(cluster, cluster.running()).ok("pki", "issue", "--dir", cluster.pki, "server", name,
                                        "--hours", "24")  # fmt: skip
 
 
 def check_removal(ctl, cluster):
-    """A leader is removed by one command at once, though it cannot hear the answer itself."""
+    """Checks that one command promptly removes the leader, which cannot see the result itself."""
     leader = ctl.json("cluster", "status")["leader"]
     began = time.monotonic()
     assert f"{leader} is no member any more" in ctl.ok("cluster", "remove", leader)
@@ -308,8 +311,8 @@ def check_removal(ctl, cluster):
         names = [member["name"] for member in status["members"]]
         return leader not in names and status["leader"] in names
 
-    wait_for(f"a status of two without {leader}", shown)  # as above
-    # Back again, as anew: what follows wants all three.
+    wait_for(f"a status of two without {leader}", shown)  # the status is cached
+    # Add the server again as a new member: later checks need all three.
     server = cluster.servers[leader]
     server.stop()
     shutil.rmtree(server.data_dir)
@@ -324,7 +327,7 @@ def check_removal(ctl, cluster):
 
 
 def check_identities(ctl, cluster):
-    """A token works once, for its name; a revoked certificate opens nothing."""
+    """Checks that a token works once and only for its name, and that revoked certificates fail."""
     out = f"{cluster.dir}/joined"
     url = f"https://127.0.0.1:{cluster.first[0].api_port}"
     token = ctl.ok("pki", "token", "agent", "--name", "n1")
@@ -341,7 +344,7 @@ def check_identities(ctl, cluster):
     quick = ["get", "ns"]
     wait_for("mallory is out", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
     check_refusal(mallory, quick)
-    # A new certificate of hers would count: by her name, it does not.
+    # A new certificate for the user is valid until the user is revoked by name.
     cluster.issue("user", "mallory", "--groups", "tutti:admins")
     mallory.ok(*quick)
     assert "spiffe://tutti-test/user/mallory" in ctl.ok(
@@ -349,7 +352,7 @@ def check_identities(ctl, cluster):
     ctl.ok("pki", "revoke", "user/mallory")
     wait_for("mallory is out again", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
     ctl.fails(2, "pki", "revoke", "mallory/user")
-    # So would one that another authority gave her.
+    # A certificate from another CA is rejected too.
     cluster.ctl("pki", "init", "--dir", f"{cluster.dir}/foreign", "--cluster", "tutti-test")
     cluster.issue("user", "mallory", "--groups", "tutti:admins", pki=f"{cluster.dir}/foreign")
     for end in ("crt", "key"):
@@ -358,7 +361,7 @@ def check_identities(ctl, cluster):
 
 
 def check_refusal(ctl, words):
-    """Refused credentials end a command at once, with what happened and the next step."""
+    """Checks that rejected credentials fail a command immediately, with the cause and a remedy."""
     began = time.monotonic()
     done = ctl.run(*words)
     assert time.monotonic() - began < AT_ONCE_S, done.stderr
@@ -368,9 +371,8 @@ def check_refusal(ctl, words):
 
 
 def expired_after(server, revision):
-    """Whoever watched the old cluster up to this revision, or a little further, is told to list
-    again."""
-    # The status is a copy, which is not made anew for each answer.
+    """Checks that a watch from `revision` of the old cluster, or slightly later, gets 410."""
+    # The status is cached, not rebuilt for each request.
     wait_for("a revision far ahead",
              lambda: server.status().get("revision", 0) > revision + 1000000)  # fmt: skip
     for seen in (revision, revision + 1000):
@@ -381,7 +383,7 @@ def expired_after(server, revision):
 
 
 def check_restore(ctl, cluster):
-    """A backup is verified, damage is seen, and a new cluster begins from it."""
+    """Checks that a backup verifies, corruption is detected, and a new cluster restores from it."""
     path = f"{cluster.dir}/backup"
     ctl.ok("apply", "-f", "-", stdin=MANIFEST)
     written = ctl.ok("cluster", "backup", path)
@@ -415,8 +417,9 @@ def check_restore(ctl, cluster):
 
 
 def check_recover(cluster):
-    """All but one server are lost for good: the one goes on with everything acknowledged, and the
-    old ones, should they come back, are no part of it."""
+    """Checks recovery from the permanent loss of all but one server. The survivor keeps every
+    acknowledged write, and the old servers are not members if they return.
+    """
     survivor, lost = cluster.first[0], cluster.first[1:]
     ctl = Ctl(cluster, cluster.first)
     ctl.ok("apply", "-f", "-", stdin=MANIFEST.replace('b: "2"', 'b: "last"'))
@@ -452,7 +455,7 @@ def check_recover(cluster):
     assert len(alone.json("cluster", "status")["members"]) == 1
     for server in lost:
         server.kill()
-    # One of them again, as a new member with an empty directory.
+    # Add one of them as a new member with an empty data directory.
     back = lost[0]
     shutil.rmtree(back.data_dir)
     back.membership = ["--join", f"https://127.0.0.1:{survivor.api_port}"]

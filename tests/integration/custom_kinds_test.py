@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Kinds that users define, with the real kubectl against a cluster: every server serves them, also
-after a restart, and they go with their objects.
+"""Tests custom resources with the real kubectl against a cluster.
+
+Every server must serve them, even after a restart. Deleting a definition deletes its objects.
 
 Usage: custom_kinds_test.py [--seed N] [unittest arguments]
 """
@@ -57,7 +58,7 @@ class CustomKinds(unittest.TestCase):
         self.names = list(self.cluster.servers)
 
     def kubectl(self, server, *args, body=None):
-        """Through one server; the completed process."""
+        """Runs kubectl against one server and returns the completed process."""
         port = self.cluster.servers[server].api_port
         command = ["kubectl", "--kubeconfig", f"{self.cluster.dir}/admin.kubeconfig", "--cache-dir",
                    f"{self.cluster.dir}/cache-{server}", "--server", f"https://127.0.0.1:{port}",
@@ -78,7 +79,7 @@ class CustomKinds(unittest.TestCase):
     def test_a_kind_is_defined_used_everywhere_and_gone_with_its_objects(self):
         first, second, third = self.names
         self.run_kubectl(first, "apply", "-f", "-", body=DEFINITION)
-        with self.cluster.client(second) as client:  # at once, on a server that may lag
+        with self.cluster.client(second) as client:  # immediately, on a server that may lag
             answer = client.call("POST", PATH, crontab("early", odd=1))
             self.assertEqual(answer.code, 201, answer.text)
             self.assertEqual(answer.json["spec"], {"cron": "* * * * *", "replicas": 2})
@@ -99,7 +100,7 @@ class CustomKinds(unittest.TestCase):
         self.take_away(first, second)
 
     def restart(self, name):
-        """What it serves is known before its first answer."""
+        """Restarts a server and checks that its first response already serves the custom kind."""
         server = self.cluster.servers[name]
         server.kill()
         server.start()
@@ -112,7 +113,7 @@ class CustomKinds(unittest.TestCase):
         try:
             answer = client.call("GET", path)
         except OSError:
-            return None  # it does not listen yet
+            return None  # not listening yet
         return answer if answer.code < 500 else None
 
     def take_away(self, first, second):
@@ -127,7 +128,7 @@ class CustomKinds(unittest.TestCase):
         self.run_kubectl(second, "patch", "ct", "a", "--type=merge", "-p",
                          '{"metadata":{"finalizers":null}}')  # fmt: skip
         self.run_kubectl(first, "wait", "--for=delete", f"crd/{NAME}", "--timeout=20s")
-        with self.cluster.client(second) as client:  # which learns it a moment later (ADR 0108)
+        with self.cluster.client(second) as client:  # sees the change slightly later (ADR 0108)
             wait_for("the kind is gone", lambda: client.call("GET", PATH).code == 404)
 
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Sites are cut off from their home, home from its sites; both sides change, and it heals.
+"""Tests that sites and their hub converge after partitions during which both sides change.
 
-A home and three sites, each a cluster on a machine of its own: the sites behind routers that
-translate their addresses, home a long way off. One site is cut off for ten seconds, one until home
-has forgotten what happened before, one until its certificate has ended; then the same happens to
-home. Each site goes on meanwhile. On return nothing is deleted that nobody deleted, no pod is
-started anew, and no field goes back and forth.
+A hub and three sites each run as a cluster on a separate machine. The sites are behind NAT routers,
+and the connection to the hub has high latency. One site is partitioned for ten seconds, one until
+the hub has compacted its history, and one until its certificate has expired; then the same happens
+to the hub. Every site keeps running meanwhile. After the partition heals, no object is deleted
+unexpectedly, no pod is restarted, and no field flaps.
 
 Usage: cuts_test.py [--seed N] [unittest arguments]
 """
@@ -31,21 +31,21 @@ MAPS = "/api/v1/namespaces/default/configmaps"
 PODS = "/api/v1/namespaces/default/pods"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 BRIEF = {"Accept": "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"}
-DELAY_MS = 40  # each way
+DELAY_MS = 40  # in each direction
 CUT_S = 10
-LIFE_S = 6  # of a short certificate; it cannot be renewed during a cut
-NOTICE = "tuttictl site invite"  # of a link whose certificate has ended
+LIFE_S = 6  # lifetime of a short certificate; it cannot be renewed during a partition
+NOTICE = "tuttictl site invite"  # logged by a site agent whose certificate has expired
 WRITERS = 8
-OLD = 900000  # bytes that each write at home leaves in the history, which has 64 MiB
+OLD = 900000  # bytes that each write adds to the hub's 64 MiB history
 
 
 def wait(what, condition):
-    """Each look costs some connections."""
+    """Polls slowly, because each check opens several connections."""
     return wait_for(what, condition, 120, 0.2)
 
 
 def deployment(name, image="tutti.local/sys:busybox"):
-    """Of no pods at home."""
+    """Returns a Deployment with no replicas on the hub."""
     maps = [{"configMapRef": {"name": of}} for of in ("conf", "named")] if name == "web" else []
     main = {"name": "main", "image": image, "imagePullPolicy": "Never", "envFrom": maps,
             "command": ["/bin/sh", "-c", "exec sleep 1000"]}  # fmt: skip
@@ -59,14 +59,14 @@ def deployment(name, image="tutti.local/sys:busybox"):
 
 
 def leaves(value, path=""):
-    """Each field with its text; lists are one."""
+    """Returns {path: JSON text} for each leaf field. A list counts as one leaf."""
     if not isinstance(value, dict):
         return {path: json.dumps(value, sort_keys=True)}
     return {k: v for name in value for k, v in leaves(value[name], f"{path}/{name}").items()}
 
 
 def wanted(thing):
-    """What people and programs want of an object; the rest is what is."""
+    """Returns the leaf fields of an object's desired state."""
     kept = {"spec": thing.get("spec"), "data": thing.get("data"),
             "state": thing.get("status", {}).get("state")}  # fmt: skip
     kept.update((name, thing["metadata"].get(name)) for name in ("labels", "annotations"))
@@ -74,21 +74,21 @@ def wanted(thing):
 
 
 class Site:
-    """A cluster of one server and one node, and its link."""
+    """A cluster with one server and one node, and its site agent."""
 
     def __init__(self, name, cluster, link):
         self.name = name
         self.cluster = cluster
         self.link = link
-        self.replicas = 2  # the site has the say in them
-        self.before = {}  # of what is compared after a cut: the revision, the pods
-        self.notices = 0  # how often its link had said that a certificate has ended
+        self.replicas = 2  # controlled by the site
+        self.before = {}  # revision and pods to compare after a partition
+        self.notices = 0  # certificate expiry messages logged so far
 
     def get(self, path, codes=(200,)):
         return self.cluster.call("GET", path, codes=codes)
 
     def pods(self):
-        """Whether each is ready, and what would be another after a restart; by its uid."""
+        """Returns (ready, container ID, restart count) of each pod, by UID."""
         found = {}
         for pod in self.get(PODS)["items"]:
             status = (pod["status"].get("containerStatuses") or [{}])[0]
@@ -103,11 +103,11 @@ class Site:
         return len(pods) == self.replicas and all(ready for ready, _, _ in pods)
 
     def has(self, mark):
-        """Home's newest change has come."""
+        """Reports whether the hub's change `mark` has arrived."""
         return self.get(f"{MAPS}/conf")["data"]["mark"] == mark
 
     def shorten(self):
-        """Its certificate, and that of its connection."""
+        """Gives the site a short-lived certificate and reconnects with it."""
         self.notices = self.link.log().count(NOTICE)
         shorten(self.link.home, "site", self.name, "clientAuth", life=LIFE_S, pki=self.link.pki)
         self.link.stop()
@@ -117,7 +117,7 @@ class Site:
         return self.link.log().count(NOTICE) > self.notices
 
     def change(self, turn):
-        """What the site does while it is cut off."""
+        """Makes the site's local changes during a partition."""
         self.replicas += 1
         patch = {"metadata": {"annotations": {"site": str(turn)}},
                  "spec": {"replicas": self.replicas}}  # fmt: skip
@@ -179,7 +179,7 @@ class Cuts(unittest.TestCase):
                            codes=(201,))  # fmt: skip
 
     def is_placed(self):
-        """Home knows that every site has what it is to have now."""
+        """Reports whether the hub sees every Placement as placed on all sites."""
         for placement in self.home.call("GET", PLACEMENTS)["items"]:
             ready = placement["status"].get("conditions", [{}])[0]
             if ready.get("reason") != "Placed" or placement["status"]["sites"] != len(self.sites):
@@ -187,19 +187,19 @@ class Cuts(unittest.TestCase):
         return True
 
     def change_home(self, turn):
-        """What home wants while nobody hears it."""
+        """Makes the hub's changes during a partition."""
         self.mark(str(turn))
         patch = {"metadata": {"labels": {"turn": str(turn)}}}
         self.home.call("PATCH", f"{DEPLOYMENTS}/web", patch, MERGE)
         self.home.call("DELETE", f"{DEPLOYMENTS}/end-{turn}")
         if turn == 1:
-            self.home.call("DELETE", f"{MAPS}/named")  # no order to anybody
+            self.home.call("DELETE", f"{MAPS}/named")  # must not propagate to the sites
 
     def mark(self, value):
         self.home.call("PATCH", f"{MAPS}/conf", {"data": {"mark": value}}, MERGE)
 
     def is_gone(self, revision):
-        """Home has forgotten what was then."""
+        """Reports whether the hub has compacted `revision`."""
         with self.home.client() as client:
             connection = client.open()
             connection.request("GET", f"{MAPS}?watch=true&resourceVersion={revision}")
@@ -208,7 +208,7 @@ class Cuts(unittest.TestCase):
         return code == 410
 
     def outlive_history(self):
-        """Many write at a time, since each waits for the disk."""
+        """Writes until the hub compacts its history; concurrently, since each write syncs."""
         revision = self.home.call("GET", MAPS)["metadata"]["resourceVersion"]
         maps = "/api/v1/namespaces/kube-public/configmaps"
         numbers = itertools.count()
@@ -231,12 +231,12 @@ class Cuts(unittest.TestCase):
             wait("home has forgotten", change_all)
 
     def heal(self, place):
-        """From here on home's history is looked at, too."""
+        """Heals a partition and records the hub's revision, from which its history is checked."""
         self.healed = self.home.call("GET", MAPS)["metadata"]["resourceVersion"]
         place.heal()
 
     def changed_meanwhile(self, turn):
-        """All are cut off: both sides change, and the sites go on."""
+        """Changes both sides during a partition and waits until the sites' pods are ready."""
         self.change_home(turn)
         for site in self.sites.values():
             site.change(turn)
@@ -245,11 +245,11 @@ class Cuts(unittest.TestCase):
             site.remember()
 
     def check_return(self, turn):
-        """All are back, and home has seen them."""
+        """Checks convergence after all partitions have healed."""
         wait("home's changes have come", lambda: self.all_sites(lambda s: s.has(str(turn))))
         wait("home knows it", self.is_placed)
         later = f"{turn}, later"
-        self.mark(later)  # whatever would go back has had time to
+        self.mark(later)  # by then, any flapping would have happened
         wait("the next change has come", lambda: self.all_sites(lambda s: s.has(later)))
         for site in self.sites.values():
             with self.subTest(site=site.name):
@@ -258,7 +258,7 @@ class Cuts(unittest.TestCase):
                 self.assertEqual(web["spec"]["replicas"], site.replicas)
                 self.assertEqual(web["metadata"]["labels"]["turn"], str(turn))
                 self.assertEqual(web["metadata"]["annotations"]["site"], str(turn))
-                site.get(f"{MAPS}/named")  # what home merely lacks
+                site.get(f"{MAPS}/named")  # only missing on the hub, so it is kept
                 site.get(f"{MAPS}/own-{turn}")
                 revision = site.before["revision"]
                 self.check_history(site.cluster, DEPLOYMENTS, revision, f"end-{turn}")
@@ -268,8 +268,9 @@ class Cuts(unittest.TestCase):
                 self.check_history(self.home, told, self.healed, f"default.deployments.end-{turn}")
 
     def check_history(self, cluster, path, revision, ended):
-        """Nothing went but what was to, and no field had a value again that it had lost. Returns
-        the values of each."""
+        """Asserts that only `deleted` was deleted and that no field returned to an earlier value.
+        Returns the values that each field had.
+        """
         with cluster.client() as client:
             told = client.call("GET", f"{path}?watch=true&timeoutSeconds=1&resourceVersion="
                                       f"{revision}").text  # fmt: skip
@@ -305,7 +306,7 @@ class Cuts(unittest.TestCase):
             self.heal(self.routers["long"])
             wait("the certificate has ended", outdated.is_outdated)
             self.routers["outdated"].heal()
-            outdated.link.join()  # as its log says; nothing else is needed
+            outdated.link.join()  # the remedy in its log is sufficient
             self.check_return(1)
 
         with self.subTest("home is cut off, for a moment"):

@@ -1,12 +1,12 @@
-"""A relay that carries everything late, as a long way does.
+"""A TCP relay that adds latency.
 
-    delay.py PORT TARGET MS     what comes to PORT goes to TARGET of the same machine, and back
+    delay.py PORT TARGET MS    relays PORT to the local port TARGET, MS later each way
 """
 import asyncio
 import sys
 
 PIECE = 1 << 16
-HELD_MAX = 256  # pieces on their way
+HELD_MAX = 256  # maximum chunks in flight
 
 
 async def take(reader, held, delay_s):
@@ -27,7 +27,7 @@ async def give(held, writer):
 
 def carrier(target, delay_s):
     async def carry(reader, writer):
-        """Until one end goes away; then the other one does."""
+        """Relays both directions until one side disconnects, then closes the other."""
         ends = [writer]
         try:
             far_reader, far_writer = await asyncio.open_connection("127.0.0.1", target)

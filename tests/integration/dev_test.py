@@ -1,4 +1,4 @@
-"""./dev with words that mean nothing: it says so, and starts, stops and removes nothing."""
+"""Tests that ./dev rejects invalid arguments without starting, stopping or removing anything."""
 import os
 import subprocess
 import tempfile
@@ -11,7 +11,7 @@ class DevTest(unittest.TestCase):
     def setUp(self):
         self.dir = tempfile.TemporaryDirectory(prefix="tutti-dev-")
         self.addCleanup(self.dir.cleanup)
-        # What `down` would remove.
+        # `down` would remove this directory.
         os.mkdir(f"{self.dir.name}/run")
 
     def dev(self, *words):

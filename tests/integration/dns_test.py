@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Record sets on a real BIND: what objects say is in the zone, and comes back when somebody changes
-it there; records of others are left alone.
+"""Tests record sets against a real BIND: the zone follows the objects, drift is repaired, and
+records that tutti does not own stay unchanged.
 
 Usage: dns_test.py [unittest arguments]
 """
@@ -20,7 +20,7 @@ EXAMPLE = f"{ROOT}/docs/examples/dns"
 class RecordSets(RecordTest):
     @classmethod
     def setUpClass(cls):
-        """Half a minute passes until a record comes back: the example runs beside the tests."""
+        """Starts the example alongside the tests, because a repair takes half a minute."""
         super().setUpClass()
         cls.example = cls.enterClassContext(subprocess.Popen(
             [f"{EXAMPLE}/run"], env=dict(os.environ, TUTTI_BUILD=programs()), text=True,

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Effects happen once, whatever becomes of the leader or of the target; shown with DNS records on a
-real BIND.
+"""Tests that effects happen exactly once when the leader or the target fails.
 
-How often the zone was changed is read from its serial number, which BIND counts up with each update
-that changes something.
+The effects are DNS updates on a real BIND. The zone's serial number counts them, because BIND
+increments it for each update that changes something.
 
 Usage: effects_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -22,20 +21,20 @@ PAUSE_S = 10
 
 
 class Leaders(RecordTest):
-    """The leader falls while it changes the zone."""
+    """The leader fails while it updates the zone."""
 
     def setUp(self):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
         self.way = self.enterContext(Way(self.bind.port))
 
     def begin(self, name):
-        """Its record; the serial number of the zone with it, and the leader."""
+        """Creates a record set and returns the zone's serial number and the leader."""
         self.create(name, self.way.server, "10.0.1.0")
         self.says(name, "Synced")
         return self.bind.serial(), self.cluster.leader()
 
     def check(self, name, value, serial):
-        """The zone has the value, by one update in all, and the object says so."""
+        """Checks that the zone and the status have `value` and that the zone is at `serial`."""
         self.has(name, value)
         self.knows(name, value)
         self.assertEqual(self.bind.serial(), serial)
@@ -46,7 +45,7 @@ class Leaders(RecordTest):
         self.change("intent", values=["10.0.1.1"])
         arrived.wait()
         leader.kill()
-        arrived.lose()  # the name server never hears of it
+        arrived.lose()  # the name server never receives it
         self.check("intent", "10.0.1.1", serial + 1)
         leader.start(wait=True)
 
@@ -70,7 +69,7 @@ class Leaders(RecordTest):
             server.pause()  # nothing can be committed
         ended = self.way.stop("ended", "update")
         done.go_on()
-        ended.wait()  # the leader has the answer
+        ended.wait()  # the leader has read the response
         leader.kill()
         ended.go_on()
         for server in others:
@@ -83,7 +82,7 @@ class Leaders(RecordTest):
         done = self.way.stop("done", "update")
         self.change("commit", values=["10.0.1.1"])
         done.wait()
-        looks = self.way.stop("arrived", "look")  # which it does when the result is committed
+        looks = self.way.stop("arrived", "look")  # sent once the result is committed
         done.go_on()
         looks.wait()
         leader.kill()
@@ -98,13 +97,13 @@ class Leaders(RecordTest):
         arrived.wait()
         leader.pause()
         since = time.monotonic()
-        self.check("pause", "10.0.1.1", serial + 1)  # by the next leader
+        self.check("pause", "10.0.1.1", serial + 1)  # done by the next leader
         self.change("pause", values=["10.0.1.2"])
         self.check("pause", "10.0.1.2", serial + 2)
         time.sleep(max(0, PAUSE_S - (time.monotonic() - since)))
         leader.resume()
         done = self.way.stop("done", "update")
-        arrived.go_on()  # what it sent before it slept arrives only now
+        arrived.go_on()  # the update from before the pause arrives only now
         done.wait()
         done.go_on()
         leader.wait_ready()
@@ -143,13 +142,13 @@ class Targets(RecordTest):
             stop.wait()
         stops["lost"].lose()
         stops["spoilt"].go_on(b"\x00\x05hello")
-        self.says("unheard", "Unreachable")  # the other two hang
+        self.says("unheard", "Unreachable")  # `unheard` and `unanswered` hang
         for name in steps:
             self.says(name, "Synced")
             self.assertEqual(self.bind.ask(f"{name}.{ZONE}"), ["10.0.2.1"])
         self.assertEqual(self.bind.serial(), serial + len(steps))
         late = ways["unheard"].stop("done", "update")
-        stops["unheard"].go_on()  # it arrives after all
+        stops["unheard"].go_on()  # the delayed update arrives
         late.wait()
         self.assertEqual(self.bind.serial(), serial + len(steps))
 
@@ -180,7 +179,7 @@ class Targets(RecordTest):
             for name, reason in told.items():
                 self.says(name, reason)
                 self.call("DELETE", f"{PATH}/{name}")
-                self.is_gone(name)  # at once: it has left nothing there
+                self.is_gone(name)  # immediately: it created no records
 
 
 if __name__ == "__main__":

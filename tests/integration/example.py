@@ -1,5 +1,6 @@
-"""Examples of docs/examples as their reader plays them: each is a program that fails when what it
-promises does not come, and ends with nothing left."""
+"""Runs the examples in docs/examples. Each is a script that fails if its documented outcome does
+not happen, and that cleans up after itself.
+"""
 import os
 import signal
 import subprocess
@@ -10,7 +11,7 @@ HANG_S = 700
 
 
 def play(name):
-    """What docs/examples/NAME/run says."""
+    """Runs docs/examples/NAME/run and returns its output."""
     environment = dict(os.environ, TUTTI_BUILD=programs())
     with subprocess.Popen([f"{ROOT}/docs/examples/{name}/run"], env=environment, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -18,7 +19,7 @@ def play(name):
         try:
             said, _ = example.communicate(timeout=HANG_S)
         except subprocess.TimeoutExpired:
-            os.killpg(example.pid, signal.SIGTERM)  # it cleans up
+            os.killpg(example.pid, signal.SIGTERM)  # lets it clean up
             said, _ = example.communicate()
             raise AssertionError(f"it takes more than {HANG_S} s:\n{said}") from None
     assert example.returncode == 0, said

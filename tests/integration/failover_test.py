@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A leader is killed while others write through a follower: each of those writes is done, once, and
-its writer is told so. Nobody is left with an unknown outcome.
+"""Tests that writes through a follower survive the death of the leader: each is applied exactly
+once and acknowledged, and no client gets an unknown outcome.
 
 Usage: failover_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -17,7 +17,7 @@ ROUNDS = 3
 
 
 class Writer(threading.Thread):
-    """Creates one ConfigMap after the other: a write done twice finds its own name taken."""
+    """Creates ConfigMaps in sequence. A write that is applied twice fails with a conflict."""
 
     def __init__(self, client, name, ended):
         super().__init__(daemon=True)
@@ -46,7 +46,7 @@ class KilledLeader(unittest.TestCase):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
 
     def one_kill(self, cluster, number):
-        """The number of writes that were under way when the leader was killed."""
+        """Kills the leader under load and returns the number of writes that were in flight."""
         leader = cluster.leader()
         follower = self.rng.choice([s for s in cluster.running() if s is not leader])
         ended = threading.Event()

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""Processes that are killed, stopped and paused, disks that fail, fill up and rot: nothing
-acknowledged is lost, no read is old, and what cannot go on says so.
+"""Tests killed, stopped and paused processes and failing, full and corrupted disks.
+
+No acknowledged write may be lost, no read may be stale, and a server that cannot continue must log
+why.
 
 Usage: faults_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -19,14 +21,14 @@ from ctl_test import reissue
 from workload import PATH, Workload, configmap
 
 CLEAN = 0
-FATAL = 70  # of a server that cannot go on
+FATAL = 70  # exit code of a server that cannot continue
 MIB = 1 << 20
 PAUSE_S = 10
-GATE_S = 90  # for threads to come together; more than what any of them waits for before
+GATE_S = 90  # barrier timeout; longer than any wait that precedes it
 
 
 class FaultTest(unittest.TestCase):
-    """Each test has a cluster of its own and a generator of its own seed."""
+    """Base class. Each test has its own cluster and its own seeded random generator."""
 
     def setUp(self):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
@@ -35,7 +37,7 @@ class FaultTest(unittest.TestCase):
         return Workload(cluster, self.rng.randrange(1 << 32), **options)
 
     def progress(self, load, writes=20):
-        """Until so many more writes were acknowledged."""
+        """Waits until `writes` more writes are acknowledged."""
         base = load.acknowledged()
         wait_for("writes are acknowledged",
                  lambda: load.errors or load.acknowledged() >= base + writes)
@@ -113,7 +115,7 @@ class Killed(FaultTest):
 
 class Paused(FaultTest):
     def test_reads_queued_on_a_paused_leader_are_not_old(self):
-        """They are sent to a stopped leader when another one has acknowledged a later write."""
+        """Sends reads to a suspended leader after a new leader has acknowledged a write."""
         with Cluster() as cluster:
             load = self.load(cluster, timeout_s=20)
             load.start()
@@ -128,12 +130,12 @@ class Paused(FaultTest):
             ]
             for reader in readers:
                 reader.start()
-            gate.wait(GATE_S)  # all are connected
+            gate.wait(GATE_S)  # all readers are connected
             old.pause()
             paused_at = time.monotonic()
             load.allowed = [n for n in cluster.servers if n != old.name]
             wait_for("the write", lambda: self.overwritten(cluster))
-            gate.wait(GATE_S)  # now all send
+            gate.wait(GATE_S)  # the readers send now
             time.sleep(max(0.5, PAUSE_S - (time.monotonic() - paused_at)))
             old.resume()
             for reader in readers:
@@ -165,7 +167,7 @@ class Paused(FaultTest):
 
 
 class BrokenDisk(FaultTest):
-    """System calls of one member of three fail: it ends, the others go on, it comes back."""
+    """System calls fail on one of three members: it exits, the others continue, and it rejoins."""
 
     def break_one(self, call, error, after):
         if not shutil.which("strace"):
@@ -198,7 +200,7 @@ class BrokenDisk(FaultTest):
 
 class FullDisk(FaultTest):
     SIZE_MIB = 900
-    # Waits for the end of the test, also of one that is killed: the disk is memory.
+    # Unmounts the tmpfs when the test ends, even if the test is killed, because it uses memory.
     JANITOR = 'read -r word; umount -l "$1" && rmdir "$1"'
 
     def setUp(self):
@@ -208,7 +210,7 @@ class FullDisk(FaultTest):
     def tearDown(self):
         if self.mount:
             self.janitor.stdin.close()
-            self.janitor.stdout.read()  # until it has ended
+            self.janitor.stdout.read()  # waits for it to exit
             self.janitor.stdout.close()
             self.assertFalse(os.path.exists(self.mount))
 
@@ -227,12 +229,12 @@ class FullDisk(FaultTest):
         return path
 
     def leave_free(self, size_mib):
-        """Fills the disk with a file up to so much free space, or less."""
+        """Fills the disk until at most `size_mib` MiB are free."""
         with open(f"{self.mount}/ballast", "ab") as handle:
             while (size := self.free_size() - size_mib * MIB) > 0:
                 try:
                     os.posix_fallocate(handle.fileno(), handle.seek(0, os.SEEK_END), size)
-                except OSError as error:  # a server has taken some of it meanwhile
+                except OSError as error:  # a server used some space meanwhile
                     self.assertEqual(error.errno, errno.ENOSPC)
 
     def free_size(self):
@@ -240,7 +242,7 @@ class FullDisk(FaultTest):
         return disk.f_bavail * disk.f_frsize
 
     def call(self, cluster, method, path, body=None):
-        """Waits as long as a server does for a write whose fate is not known."""
+        """Sends a request to the leader, with a timeout that covers the server's own for writes."""
         with cluster.client(cluster.leader().name, timeout_s=20) as client:
             return client.call(method, path, body)
 
@@ -250,7 +252,7 @@ class FullDisk(FaultTest):
         for server in cluster.servers.values():
             server.data_dir = f"{disk}/{server.name}"
         with cluster:
-            # Space is looked at now and then: until it is, each attempt to delete needs an object.
+            # Free space is checked periodically; until then, each delete attempt uses up an object.
             victims = [f"victim-{number}" for number in range(50)]
             for name in ("kept", "gone", "other", *victims):
                 self.assertEqual(self.call(cluster, "POST", PATH, configmap(name, "1")).code, 201)
@@ -281,7 +283,7 @@ class FullDisk(FaultTest):
 
 
     def lead(self, cluster, server):
-        """Until this one leads."""
+        """Transfers leadership to `server`."""
         def leads():
             if cluster.leader().name != server.name:
                 with cluster.client(cluster.leader().name, timeout_s=20) as client:
@@ -322,7 +324,7 @@ class FullDisk(FaultTest):
 
 
 class SetBack(FaultTest):
-    """A server's data directory is replaced by an older copy, as by a snapshot of its machine."""
+    """A server's data directory is replaced with an older copy, as by a VM snapshot restore."""
 
     def test_an_older_copy_is_refused_after_all_were_down(self):
         with Cluster() as cluster:
@@ -337,7 +339,7 @@ class SetBack(FaultTest):
             self.progress(load, 60)
             load.stop()
             cluster.wait_equal()
-            time.sleep(4)  # what the others know of it is written down every second
+            time.sleep(4)  # peers persist its progress every second
             for server in cluster.servers.values():
                 server.kill()
             shutil.rmtree(victim.data_dir)
@@ -349,11 +351,12 @@ class SetBack(FaultTest):
             others[1].start()
             for server in others:
                 server.wait_ready()
-            load.verify()  # with the two that forgot nothing
+            load.verify()  # against the two intact servers
 
 
 class Rot(FaultTest):
-    """Bytes of a stopped member change: it must refuse to start, and never vote again as itself."""
+    """A stopped member's data is corrupted. It must fail to start and never vote with its old ID.
+    """
 
     def with_damage(self, damage, snapshot=False):
         with Cluster() as cluster:
@@ -367,7 +370,7 @@ class Rot(FaultTest):
             self.assertEqual(victim.stop(), CLEAN)
             damage(victim)
             load.allowed = [n for n in cluster.servers if n != victim.name]
-            for attempt in range(2):  # a supervisor starts it again and again
+            for attempt in range(2):  # as a supervisor would restart it
                 victim.start()
                 wait_for("it refuses", lambda: not victim.alive())
                 self.assertNotEqual(victim.wait_end(), CLEAN)
@@ -388,7 +391,7 @@ class Rot(FaultTest):
                 self.assertEqual(answer.code, 200, answer.text)
 
     def rejoin(self, cluster, server):
-        """The documented procedure for a member whose data is gone."""
+        """Follows the documented procedure for a member that has lost its data."""
         leader = cluster.leader()
         with leader.client(timeout_s=40) as client:
             for what, body in (
@@ -405,7 +408,7 @@ class Rot(FaultTest):
         server.wait_ready()
 
     def log_bytes(self, server):
-        """Path of the first log segment and how many bytes of it are written."""
+        """Returns the path of the first log segment and the number of bytes written to it."""
         path = sorted(p for p in glob.glob(f"{server.data_dir}/member/log/*")
                       if os.path.getsize(p) >= MIB)[0]  # fmt: skip
         with open(path, "rb") as handle:

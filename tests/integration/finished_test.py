@@ -1,4 +1,4 @@
-"""Executions that have ended leave the server's memory, and can be read all the same."""
+"""Tests that finished executions are evicted from the server's memory and stay readable."""
 
 import json
 import unittest
@@ -7,14 +7,14 @@ from cluster import Cluster, wait_for
 
 API = "/apis/workflow.tutti.dev/v1/namespaces/default"
 FLOW = {"StartAt": "A", "States": {"A": {"Type": "Pass", "End": True}}}
-TEXT = "x" * 4000  # each execution has it some times over, with its history
-FIRST = 1000  # they fill what has a fixed size
+TEXT = "x" * 4000  # stored several times per execution, including its history
+FIRST = 1000  # warm-up executions that fill fixed-size structures
 COUNT = 2000
-EACH_MAX = 1000  # bytes of memory
+EACH_MAX = 1000  # bytes of memory per execution
 
 
 def anonymous_bytes(server):
-    """Of its memory, what lies in no file."""
+    """Returns the server's anonymous resident memory, in bytes."""
     with open(f"/proc/{server.pid}/status", encoding="ascii") as handle:
         line = next(line for line in handle if line.startswith("RssAnon"))
     return int(line.split()[1]) * 1024
@@ -37,7 +37,7 @@ class FinishedTest(unittest.TestCase):
                 self.assertEqual(answer.json["status"]["phase"], "Succeeded")
 
     def read_all(self):
-        """Each with its output, by lists, and the history of one."""
+        """Lists all executions, checks their output, and reads the history of one."""
         found, token = set(), ""
         while token is not None:
             page = self.cluster.call("GET", f"{API}/executions?limit=500&continue={token}")

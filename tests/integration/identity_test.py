@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Whose name is whose: what a join token for any name gives, whatever the clocks say.
+"""Tests name ownership with join tokens, and revocation with skewed clocks.
 
 Usage: identity_test.py [--seed N] [unittest arguments]
 """
@@ -17,7 +17,7 @@ NODES = "/api/v1/nodes"
 
 
 class Names(SecurityTest):
-    """A token for any name is for new machines."""
+    """A token that is not bound to a name admits only new names."""
 
     def request(self, name):
         key = f"{self.cluster.dir}/{name}.key"
@@ -100,7 +100,7 @@ class Names(SecurityTest):
         kept = self.token("agent", name="awaited")
         self.refused("agent", "awaited")
         self.assertEqual(self.join("agent", "awaited", kept).code, 201)
-        again = self.token("agent", name="awaited")  # whoever names it means it
+        again = self.token("agent", name="awaited")  # a token for a specific name may reuse it
         self.assertEqual(self.join("agent", "awaited", again).code, 201)
 
     def test_of_many_who_ask_for_one_name_at_a_time_one_gets_it(self):
@@ -114,23 +114,23 @@ class Names(SecurityTest):
         with concurrent.futures.ThreadPoolExecutor(len(tokens)) as pool:
             codes = sorted(pool.map(ask, range(len(tokens))))
         self.assertEqual(codes, [201] + [409] * (len(tokens) - 1))
-        # A refusal does not cost the token: it lets a new name in.
+        # A rejection does not consume the token, which still admits a new name.
         free = [self.join("agent", f"free{i}", tokens[i]).code for i in range(0, len(tokens), 2)]
         self.assertGreaterEqual(free.count(201), len(free) - 1, free)
 
 
 class Clocks(SecurityTest):
-    """Revoking an identity ends what was issued until then, whatever the issuing clock said."""
+    """Revoking an identity invalidates all earlier certificates, whatever the issuer's clock."""
 
     def is_in(self, user, server="s1"):
-        self.cluster.contexts.pop(user, None)  # the certificate may be another one by now
+        self.cluster.contexts.pop(user, None)  # the certificate may have been replaced
         try:
             return self.code(user, "GET", "/version", server=server) == 200
         except (OSError, http.client.HTTPException):
             return False
 
     def issue_with_a_fast_clock(self, name):
-        """Its time of issue is later than the revocation that follows."""
+        """Issues a certificate whose issue time is later than the revocation that follows."""
         self.cluster.issue("user", name, "--groups", "tutti:readers")
         shorten(self.cluster, "user", name, "clientAuth", "/O=tutti:readers", begins=3, life=600)
 
@@ -145,7 +145,7 @@ class Clocks(SecurityTest):
         issue = ("pki", "issue", "--dir", self.cluster.pki, "user", "early",
                  "--groups", "tutti:readers")  # fmt: skip
         nobody = ("--kubeconfig", f"{self.cluster.dir}/none")
-        self.cluster.ctl(*issue, *nobody)  # where no cluster is asked, it does not count either
+        self.cluster.ctl(*issue, *nobody)  # a certificate issued offline is not valid either
         self.assertFalse(self.is_in("early"))
         self.cluster.ctl(*issue, "--as-of", told.split("--as-of ")[1].split()[0])
         self.assertTrue(self.is_in("early"))
@@ -157,7 +157,7 @@ class Clocks(SecurityTest):
 
 
 class Agent:
-    """`tuttid agent` on a node without a container runtime; it serves its port all the same."""
+    """`tuttid agent` on a node without a container runtime. It still serves its port."""
 
     def __init__(self, cluster, name, port):
         self.cluster = cluster
@@ -187,7 +187,7 @@ class Agent:
             return handle.read()
 
     def code(self, user):
-        """What its port answers; 0: it does not let that one in."""
+        """Returns the status code that the agent gives `user`, or 0 if the connection fails."""
         try:
             with Client(self.port, self.cluster.context(user)) as client:
                 return client.call("GET", "/containerLogs/default/none/c").code
@@ -249,7 +249,7 @@ class Agents(SecurityTest):
         wait_for("it is back", lambda: self.code("admin", "GET", f"{NODES}/n6") == 200, 30)
         agent.stop()
         started = agent.log().count("the agent runs")
-        agent.start("--token-file", token_file)  # as its unit says: nothing to join
+        agent.start("--token-file", token_file)  # as its systemd unit does; no join is needed
         wait_for("it runs", lambda: agent.log().count("the agent runs") > started, 30)
         self.assertEqual(agent.log().count("joined the cluster"), 1)
         self.assertNotIn("got no new one", agent.log())

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""docs/examples/stack/run and docs/examples/self-healing-web/run, as their reader plays them: what
-they promise comes, in the order in which they promise it.
+"""Runs docs/examples/stack/run and docs/examples/self-healing-web/run and checks that the
+documented steps happen in the documented order.
 
 Usage: infrastructure_examples_test.py
 """
@@ -15,17 +15,17 @@ from nodes import why_not
 from servers_test import can_make_namespaces
 
 PROGRAMS = ("ansible-playbook", "redis-server", "haproxy", "named")
-# Of the stack, each with the next one's need; the others lie beside.
+# The Stack's main dependency chain: each resource depends on the previous one.
 PARTS = ("network", "machine", "database", "web", "balancer", "backend", "record")
 
 
 def told(said):
-    """[(seconds, what)] of a timeline."""
+    """Parses a timeline into [(seconds, text)]."""
     return [(float(at), what) for at, what in re.findall(r"(?m)^ *(\d+\.\d+) s  (.*)$", said)]
 
 
 def times_of(lines, pattern):
-    """{name: when a line that fits told it first}"""
+    """Returns {name: time of the first line that matches `pattern` with that name}."""
     found = [(re.fullmatch(pattern, what), at) for at, what in lines]
     return {fit[1]: at for fit, at in reversed(found) if fit}
 

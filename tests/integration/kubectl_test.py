@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""An unmodified kubectl against the API: what it prints, sends and makes of refusals.
+"""Tests an unmodified kubectl against the API: its output, its requests and its error handling.
 
 Usage: kubectl_test.py [--server PATH-OF-api_testd] [unittest arguments]
-Without --server it runs against the cluster of $KUBECONFIG, in a namespace of its own; what only
-reconcilers do (a Namespace that really goes) is then checked as well. Needs kubectl >= 1.27.
+
+Without --server, the tests run in a dedicated namespace of the cluster in $KUBECONFIG and also
+check what needs controllers (Namespace deletion). Requires kubectl >= 1.27.
 """
 import json
 import os
@@ -17,7 +18,7 @@ import unittest
 
 from api_server import Server
 
-SERVER = None  # path of api_testd; None: the cluster of $KUBECONFIG
+SERVER = None  # path of api_testd, or None for the cluster in $KUBECONFIG
 NAMESPACE = f"kubectl-test-{os.getpid()}"
 TIMEOUT_S = 60
 
@@ -62,7 +63,7 @@ def tearDownModule():
 
 
 def kubectl(*args, stdin=None, namespace=NAMESPACE):
-    """The completed process; output as text."""
+    """Runs kubectl and returns the completed process, with its output as text."""
     command = ["kubectl", "--kubeconfig", kubeconfig, "--cache-dir", os.path.join(scratch, "cache")]
     if namespace:
         command += ["--namespace", namespace]
@@ -72,22 +73,22 @@ def kubectl(*args, stdin=None, namespace=NAMESPACE):
 
 
 def open_watches():
-    """Watches that are open on the server, by its own count."""
+    """Returns the number of open watches from the server's metrics."""
     text = run("get", "--raw", "/metrics", namespace=None)
     return int(re.search(r"^tutti_api_watches (\d+)", text, re.M).group(1))
 
 
 def settled_watches():
-    """The same when those of earlier commands, which have ended, are seen to have ended."""
+    """Returns the number of open watches once those of earlier commands have closed."""
     deadline = time.monotonic() + TIMEOUT_S
-    while (count := open_watches()) > 0 and SERVER:  # of a whole cluster some go on
+    while (count := open_watches()) > 0 and SERVER:  # a real cluster always has some
         if time.monotonic() > deadline:
             raise AssertionError(f"{count} watches stay open")
     return count
 
 
 def wait_for_one_more_watch(low):
-    """Until a watch was opened since `low` were counted; others may end meanwhile."""
+    """Waits until the watch count rises above `low`, allowing for watches that close meanwhile."""
     deadline = time.monotonic() + TIMEOUT_S
     while True:
         now = open_watches()
@@ -99,7 +100,7 @@ def wait_for_one_more_watch(low):
 
 
 def run(*args, **kwargs):
-    """Output of a command that must succeed."""
+    """Runs kubectl, which must succeed, and returns its output."""
     done = kubectl(*args, **kwargs)
     if done.returncode != 0:
         raise AssertionError(f"kubectl {' '.join(args)}: {done.stderr}{done.stdout}")
@@ -253,7 +254,7 @@ class Objects(KubectlTest):
              "--for=jsonpath={.data.a}=2", "--timeout=20s"],
             stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
-        wait_for_one_more_watch(before)  # kubectl has looked once and watches now
+        wait_for_one_more_watch(before)  # kubectl has read the object and is watching
         run("patch", "cm", "waited", "--type=merge", "-p", '{"data":{"a":"2"}}')
         out, _ = waiting.communicate(timeout=30)
         self.assertIn("condition met", out)

@@ -1,10 +1,10 @@
-"""Machines of a network that exists for one test: network namespaces with a cable to a hub.
+"""Simulated machines for one test: network namespaces attached to a bridge.
 
     if __name__ == "__main__":
-        lan.enter()           # the test itself now runs in a namespace of its own: the hub
+        lan.enter()    # moves the test into a new namespace, which holds the bridge
     with Lan() as lan: place = lan.add("n1"); shop = lan.add_behind(lan.add("router"))
 
-Nothing of the machine's own network is touched, and all is gone with the last process in it.
+The host's network is not changed, and each namespace is removed with its last process.
 """
 import collections
 import contextlib
@@ -15,7 +15,7 @@ import subprocess
 from cluster import wait_for
 
 HUB = "10.200.0.254"
-OUTSIDE = "192.0.2.1"  # an address that is no neighbour of the nodes
+OUTSIDE = "192.0.2.1"  # an address outside the nodes' subnet
 CLONE_NEWNET = 0x40000000
 PROBE = """
 ip link add hub type bridge && ip link add probe type vxlan id 1 dstport 4789 nolearning &&
@@ -44,11 +44,11 @@ table inet cut {
 
 
 class Place(collections.namedtuple("Place", "name address enter")):
-    """A machine: where others reach it, and the command that runs another one there."""
+    """A simulated machine: its name, its address, and the command prefix to run a process on it."""
 
     @contextlib.contextmanager
     def inside(self):
-        """The calling thread is there meanwhile; sockets that it opens stay there."""
+        """Runs the calling thread in this namespace. Sockets opened meanwhile stay in it."""
         with (open("/proc/thread-self/ns/net", encoding="ascii") as own,
               open(self.enter[1].partition("=")[2], encoding="ascii") as there):  # fmt: skip
             move(there)
@@ -58,7 +58,7 @@ class Place(collections.namedtuple("Place", "name address enter")):
                 move(own)
 
     def cut(self):
-        """Its cable carries nothing any more, and nobody is told."""
+        """Silently drops all of the machine's traffic."""
         sh(f"nft -f - <<'RULES'\n{CUT}RULES", self.enter)
 
     def heal(self):
@@ -66,7 +66,7 @@ class Place(collections.namedtuple("Place", "name address enter")):
 
 
 def move(namespace):
-    """Takes the calling thread into a network namespace."""
+    """Moves the calling thread into a network namespace."""
     if LIBC.setns(namespace.fileno(), CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "setns")
 
@@ -79,21 +79,21 @@ def sh(script, enter=()):
 
 
 def why_not():
-    """Why this kernel cannot; "" when it can."""
+    """Returns the reason why this kernel cannot run the tests, or ""."""
     done = subprocess.run(["unshare", "--net", "sh", "-ec", PROBE], capture_output=True, text=True,
                           check=False, timeout=20)  # fmt: skip
     return f"the kernel lacks a part: {done.stderr.strip()}" if done.returncode else ""
 
 
 def enter():
-    """Leaves the machine's network for an empty one; threads that run by now would stay there."""
+    """Moves the calling thread to an empty network namespace. Existing threads do not move."""
     if LIBC.unshare(CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "unshare")
     sh("ip link set lo up")
 
 
 class Lan:
-    """The hub is the namespace of the test."""
+    """A bridge in the test's own network namespace."""
 
     def __init__(self):
         self.holders = []
@@ -112,7 +112,8 @@ class Lan:
         sh("ip link delete hub")
 
     def begin(self, name, address):
-        """A machine without a cable, and the process that keeps it."""
+        """Returns a new, unconnected machine and the PID of the process that holds its namespace.
+        """
         holder = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sleep",
                                    "infinity"])  # fmt: skip
         self.holders.append(holder)
@@ -129,14 +130,14 @@ class Lan:
         return place
 
     def add(self, name):
-        """A machine at the hub."""
+        """Adds a machine to the bridge."""
         place, pid = self.begin(name, f"10.200.0.{len(self.holders) + 1}")
         sh(f"""ip link add {name} type veth peer name eth0 netns {pid}
                ip link set {name} master hub up""")
         return self.connect(place, HUB)
 
     def add_behind(self, router):
-        """A machine in a private network; outside it has the router's address."""
+        """Adds a machine in a private network behind `router`, which masquerades its traffic."""
         place, pid = self.begin(f"behind-{router.name}", SHOP)
         sh(f"""ip link add inside type veth peer name eth0 netns {pid}
                ip link set inside up

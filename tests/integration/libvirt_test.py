@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Servers as virtual machines: a real guest under QEMU, made once by libvirt whatever becomes of
-the leader, started again when somebody ends it, gone with its object.
+"""Tests Servers as libvirt virtual machines, with a real QEMU guest.
 
-libvirt has an empty network and directories of its own here: nothing of the machine's own is
-touched. The definitions that it is given are golden: TUTTI_GOLDEN=write writes them anew.
+The guest is created once despite a leader failover, restarted when it is stopped externally, and
+deleted with its object. libvirt runs with a private network and private directories, so the host is
+not changed. The definitions passed to libvirt are golden files; TUTTI_GOLDEN=write regenerates
+them.
 
 Usage: libvirt_test.py [--seed N] [unittest arguments]
 """
@@ -38,7 +39,7 @@ stdio_handler = "file"
 cgroup_controllers = []
 namespaces = []
 """
-# Debian makes them for a libvirt that runs as a service, which this one does not.
+# Debian creates these users only for a libvirt that runs as a system service.
 USERS = {"/etc/passwd": "libvirt-qemu:x:64055:64055::/:/bin/false\\n"
                         "libvirt-dnsmasq:x:64056:64056::/:/bin/false\\n",
          "/etc/group": "libvirt-qemu:x:64055:\\nlibvirt-dnsmasq:x:64056:\\n"}  # fmt: skip
@@ -55,7 +56,7 @@ CONFIG = {"uri": "qemu:///system", "pool": "disks", "network": "guests", "type":
 
 
 def why_not():
-    """Why this machine cannot run guests; "" when it can."""
+    """Returns the reason why this host cannot run guests, or ""."""
     if os.geteuid() != 0:
         return "a libvirt of the test's own needs root"
     missing = [program for program in PROGRAMS if not shutil.which(program)]
@@ -65,7 +66,7 @@ def why_not():
 
 
 def enter():
-    """An empty network, and directories that are empty for this process and its children."""
+    """Gives this process and its children an empty network and empty libvirt directories."""
     lan.enter()
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
         raise OSError(ctypes.get_errno(), "unshare")
@@ -78,7 +79,7 @@ def enter():
 
 
 class Hypervisor:
-    """A libvirt daemon with a network and a pool of disks; its guests end with it."""
+    """A libvirt daemon with a network and a storage pool. Its guests are killed with it."""
 
     def __init__(self, directory):
         self.dir = directory
@@ -124,7 +125,7 @@ class Hypervisor:
 
 
 class Definitions(unittest.TestCase):
-    """What libvirt is told, from what the provider is told."""
+    """The libvirt definitions that the provider generates from its input."""
 
     def setUp(self):
         loader = importlib.machinery.SourceFileLoader("provider", PROVIDER)
@@ -194,7 +195,7 @@ class Definitions(unittest.TestCase):
 
 @unittest.skipIf(why_not(), why_not())
 class Guests(unittest.TestCase):
-    """With a cluster and a libvirt."""
+    """Tests with a cluster and a libvirt daemon."""
 
     @classmethod
     def setUpClass(cls):
@@ -220,14 +221,14 @@ class Guests(unittest.TestCase):
         return self.cluster.call(method, f"{GROUP}/{path}", body, codes=codes)
 
     def status(self):
-        """Of the Server: its address once it is ready, else nothing."""
+        """Returns the Server's address if it is ready, otherwise ""."""
         server = self.call("GET", "servers/web", codes=(200, 404))
         conditions = server.get("status", {}).get("conditions", []) if "spec" in server else []
         is_ready = any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
         return server["status"]["address"] if is_ready else ""
 
     def page(self, address):
-        """How often the guest has been started, and what its seed says."""
+        """Returns the guest's boot count and the content of its seed."""
         try:
             guest = http.client.HTTPConnection(address, 22, timeout=5)
             guest.request("GET", "/")
@@ -238,7 +239,7 @@ class Guests(unittest.TestCase):
 
     @staticmethod
     def can_visit(address):
-        """A neighbour of the guest's reaches it."""
+        """Reports whether another host on the guest's network can reach it."""
         visit = f"ip netns exec visitor curl -sf -o /dev/null --max-time 2 http://{address}:22/"
         return subprocess.run(visit.split(), check=False).returncode == 0
 
@@ -261,7 +262,7 @@ class Guests(unittest.TestCase):
         self.assertIn(KEY, seed)
         self.assertTrue(self.can_visit(address))
         self.hypervisor.virsh("destroy", uid)
-        # A new rule has its provider asked now, not within half a minute.
+        # A new rule triggers a refresh now, instead of within half a minute.
         rule = {"apiVersion": "infra.tutti.dev/v1", "kind": "FirewallRule",
                 "metadata": {"name": "few"},
                 "spec": {"servers": {}, "ports": [22], "from": ["10.201.0.1"]}}  # fmt: skip

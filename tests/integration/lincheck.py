@@ -1,16 +1,20 @@
-"""Is a history of one object linearizable? Also: do revisions follow real time?
+"""Checks that each object's history is linearizable and that revisions follow real time.
 
-The model is a register that may be absent, with create, compare-and-set, read and delete. Every
-value is written by one operation only, so a value also names the state it was compared with.
+The model is a register that may be absent, with create, compare-and-set, read and delete. Each
+value is written by only one operation, so a value also identifies a state.
 
-Happy path: sweep over the invocations and answers in time order and keep all configurations that
-are possible: (state, operations invoked and not yet linearized). At an answer each configuration
-linearizes open operations in every order that ends with the answered one. No configuration left:
-no order explains the history. Operations of unknown outcome stay open for ever and need not
-happen. Three facts keep the number of configurations small: of configurations that differ only in
-what of unknown outcome is still open, those with a subset of another's are dropped; an unknown
-compare-and-set whose expected value is gone can never happen, as no value comes back; and unknown
-deletes are all alike, as are unknown creates of values that nobody saw.
+The checker sweeps invocations and responses in time order and keeps every possible configuration:
+(state, operations invoked but not yet linearized). At a response, each configuration linearizes its
+open operations in every order that ends with the completed one. If no configuration remains, the
+history is not linearizable. Operations with an unknown outcome stay open forever and need not take
+effect.
+
+Three rules keep the number of configurations small:
+- If configurations differ only in their open unknown operations, those with a subset of another's
+  are dropped.
+- An unknown compare-and-set whose expected value was overwritten can never take effect, because
+  values do not recur.
+- Unknown deletes are interchangeable, and so are unknown creates of values never observed.
 """
 import collections
 import dataclasses
@@ -21,21 +25,21 @@ CONFIGURATIONS_MAX = 20000
 
 @dataclasses.dataclass
 class Op:
-    """One operation; times of CLOCK_MONOTONIC, before sending and after the answer."""
+    """One operation. Times are CLOCK_MONOTONIC, before the request and after the response."""
 
-    kind: str  # read create cas delete
+    kind: str  # read, create, cas or delete
     key: str
     start: float
-    end: float = math.inf  # inf: of unknown outcome
-    value: str | None = None  # read: what was seen; create, cas: what was written
-    expected: str | None = None  # cas
-    outcome: str = "unknown"  # ok exists conflict missing unknown
-    revision: int = 0  # writes: told in the answer; reads: of the value seen
+    end: float = math.inf  # inf if the outcome is unknown
+    value: str | None = None  # the value read or written
+    expected: str | None = None  # cas only
+    outcome: str = "unknown"  # ok, exists, conflict, missing or unknown
+    revision: int = 0  # of the write, or of the value read
     client: int = 0
     server: str = ""
 
     def apply(self, state):
-        """(possible here, state after it)."""
+        """Returns (whether the operation is possible in `state`, the resulting state)."""
         if self.kind == "read":
             return state == self.value, state
         if self.outcome == "exists":
@@ -52,11 +56,11 @@ class Op:
 
 
 class Violation(AssertionError):
-    """The history has no explanation."""
+    """The history is inconsistent."""
 
 
 class Undecided(AssertionError):
-    """The search grew beyond its limit."""
+    """The search exceeded its size limit."""
 
 
 def _is_dead(op, state):
@@ -64,20 +68,20 @@ def _is_dead(op, state):
 
 
 def _split(ops, still_open):
-    """What must happen (known outcome) and what may."""
+    """Splits open operations into required (known outcome) and optional ones."""
     known = frozenset(i for i in still_open if ops[i].end != math.inf)
     return known, still_open - known
 
 
 def _alike(op):
-    """What operations of unknown outcome have in common that can stand for each other, or None."""
+    """Returns a key that interchangeable unknown operations share, or None."""
     if op.end != math.inf or op.kind == "cas":
         return None
     return (op.kind, op.value)
 
 
 def _steps(ops, configuration):
-    """(operation, configuration after it) for all that can happen next."""
+    """Yields (operation index, resulting configuration) for each possible next operation."""
     state, still_open = configuration
     tried = set()
     for index in sorted(still_open):
@@ -85,7 +89,7 @@ def _steps(ops, configuration):
         alike = _alike(op)
         if alike is not None:
             if alike in tried:
-                continue  # the oldest stands for all
+                continue  # the oldest one represents the rest
             tried.add(alike)
         possible, after = op.apply(state)
         if possible:
@@ -94,9 +98,11 @@ def _steps(ops, configuration):
 
 
 def _linearize(ops, configuration, target):
-    """All configurations after target, from one in which it is open.
+    """Returns all configurations reached by linearizing the open operation `target`.
 
-    Breadth first, so that of two that differ in unknown operations the larger comes first."""
+    The search is breadth first, so that of two configurations that differ in unknown operations,
+    the larger comes first.
+    """
     found = set()
     known, optional = _split(ops, configuration[1])
     seen = {(configuration[0], known): [optional]}
@@ -128,8 +134,7 @@ def _without_subsets(ops, configurations):
 
 
 def _simplified(ops):
-    """Without what says nothing: reads of unknown outcome, and which unknown write it was whose
-    value nobody ever saw."""
+    """Drops unknown reads and gives one common value to unknown writes that were never observed."""
     seen = {op.value for op in ops if op.kind == "read"} | {op.expected for op in ops}
     kept = []
     for op in ops:
@@ -173,7 +178,7 @@ def _explain(ops, index, configurations):
 
 
 def check(ops):
-    """Raises Violation unless every object's history is linearizable; returns their number."""
+    """Raises Violation unless every object's history is linearizable. Returns the object count."""
     keys = {}
     for op in ops:
         keys.setdefault(op.key, []).append(op)
@@ -183,9 +188,9 @@ def check(ops):
 
 
 def check_revisions(ops):
-    """Across objects: whoever began after an acknowledged write must not see an older revision.
-
-    Writes get a greater one; a value has one revision only."""
+    """Checks revisions across objects: a write that starts after another was acknowledged must get
+    a greater revision, and each value has exactly one revision.
+    """
     revision_of = {}
     points = []
     for op in ops:

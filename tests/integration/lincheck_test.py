@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The checkers must refuse histories that are wrong and take those that are odd but right."""
+"""Tests that the checkers reject invalid histories and accept unusual but valid ones."""
 import math
 import random
 import unittest
@@ -90,7 +90,7 @@ class Register(unittest.TestCase):
 
 
 def simulated(seed, stale_chance):
-    """A random history of a correct register; with stale_chance some reads lie."""
+    """Returns a random register history whose reads are stale with probability `stale_rate`."""
     rng = random.Random(seed)
     state, known_at, older, ops, revision = None, 0.0, [], [], 0
     for i in range(300):
@@ -105,7 +105,7 @@ def simulated(seed, stale_chance):
         if kind == "cas":
             if state is None:
                 continue
-            # Whoever compares has been told of the value before.
+            # A client can compare only against a value that it has already seen.
             if known_at >= at:
                 continue
             written.start = max(written.start, known_at + 0.001)

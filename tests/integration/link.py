@@ -1,4 +1,4 @@
-"""`tuttid site` between two clusters of a test."""
+"""Runs a site agent (`tuttid site`) between two test clusters."""
 import json
 import signal
 import ssl
@@ -12,11 +12,12 @@ def url(cluster):
 
 
 class Link:
-    """The process, and what it needs to run."""
+    """A site agent process and its credentials."""
 
     def __init__(self, name, home, here, home_url=None, user="admin"):
-        """home_url: by which the site reaches its home, if they are not on one machine. user: who
-        acts in home's name here."""
+        """`hub_url` is how the site reaches the hub if they are on different machines. `user` is
+        the local user that the agent acts as.
+        """
         self.name = name
         self.home = home
         self.here = here
@@ -44,7 +45,9 @@ class Link:
             )  # fmt: skip
 
     def let_in(self):
-        """What docs/examples/sites/visitors.yaml gives people of home and the link's user."""
+        """Applies docs/examples/sites/visitors.yaml, which grants permissions to hub users and the
+        agent's user.
+        """
         with open(f"{ROOT}/docs/examples/sites/visitors.yaml", encoding="utf-8") as file:
             text = file.read().replace("site:hq", "site:tutti-test")
         with open(f"{self.here.dir}/visitors.yaml", "w", encoding="utf-8") as file:
@@ -52,7 +55,7 @@ class Link:
         self.here.ctl("apply", "-f", file.name)
 
     def client(self):
-        """Of the home, with the site's own certificate."""
+        """Returns a client of the hub that uses the site's certificate."""
         context = ssl.create_default_context(cafile=f"{self.pki}/ca.crt")
         context.load_cert_chain(f"{self.pki}/{self.name}.crt", f"{self.pki}/{self.name}.key")
         return Client(self.home.servers["s1"].api_port, context)
@@ -74,7 +77,7 @@ class Link:
 
 
 class FakeLink:
-    """A site's link that the test holds: what home asks is seen, and answered as the test likes."""
+    """A fake site agent, with which a test reads the hub's requests and chooses the responses."""
 
     def __init__(self, name, home, here):
         self.link = Link(name, home, here)
@@ -90,7 +93,7 @@ class FakeLink:
         self.link.home.ctl("delete", f"site/{self.link.name}")
 
     def open(self, query):
-        """Home has it as soon as it says hello."""
+        """Opens the stream. The hub has registered it once the first line arrives."""
         self.close()
         self.connection = self.link.client().open()
         self.connection.request("GET", self.path + query)
@@ -98,7 +101,7 @@ class FakeLink:
         assert self.lines.readline() == b"\n"
 
     def close(self):
-        """Until home has noticed: else it would ask the old line."""
+        """Closes the stream and waits until the hub notices, so that it stops sending on it."""
         if self.connection:
             self.lines.close()
             self.connection.close()
@@ -120,8 +123,9 @@ class FakeLink:
                 return json.loads(line)
 
     def take(self, question):
-        """The body of a change. Only the thread of home that has the line knows it, and connections
-        may come to another one: the first that does not is kept."""
+        """Fetches the body of a write request. Only the hub thread that owns the stream has it, so
+        this reconnects until it reaches that thread and then keeps the connection.
+        """
 
         def ask():
             client = self.taker or self.link.client()

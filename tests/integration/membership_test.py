@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Servers come, lead, hand over and go while clients write: nothing is lost, nothing is stale.
+"""Tests membership changes and leadership transfers under load: no lost writes, no stale reads.
 
 Usage: membership_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -19,9 +19,9 @@ from workload import PATH, Workload, configmap
 
 CHANGE_S = 40
 TRANSFER_S = 0.2
-TRANSFER_WRITES = 10  # or as long as so many writes take in quiet, where the disk is that slow
-TRIES = 3  # of what a busy machine may spoil
-TRAILING = 4096  # entries that a server keeps behind its snapshot
+TRANSFER_WRITES = 10  # on a slow disk, the limit is the duration of this many writes
+TRIES = 3  # attempts for checks that a busy host may disturb
+TRAILING = 4096  # log entries retained after a snapshot
 FILLERS = 8
 LEADS = '"msg":"leading"'
 
@@ -41,7 +41,7 @@ class MembershipTest(unittest.TestCase):
                  lambda: load.errors or load.acknowledged() >= base + writes)
 
     def change(self, cluster, what, body, via=None):
-        """A change that must be made; asked again when that is what the answer says."""
+        """Makes a membership change that must succeed, retrying if the response asks for that."""
         for _ in range(3):
             with cluster.client(via or cluster.leader().name, timeout_s=CHANGE_S) as client:
                 answer = client.call("POST", f"/tutti/v1/cluster/{what}?timeout={CHANGE_S}s", body)
@@ -50,13 +50,13 @@ class MembershipTest(unittest.TestCase):
         self.assertEqual(answer.code, 200, f"{what} {body}: {answer.text}")
 
     def members(self, cluster):
-        """As the leader tells them; one that is busy may be late with its answer, once or twice."""
+        """Returns the members' roles as the leader reports them, retrying if it is slow."""
         told = wait_for("the leader's members",
                         lambda: cluster.leader().status().get("members"))  # fmt: skip
         return {m["name"]: m["role"] for m in told}
 
     def join(self, cluster, name):
-        """The documented way: add, start with --join, promote."""
+        """Adds a server by the documented procedure: add, start with --join, promote."""
         server = cluster.servers.get(name) or cluster.add_server(name)
         reissue(cluster, name)
         leader = cluster.leader()
@@ -86,7 +86,7 @@ class Growing(MembershipTest):
                 self.join(cluster, name)
                 load.allowed = list(cluster.servers)
                 self.progress(load)
-            # Five voters go on without any two.
+            # Five voters tolerate the loss of any two.
             victims = self.rng.sample(list(cluster.servers.values()), 2)
             for victim in victims:
                 victim.kill()
@@ -125,7 +125,7 @@ class Growing(MembershipTest):
 
 class LostMemory(MembershipTest):
     def test_a_wiped_server_is_refused_until_it_joins_anew(self):
-        """With an empty directory it could vote twice: its peers know it by another one."""
+        """A wiped server could vote twice, so its peers detect the changed data directory."""
         with Cluster() as cluster:
             load = self.load(cluster)
             load.start()
@@ -136,14 +136,14 @@ class LostMemory(MembershipTest):
             victim.kill()
             self.assertIn(True, (self.is_refused(cluster, load, victim) for _ in range(TRIES)),
                           "the leader changes each time")  # fmt: skip
-            # All start again, and remember.
+            # The peers remember this across a restart.
             for server in cluster.running():
                 server.kill()
                 server.start()
             victim.start()
             self.assertNotEqual(victim.wait_end(), 0)
             self.progress(load)
-            # The documented way back: remove, empty, add anew.
+            # The documented recovery: remove the member, empty its directory, add it again.
             self.change(cluster, "remove", {"name": victim.name})
             shutil.rmtree(victim.data_dir)
             self.join(cluster, victim.name)
@@ -153,8 +153,9 @@ class LostMemory(MembershipTest):
             load.verify()
 
     def is_refused(self, cluster, load, victim):
-        """It is, with an empty directory; True: and the leader stayed, which only a busy machine
-        may be to blame for otherwise."""
+        """Asserts that a wiped server is rejected. Returns whether the leader stayed the same; only
+        a busy host should cause a change.
+        """
         leader = cluster.leader()
         shutil.rmtree(victim.data_dir)
         victim.start()
@@ -165,7 +166,7 @@ class LostMemory(MembershipTest):
         return cluster.leader() is leader
 
     def test_the_first_start_is_no_lost_memory(self):
-        """One after the other, with restarts while the cluster forms."""
+        """Starts the servers one by one, with restarts while the cluster forms."""
         cluster = Cluster()
         cluster.start = lambda: None
         with cluster:
@@ -189,11 +190,11 @@ class LostMemory(MembershipTest):
 
 class Removed(MembershipTest):
     def is_told(self, server):
-        """It says so to whoever looks, and why it is not ready."""
+        """Reports whether the server's /readyz gives its removal as the reason."""
         try:
             with server.client(user="") as client:
                 answer = client.call("GET", "/readyz")
-        except OSError:  # it just starts
+        except OSError:  # still starting
             return False
         return answer.code == 503 and "removed from the cluster" in answer.text
 
@@ -219,7 +220,8 @@ class Removed(MembershipTest):
             self.assertIn("removed from the cluster", answer.text)
             shown = Ctl(cluster, [early]).ok("cluster", "status")
             self.assertIn(f"{early.name} was removed from this cluster", shown)
-            # The other one is away, and who removed it forgets by a restart that it ever was.
+            # Remove the other server while it is down, then restart the remaining members, so that
+            # they no longer remember it.
             late.kill()
             self.remove(cluster, "s4")
             for server in cluster.running():
@@ -242,8 +244,8 @@ class Removed(MembershipTest):
 
 class Transfer(MembershipTest):
     def pause_of(self, cluster, target):
-        """Seconds between the last write before and the first write after a transfer, and those
-        of a write in quiet."""
+        """Returns the longest gap between writes during a transfer and the usual gap, in seconds.
+        """
         leader = cluster.leader()
         led = target.log().count(LEADS)
         body = configmap("transfer", "0")
@@ -280,7 +282,7 @@ class Transfer(MembershipTest):
         return max(b - a for a, b in zip(done, done[1:])), quiet
 
     def are_short(self, cluster):
-        """Five transfers; True: most pauses are short."""
+        """Runs five transfers and reports whether the median pause is within the limit."""
         pauses, quiets = [], []
         for _ in range(5):
             leader = cluster.leader()
@@ -298,8 +300,9 @@ class Transfer(MembershipTest):
             self.assertIn(True, (self.are_short(cluster) for _ in range(TRIES)))
 
     def hand_over(self, leader, target):
-        """False: the target did not take over in time, or another one led meanwhile. That there is
-        load is no excuse; a disk that needs half a second for a sync is one."""
+        """Transfers leadership. Returns False if the target did not take over in time or another
+        server led meanwhile, which a very slow disk may cause but load alone must not.
+        """
         with leader.client(timeout_s=CHANGE_S) as client:
             answer = client.call("POST", "/tutti/v1/cluster/transfer", {"name": target.name})
         if answer.code != 200:
@@ -308,7 +311,7 @@ class Transfer(MembershipTest):
         return answer.code == 200
 
     def transfer(self, cluster):
-        """To another server; a slow disk is an excuse once."""
+        """Transfers leadership to another server, tolerating one failure caused by a slow disk."""
         for _ in range(2):
             leader = cluster.leader()
             target = self.rng.choice([s for s in cluster.running() if s is not leader])
@@ -336,7 +339,7 @@ class Snapshots(MembershipTest):
                 self.assertEqual(answer.code, 201, answer.text)
 
     def fill_log(self, cluster, index):
-        """Small writes beside what the load looks at, until the log has come to this index."""
+        """Makes small writes outside the workload's keys until the log reaches `index`."""
         path = PATH.replace("configmaps", "serviceaccounts")
         rounds = itertools.count()
 
@@ -349,7 +352,7 @@ class Snapshots(MembershipTest):
                         answer = client.call("POST", path, account)
                         self.assertEqual(answer.code, 201, answer.text)
 
-        # As many as share a sync well: a slow disk must not take its time for each write.
+        # Concurrent writers share syncs, so that a slow disk does not delay every write.
         with concurrent.futures.ThreadPoolExecutor(FILLERS) as pool:
             for done in [pool.submit(write) for _ in range(FILLERS)]:
                 done.result()
@@ -378,7 +381,7 @@ class Snapshots(MembershipTest):
 
     def test_a_new_server_gets_the_snapshot(self):
         with Cluster() as cluster:
-            # More than what is kept behind a snapshot, or the log would do.
+            # Exceed the retained entries, or the new server would catch up from the log.
             self.fill_log(cluster, TRAILING + 100)
             self.snapshot_all(cluster)
             load = self.load(cluster)

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Concurrent clients while servers are killed, paused and cut off from each other, all at random.
+"""Runs concurrent clients while servers are randomly killed, paused and partitioned.
 
-Every history must be linearizable, hold every acknowledged write, be the same on all servers at
-the end, and every watch must have followed it without a gap.
+Every history must be linearizable, contain every acknowledged write, and end up the same on all
+servers. Every watch must follow it without gaps.
+
 Usage: nemesis_test.py [--seed N] [--long N] [unittest arguments]
 """
 import random
@@ -16,7 +17,7 @@ ROUND_S = 40
 
 
 class Nemesis:
-    """Breaks one thing after the other; what it did stands in self.done."""
+    """Injects one fault after another and records them in self.done."""
 
     def __init__(self, cluster, rng):
         self.cluster = cluster
@@ -24,7 +25,7 @@ class Nemesis:
         self.done = []
 
     def victim(self):
-        """A running server, the leader more often than not."""
+        """Returns a running server, usually the leader."""
         running = self.cluster.running()
         leader = self.cluster.find_leader() if self.rng.random() < 0.6 else None
         return leader or (self.rng.choice(running) if running else None)
@@ -33,7 +34,7 @@ class Nemesis:
         self.done.append(f"{what} {server.name if server else ''}".strip())
 
     def step(self):
-        """One fault from begin to end, so that faults do not pile up without limit."""
+        """Injects one fault and repairs it, so that faults do not accumulate."""
         faults = [self.kill, self.pause, self.isolate, self.cut_one_way, self.bridge, self.kill_all]
         self.rng.choices(faults, [5, 3, 4, 3, 2, 1])[0]()
 
@@ -77,14 +78,14 @@ class Nemesis:
         self.during()
 
     def bridge(self):
-        """Two servers see only the third, not each other."""
+        """Partitions two servers from each other; both still reach the third."""
         names = self.rng.sample(list(self.cluster.servers), 2)
         self.say(f"no link {names}")
         self.cluster.relay.cut([tuple(names), tuple(reversed(names))])
         self.during()
 
     def during(self):
-        """The time of a cut; sometimes one more server is killed in it."""
+        """Keeps a partition for a while, sometimes killing a server meanwhile, then heals it."""
         if self.rng.random() < 0.3:
             time.sleep(self.rng.random())
             self.kill()

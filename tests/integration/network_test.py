@@ -1,7 +1,7 @@
-"""The pods' own network: nodes with a network namespace and a containerd each, nothing installed.
+"""Tests the built-in pod network, on nodes that each have a network namespace and a containerd.
 
-Each test is about one promise and leaves the cluster as the next one needs it (they run in the
-order of their numbers)."""
+The tests run in numeric order, and each leaves the cluster in the state that the next one needs.
+"""
 import json
 import os
 import socket
@@ -25,7 +25,7 @@ from nodes import Nodes, why_not  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
 PODS = "/api/v1/namespaces/default/pods"
-SMALL_RANGE = "10.250.0.0/29"  # room for five pods
+SMALL_RANGE = "10.250.0.0/29"  # addresses for five pods
 SMALL_ROOM = 5
 SERVE = "mkdir -p /www; hostname > /www/index.html; exec httpd -f -p 80 -h /www"
 
@@ -43,7 +43,7 @@ def pod(name, node, script=SERVE, ports=(), **more):
 
 
 class WhoAsks(BaseHTTPRequestHandler):
-    """Tells everybody the address he comes from."""
+    """Responds with the client's source address."""
 
     def do_GET(self):
         text = self.client_address[0].encode()
@@ -53,17 +53,17 @@ class WhoAsks(BaseHTTPRequestHandler):
         self.wfile.write(text)
 
     def log_message(self, *_):
-        """Nothing: the test tells what is wrong."""
+        """Suppresses request logging."""
 
 
 def query(name):
-    """A question for an IPv4 address."""
+    """Returns a DNS query for an A record."""
     labels = b"".join(bytes([len(part)]) + part.encode() for part in name.split("."))
     return b"\x12\x34\1\0\0\1\0\0\0\0\0\0" + labels + b"\0\0\1\0\1"
 
 
 def ask_over_tcp(server, name):
-    """The last four bytes of the answer: an address."""
+    """Resolves `name` over TCP and returns the address in the last four bytes of the response."""
     with socket.create_connection((server, 53), 10) as connection:
         message = query(name)
         connection.sendall(len(message).to_bytes(2, "big") + message)
@@ -74,7 +74,7 @@ def ask_over_tcp(server, name):
 
 
 class NameServer:
-    """Answers every question for an address with the same one, over UDP and TCP."""
+    """A name server that resolves every name to the same address, over UDP and TCP."""
 
     ANSWER = "192.0.2.53"
 
@@ -95,7 +95,7 @@ class NameServer:
 
     @classmethod
     def answer(cls, asked):
-        """An A record for questions of that type, nothing for others."""
+        """Returns a response with an A record for an A query, and an empty one otherwise."""
         end = asked.index(b"\0", 12) + 5
         is_a = asked[end - 4 : end - 2] == b"\0\1"
         head = asked[:2] + b"\x81\x80\0\1" + (b"\0\1" if is_a else b"\0\0") + b"\0\0\0\0"
@@ -103,14 +103,14 @@ class NameServer:
         return head + asked[12:end] + (record if is_a else b"")
 
     class Datagram(socketserver.BaseRequestHandler):
-        """One question."""
+        """Handles one UDP query."""
 
         def handle(self):
             asked, sock = self.request
             sock.sendto(NameServer.answer(asked), self.client_address)
 
     class Stream(socketserver.BaseRequestHandler):
-        """One question, behind its size."""
+        """Handles one length-prefixed TCP query."""
 
         def handle(self):
             asked = self.request.recv(4096)
@@ -121,7 +121,7 @@ class NameServer:
 
 
 class NetworkTest(unittest.TestCase):
-    """One cluster for all."""
+    """All tests share one cluster."""
 
     @classmethod
     def setUpClass(cls):
@@ -151,7 +151,7 @@ class NetworkTest(unittest.TestCase):
         failed = len(result.failures) + len(result.errors)
         super().run(result)
         if len(result.failures) + len(result.errors) > failed:
-            type(self).cluster.keep = True  # shows the ends of the logs
+            type(self).cluster.keep = True  # prints the log tails
 
     @classmethod
     def apply(cls, *objects):
@@ -173,7 +173,7 @@ class NetworkTest(unittest.TestCase):
         return wait_for(f"pod {name} is ready", ready, 60, 0.05)
 
     def inside(self, name, *command):
-        """What a command prints in the container of a pod."""
+        """Runs a command in a pod's container and returns its output."""
         found = self.get(f"{PODS}/{name}")
         node = self.nodes[found["spec"]["nodeName"]]
         container = found["status"]["containerStatuses"][0]["containerID"].split("//")[1]
@@ -190,7 +190,7 @@ class NetworkTest(unittest.TestCase):
     # ---- one node ----
 
     def test_01_a_pod_has_an_address_of_its_nodes_range(self):
-        status = self.wait_ready("web")["status"]  # its probe reached it from the node
+        status = self.wait_ready("web")["status"]  # the probe reached it from the node
         node = self.get("/api/v1/nodes/n1")["spec"]
         self.assertEqual(node["podCIDRs"], [node["podCIDR"]])
         self.assertEqual(status["podIP"].rpartition(".")[0], node["podCIDR"].rpartition(".")[0])
@@ -252,7 +252,7 @@ class NetworkTest(unittest.TestCase):
     # ---- services ----
 
     def pages(self, name, address, count=12):
-        """Who answers a pod at the address, asked so many times."""
+        """Requests `address` from a pod `count` times and returns the set of responses."""
         script = f"for i in $(seq {count}); do wget -q -O - http://{address}/; done"
         return set(self.inside(name, "sh", "-c", script).split())
 
@@ -275,16 +275,16 @@ class NetworkTest(unittest.TestCase):
         self.wait_ready("front-2")
         address = f"{spec['clusterIP']}:8000"
         wait_for("both answer", lambda: self.pages("client", address) == {"front-1", "front-2"})
-        self.assertEqual(self.pages("front-1", address), {"front-1", "front-2"})  # itself, too
+        self.assertEqual(self.pages("front-1", address), {"front-1", "front-2"})  # including itself
         port = spec["ports"][0]["nodePort"]
-        for node in self.nodes.values():  # each goes by it as soon as it has heard of it
+        for node in self.nodes.values():  # each node applies the Service when it sees it
             wait_for(f"{node.name} leads there", lambda n=node: self.asked(n.enter, address))
             wait_for(f"{node.name} has the port", lambda n=node: {
                 self.asked([], f"{n.address}:{port}") for _ in range(12)} == {"front-1", "front-2"})
 
     @staticmethod
     def asked(enter, address):
-        """What a program outside of pods is told there; "" when nobody answers."""
+        """Returns the page at `address` as fetched from outside any pod, or "" on failure."""
         fetch = f"busybox timeout 5 busybox wget -q -O - http://{address}/ || true"
         return lan.sh(fetch, enter).strip()
 
@@ -316,7 +316,7 @@ class NetworkTest(unittest.TestCase):
             self.assertEqual(answer.code, 422, answer.text)
             self.assertIn(reason, answer.json["message"])
 
-    # ---- names ----
+    # ---- DNS ----
 
     def test_13_pods_find_services_by_name(self):
         port = [{"port": 80}]
@@ -337,7 +337,7 @@ class NetworkTest(unittest.TestCase):
             wait_for(f"{name} stands for {address}", lambda n=name, a=address:
                      a in self.lookup(f"{n}.cluster.local"), 30, 0.2)  # fmt: skip
         self.assertIn(f"PING alias ({service})", self.inside(
-            "client", "sh", "-c", "ping -c 1 -W 1 alias || true"))  # as programs find it
+            "client", "sh", "-c", "ping -c 1 -W 1 alias || true"))  # through the search path
         self.assertIn("NXDOMAIN", self.lookup("nobody.default.svc.cluster.local"))
         self.assertEqual(self.fetch("client", service), "web")
         ways = self.inside("client", "cat", "/etc/resolv.conf")
@@ -345,7 +345,7 @@ class NetworkTest(unittest.TestCase):
         self.assertRegex(ways, "search default.svc.cluster.local svc.cluster.local cluster.local")
 
     def lookup(self, name):
-        """What the container's own program says; it fails for names that are not there."""
+        """Returns the output of nslookup in the client pod, even if the name does not exist."""
         return self.inside("client", "sh", "-c", f"nslookup {name} 2>&1 || true")
 
     def test_14_the_servers_are_reached_by_name(self):
@@ -402,8 +402,8 @@ class NetworkTest(unittest.TestCase):
         wait_for("a friend on another node is let in", lambda: self.reaches("friend", web), 10, 0.1)
 
     def watch_rules(self, node):
-        """Follows the changes of a node's packet rules; returns what reads them so far."""
-        changes = tempfile.NamedTemporaryFile("r", encoding="utf-8")  # closes with the test
+        """Monitors a node's nftables changes. Returns a function that reads those seen so far."""
+        changes = tempfile.NamedTemporaryFile("r", encoding="utf-8")  # closed by the cleanup
         self.addCleanup(changes.close)
         with open(changes.name, "w", encoding="utf-8") as out:
             monitor = subprocess.Popen([*node.enter, "stdbuf", "-oL", "nft", "monitor"], stdout=out)
@@ -432,7 +432,8 @@ class NetworkTest(unittest.TestCase):
         wait_for("it reaches whom it may", lambda: self.reaches("jail", friend), 10, 0.1)
         self.assertFalse(self.reaches("jail", lan.OUTSIDE))
         rules = [line for line in changes().splitlines() if "add rule" in line and chain in line]
-        self.assertTrue(rules[0].endswith(" drop"), rules)  # before it was known who selects it
+        # before the policies that select it are known
+        self.assertTrue(rules[0].endswith(" drop"), rules)
         self.assertIn(" jump ", rules[1])
         self.ctl.ok("delete", "networkpolicies/friends", "networkpolicies/jail")
         web = self.get(f"{PODS}/web")["status"]["podIP"]

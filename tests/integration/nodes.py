@@ -1,11 +1,11 @@
-"""Nodes for a test cluster: real agents, each with a containerd of its own in the test's directory.
+"""Nodes for a test cluster: real agents, each with its own containerd in the test directory.
 
     with Cluster() as cluster, Nodes(cluster, 2) as nodes:
         nodes["n1"].agent.kill()
 
-containerd is set up by tools/containerd.sh, as `./dev run` does. Nothing of it outlives the test: a
-janitor, a process of its own, waits for the end of a pipe that this process holds open, and then
-ends every task, shim and mount below the directory, also when the test was killed.
+tools/containerd.sh sets up containerd, as for `./dev run`. Nothing outlives the test, even if it is
+killed: a separate cleanup process waits for a pipe from this process to close and then removes
+every task, shim and mount under the directory.
 """
 import ctypes
 import glob
@@ -47,7 +47,7 @@ cd "$1" && source tools/lib.sh && source tools/image.sh && image_build build/ima
 
 
 def why_not():
-    """Why this machine cannot run containers; "" when it can."""
+    """Returns the reason why this host cannot run containers, or ""."""
     if os.geteuid() != 0:
         return "containers need root"
     for program in PROGRAMS:
@@ -70,8 +70,9 @@ def why_not():
 
 
 def hide_second_groups():
-    """crun wants control groups of one kind: where the machine has both, this process and what it
-    starts from now on see only the first. Mounts are its own from then on."""
+    """Hides cgroup v2 from this process and its future children on a hybrid host, which crun does
+    not support. The process gets a private mount namespace.
+    """
     if os.path.ismount(SECOND_GROUPS):
         if LIBC.unshare(CLONE_NEWNS) != 0:
             raise OSError(ctypes.get_errno(), "unshare")
@@ -79,7 +80,7 @@ def hide_second_groups():
 
 
 def processes_below(directory):
-    """Pids of processes whose command line names the directory; not this one's."""
+    """Returns "PID: command line" of each other process that mentions the directory."""
     found = []
     for path in glob.glob("/proc/[0-9]*/cmdline"):
         try:
@@ -134,7 +135,7 @@ class Agent:
         self.process = None
 
     def stop(self):
-        """A clean stop: its exit code."""
+        """Stops the agent gracefully and returns its exit code."""
         self.process.send_signal(signal.SIGTERM)
         code = self.process.wait(10)
         self.process = None
@@ -142,13 +143,13 @@ class Agent:
 
 
 class Node:
-    """One node: a directory with the agent's data and a containerd."""
+    """A node: a directory with the agent's data, and a containerd."""
 
     def __init__(self, cluster, name, place=None):
         self.cluster = cluster
         self.name = name
         self.place = place
-        self.enter = place.enter if place else cluster.enter  # the command that leads there
+        self.enter = place.enter if place else cluster.enter  # command prefix to run on the node
         self.pod_network = "tutti" if place else "runtime"
         self.address = place.address if place else "127.0.0.1"
         self.dir = f"{cluster.dir}/{name}"
@@ -162,7 +163,7 @@ class Node:
         self.agent = Agent(self)
 
     def begin_containerd(self):
-        """A process that starts it, or finds it running, and imports the images."""
+        """Returns a process that starts containerd if necessary and imports the images."""
         return subprocess.Popen(
             [*self.enter, "bash", "-c", START, "-", ROOT, f"{self.dir}/containerd", self.name],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
@@ -198,7 +199,7 @@ class Node:
         return done.stdout
 
     def tasks(self):
-        """Pid of each running task by id."""
+        """Returns the PID of each running task, by ID."""
         rows = [line.split() for line in self.ctr("tasks", "ls").splitlines()[1:]]
         return {row[0]: int(row[1]) for row in rows if row[2] == "RUNNING"}
 
@@ -214,10 +215,10 @@ class Node:
 
 
 class Nodes(dict):
-    """Nodes n1, n2, … of a cluster, by name."""
+    """The nodes n1, n2, ... of a cluster, by name."""
 
     def __init__(self, cluster, count, lan=None):
-        """lan: where each node has a network of its own (lan.py); None: they share this one's."""
+        """With a `lan` (lan.py), each node has its own network; otherwise they share the host's."""
         super().__init__()
         self.cluster = cluster
         self.count = count
@@ -262,7 +263,7 @@ class Nodes(dict):
             node.agent.start()
 
     def stop(self):
-        """Ends the agents, then has the janitor do its work and waits for its end."""
+        """Kills the agents, triggers the cleanup process and waits for it to exit."""
         for node in self.values():
             if node.agent.alive():
                 node.agent.kill()
@@ -270,7 +271,7 @@ class Nodes(dict):
         self.janitor.stdin.write(word)
         self.janitor.stdin.close()
         began = time.monotonic()
-        self.janitor.stdout.read()  # until it has ended
+        self.janitor.stdout.read()  # waits for it to exit
         print(f"cleaned up in {time.monotonic() - began:.1f} s", flush=True)
         self.janitor.stdout.close()
         self.janitor.wait()

@@ -1,8 +1,8 @@
-"""An OpenStack small enough for a test: one account, and machines that run at once.
+"""A minimal OpenStack emulator with one account and instances that start immediately.
 
     with OpenStack() as cloud:
-        cloud.url      what a client calls auth_url
-        cloud.servers  what there is: {id: server}
+        cloud.url      the auth_url for clients
+        cloud.servers  the instances: {id: server}
 """
 import datetime
 import http.server
@@ -34,7 +34,7 @@ class OpenStack:
         self.http.server_close()
 
     def token(self, body):
-        """Who says the password is somebody, and is told where everything is."""
+        """Checks the password and returns a token with the service catalog."""
         user = body["auth"]["identity"].get("password", {}).get("user", {})
         if user.get("password") != PASSWORD:
             return 401, {"error": {"code": 401, "message": "The request you have made requires "

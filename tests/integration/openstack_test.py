@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""OpenStack by its Terraform provider, one of the large ones that thousands use: its resources are
-kinds, its plans are told, and a machine is made, repaired and deleted, against an emulator.
+"""Tests the OpenStack Terraform provider, a large and widely used one, against an emulator.
+
+Its resources become kinds, its plans are reported, and an instance is created, repaired and
+deleted.
 
 Usage: openstack_test.py [--seed N] [--long N] [unittest arguments]
 """

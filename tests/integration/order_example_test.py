@@ -1,5 +1,6 @@
-"""docs/examples/order/run, as its reader plays it: orders are paid once each though their leader is
-killed, and the one that is declined not at all."""
+"""Runs docs/examples/order/run: each order is paid exactly once although the leader is killed, and
+the declined order is not paid.
+"""
 
 import shutil
 import unittest

@@ -1,8 +1,9 @@
-"""Orders on three servers whose leader is killed at each step of the flow, before it is answered
-and at once behind that: each is paid once, and a hold on the stock is released once when the
-payment is declined. One is so expensive that a person is asked; one has to be tried again after a
-while. (With a new leader after every single commit:
-tests/unit/reconciler/workflow/order_test.c.)
+"""Runs the order workflow on three servers and kills the leader at every step, both before the step
+is completed and immediately afterwards.
+
+Each order is paid exactly once, and a stock hold is released exactly once if the payment is
+declined. Expensive orders need approval, and one payment is retried after a delay.
+tests/unit/reconciler/workflow/order_test.c changes the leader after every single commit.
 """
 
 import http.client
@@ -11,24 +12,24 @@ import threading
 from cluster import ROOT, Cluster, wait_for
 
 API = "/apis/workflow.tutti.dev/v1/namespaces/default"
-# Bob has no money, Eve pays so much that somebody has to approve it, Pat's bank is busy at first.
+# Bob's payments are declined, Eve's order needs approval, and Pat's bank is busy at first.
 ORDERS = (("Bob", 40), ("Ada", 40), ("Eve", 5000), ("Pat", 40), ("Bob", 5000), ("Ada", 40))
 LIMIT = 1000
 STEPS = ("hold", "payment", "declined", "busy", "approval", "release", "shipping", "email")
 
 
 class Workers:
-    """Does what the orders ask for, whoever leads; remembers each task by its name."""
+    """Completes tasks and approvals through any server, and records each one by name."""
 
     def __init__(self, cluster):
         self.cluster = cluster
-        self.done = {}  # name of the Task -> (execution, what it was)
+        self.done = {}  # path of the task -> (execution, step)
         self.kills = {(step, when) for step in STEPS for when in ("before", "behind")}
         self.ended = threading.Event()
         self.thread = threading.Thread(target=self.work)
 
     def call(self, method, path, body=None):
-        """The answer of the first server that has one."""
+        """Returns the first response below 500 from any running server, or None."""
         headers = {"Content-Type": "application/merge-patch+json"} if method == "PATCH" else {}
         for server in self.cluster.servers.values():
             if server.alive():
@@ -66,7 +67,7 @@ class Workers:
         self.answer(f"tasks/{name}", spec, what, status)
 
     def pay(self, name, spec):
-        """What comes of it; of a task that is done once more, the same."""
+        """Returns the outcome of a payment; a repeated task gets the same outcome."""
         before = self.done.get(f"tasks/{name}")
         if before:
             return before[1]
@@ -76,14 +77,14 @@ class Workers:
         return "declined" if customer == "Bob" else "payment"
 
     def answer(self, path, spec, what, status):
-        """The first one there kills the leader, and so does the first one behind it."""
+        """Completes a task. The leader is killed once before and once after each kind of step."""
         self.done[path] = (spec["execution"], what)
         if (what, "before") in self.kills:
             self.kills.remove((what, "before"))
             replace(find_leader(self.cluster), self)
         leader = find_leader(self.cluster) if (what, "behind") in self.kills else None
         self.call("PATCH", f"{path}/status", {"status": status})
-        if leader:  # it has had no time to act on that
+        if leader:  # before it can act on the result
             self.kills.remove((what, "behind"))
             replace(leader, self)
 

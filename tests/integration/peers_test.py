@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Who is heard on the port between servers: members, by the configuration of this moment.
+"""Tests that the peer port accepts only members of the current configuration.
 
-A hand-made peer speaks the servers' own protocol (raft/transport/transport_frame.h, proto/peer.proto), with
-every certificate that an authority of the cluster would sign.
+A fake peer speaks the servers' protocol (raft/transport/transport_frame.h, proto/peer.proto) with
+every kind of certificate that the cluster's CA issues.
 
 Usage: peers_test.py [--seed N] [unittest arguments]
 """
@@ -22,18 +22,18 @@ from cluster import Cluster, Settings, run_tests, wait_for
 from ctl_test import reissue
 from workload import PATH, configmap
 
-VERSION = 5  # of the hello
-HELLO, ACCEPT, REMOVED, MESSAGE = 0, 1, 2, 8  # frames
-REQUEST_VOTE, APPEND_ENTRIES, TIMEOUT_NOW = 2, 4, 6  # messages
+VERSION = 5  # protocol version in the hello
+HELLO, ACCEPT, REMOVED, MESSAGE = 0, 1, 2, 8  # frame types
+REQUEST_VOTE, APPEND_ENTRIES, TIMEOUT_NOW = 2, 4, 6  # message types
 READ_INDEX, FORWARD, CHANGE = 9, 11, 13
-STRANGER = 1 << 40  # above all ids that were ever given
-FAR = 1 << 30  # a term that nobody would reach
+STRANGER = 1 << 40  # above every ID ever assigned
+FAR = 1 << 30  # a term that no real server reaches
 FLOOD_S = 300  # longer than any test
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def checksum(data):
-    """CRC-32C."""
+    """Returns the CRC-32C of `data`."""
     crc = 0xFFFFFFFF
     for byte in data:
         crc ^= byte
@@ -51,17 +51,17 @@ def varint(value):
 
 
 def field(number, value):
-    """Of a protobuf message: a number, or bytes."""
+    """Encodes a protobuf field that holds an integer or bytes."""
     if isinstance(value, int):
         return varint(number << 3) + varint(value)
     return varint(number << 3 | 2) + varint(len(value)) + value
 
 
-HEARD_MORE = field(23, FAR)  # of the receiver than it has: it would end itself
+HEARD_MORE = field(23, FAR)  # claims more entries for the receiver than it has, which would stop it
 
 
 class Peer:
-    """A connection to a server's peer port; `answer` is the kind of frame that the hello got."""
+    """A connection to a server's peer port. `hello_reply` is the reply's frame type, or None."""
 
     def __init__(self, cluster, certificate, member_id, server):
         status = server.status()
@@ -81,7 +81,7 @@ class Peer:
             head = self.socket.recv(12)
             self.answer = head[4] if len(head) == 12 else None
         except OSError:
-            pass  # as good as refused
+            pass  # equivalent to a rejection
 
     def __enter__(self):
         return self
@@ -94,7 +94,7 @@ class Peer:
         self.socket.sendall(head + struct.pack("<I", checksum(head + payload)) + payload)
 
     def say(self, kind, *fields, beside=b"", attachment=b""):
-        """A message, if it is still listened to."""
+        """Sends a message, ignoring a closed connection."""
         mark = 0xCBF29CE484222325
         for byte in self.cluster_id:
             mark = (mark ^ byte) * 0x100000001B3 % 2**64
@@ -106,7 +106,7 @@ class Peer:
             pass
 
     def forward(self, term, name):
-        """A finished transaction that makes a ConfigMap in the name of an administrator."""
+        """Forwards a prepared transaction that creates a ConfigMap as the administrator."""
         item = json.dumps({**configmap(name, "forged"), "kind": "ConfigMap", "apiVersion": "v1"},
                           separators=(",", ":"))  # fmt: skip
         value = field(1, 1) + field(2, item.index('"metadata":{') + 12) + field(4, item.encode())
@@ -117,7 +117,7 @@ class Peer:
                  attachment=command)  # fmt: skip
 
     def abuse(self, victim):
-        """What would end the leader's term, and a member."""
+        """Sends messages that, if accepted, would depose the leader and remove a member."""
         self.say(APPEND_ENTRIES, (1, FAR))
         self.say(REQUEST_VOTE, (1, FAR), (2, FAR), (3, FAR), (4, 1))
         self.say(TIMEOUT_NOW, (1, FAR), (2, FAR), (3, FAR))
@@ -154,7 +154,7 @@ class PeersTest(unittest.TestCase):
             return client.call("GET", f"{PATH}/{name}").code == 200
 
     def assert_unheard(self, certificate, member_id, answers=(None,)):
-        """By any server, and nothing comes of what it says."""
+        """Asserts that every server rejects the peer and that its messages have no effect."""
         leader = self.cluster.leader()
         term = leader.status()["term"]
         victim = next(s for s in self.cluster.running() if s is not leader)
@@ -164,7 +164,7 @@ class PeersTest(unittest.TestCase):
                 self.assertIn(peer.answer, answers, said)
                 peer.abuse(self.id_of(victim.name))
                 peer.forward(term, "forged")
-        with leader.client() as client:  # behind all that in the leader's queue
+        with leader.client() as client:  # queued behind those messages on the leader
             item = configmap(f"after-{self.rng.randrange(1 << 32)}", "1")
             answer = client.call("POST", PATH, item)
         self.assertEqual(answer.code, 201, answer.text)
@@ -209,14 +209,14 @@ class Strangers(PeersTest):
         with self.cluster.leader().client() as client:
             revoked = client.call("GET", "/tutti/v1/certificates/revoked").json["identities"]
         self.assertIn("server/s4", [r["identity"] for r in revoked])
-        for server in self.cluster.first:  # and all of them forget what they have in memory
+        for server in self.cluster.first:  # discard all in-memory state
             server.kill()
         for server in self.cluster.first:
             server.start()
         for server in self.cluster.first:
             server.wait_ready()
         self.assert_unheard(spare, member_id, (None, REMOVED))
-        # The same name once more: the old certificate stays what it is, a new one counts.
+        # Add the name again: the old certificate stays revoked, and a new one is valid.
         kept = f"{self.cluster.dir}/old"
         for end in ("crt", "key"):
             shutil.copy(f"{spare}.{end}", f"{kept}.{end}")
@@ -227,7 +227,7 @@ class Strangers(PeersTest):
             self.assertEqual(peer.answer, ACCEPT)
 
     def flood(self, server):
-        """Its peer port, from now to the end of the test."""
+        """Floods the server's peer port until the test ends."""
         command = [sys.executable, f"{HERE}/abuse.py", "silent_peers", str(server.peer_port),
                    self.cluster.pki, str(FLOOD_S)]  # fmt: skip
         attacker = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
@@ -242,7 +242,7 @@ class Strangers(PeersTest):
             self.flood(server)
         restarted.start(wait=True)
         self.flood(restarted)
-        other.kill()  # and its vote is needed
+        other.kill()  # the restarted member is now needed for a quorum
         with restarted.client(timeout_s=30) as client:
             wait_for("a write", lambda: client.call("POST", PATH, configmap(
                 f"x-{self.rng.randrange(1 << 32)}", "1")).code == 201)  # fmt: skip
@@ -264,7 +264,7 @@ class Away(PeersTest):
         self.must("members", name, peerAddress=server.peer_address)
         server.membership = ["--join", f"https://127.0.0.1:{leader.api_port}"]
         server.start()
-        # Before it has a log that says who its peers are.
+        # Restart it before it has a log that lists its peers.
         wait_for("its directory", lambda: os.path.isdir(f"{server.data_dir}/member"))
         server.kill()
         server.start()
@@ -279,16 +279,16 @@ class Away(PeersTest):
         for number, server in enumerate(replaced):
             newer.append(self.join(f"s{4 + number}"))
             answer = self.change("remove", server.name)
-            if answer.code == 503 and "ask again" in answer.text:  # it led
+            if answer.code == 503 and "ask again" in answer.text:  # it was the leader
                 self.must("remove", server.name)
             server.kill()
         away.membership = ["--join", f"https://127.0.0.1:{newer[0].api_port}"]
         away.start(wait=True)
-        newer[0].kill()  # and counts
+        newer[0].kill()  # the returned server is now needed for a quorum
         self.assert_writes(away)
 
     def test_who_was_away_finds_a_newer_member_without_a_leader(self):
-        """Two of three voters need each other for a leader, and one does not know the other."""
+        """Two of three voters must elect a leader, but one does not know of the other."""
         stays = self.cluster.leader()
         away, replaced = [s for s in self.cluster.first if s is not stays]
         away.kill()

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-"""A pool of servers replaces one that fails, step by step, though the leader is killed at each of
-them; clients notice neither.
+"""Tests that a ServerPool replaces a failed server although the leader is killed at every step.
 
-All of it is real: servers are network namespaces with an sshd, Ansible installs them, a HAProxy
-sends them requests and a BIND names them, as in docs/examples/self-healing-web.
+All components are real, as in docs/examples/self-healing-web: servers are network namespaces with
+sshd, Ansible installs their software, HAProxy routes requests to them, and BIND publishes their
+addresses.
 
-What is held: no request fails, from before the server dies until its successor does its work. The
-HAProxy repeats those that the dead server had not begun to answer; so these are of a kind whose
-answer comes in one piece (HEAD), for nobody can repeat half an answer.
+No request may fail between the server's death and its replacement serving. HAProxy retries requests
+that the dead server had not started to respond to, so the test uses HEAD, whose response is a
+single write; a partial response cannot be retried.
 
-Each step is held until the leader has been killed in it. None may take as long as the schedules on
-which all is looked at again anyway, or these would hide that a new leader has overlooked something.
+Each step is blocked until the leader has been killed during it. Every step must finish sooner than
+the periodic refresh, which would otherwise hide work that a new leader missed.
 
 Usage: pool_test.py [--seed N] [unittest arguments]
 """
@@ -46,9 +46,10 @@ BACKENDS = f"{GROUP}/namespaces/default/loadbalancerbackends"
 SECRETS = "/api/v1/namespaces/default/secrets"
 EVENTS = "/api/v1/namespaces/default/events"
 EXAMPLE = f"{ROOT}/docs/examples/self-healing-web/providers"
-MACHINES = "/run/tutti-netns"  # of the provider: a folder for each, called by the Server's uid
+MACHINES = "/run/tutti-netns"  # the provider's state: one directory per Server UID
 PORT = 8080
-# SHARED stands for a folder that the test and all machines see. A file hold-… there holds a step.
+# SHARED is replaced with a directory that the test and all machines share. A file named hold-*
+# there blocks a step.
 PLAYBOOK = {
     "site.yml": "- {hosts: all, gather_facts: false, roles: [service]}",
     "variables.yml": "version: 1",
@@ -61,12 +62,12 @@ PLAYBOOK = {
     --exec /usr/bin/python3 -- SHARED/web.py {PORT}
 """,
 }
-# The real one does its work, but nobody hears of that while it is held.
+# Runs the real provider, but withholds its result while the step is blocked.
 PROVIDER = """#!/bin/sh
 "$0.real" "$@" || exit
 while [ -e "SHARED/hold-${0##*/}-$1" ]; do sleep 0.02; done
 """
-# Says its name; /slow takes as long as it is held.
+# A web server that responds with its host name. /slow blocks while hold-slow exists.
 SERVICE = """
 import http.server, os, socket, sys, time
 NAME = socket.gethostname()
@@ -84,23 +85,23 @@ class Page(http.server.BaseHTTPRequestHandler):
         self.wfile.write(NAME.encode())
 http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Page).serve_forever()
 """
-STEP_S = 20  # less than the 30 s after which servers and records are looked at again
-ANSIBLE_S = 45  # for each run, on a machine that has much else to do
+STEP_S = 20  # less than the 30 s refresh period of servers and records
+ANSIBLE_S = 45  # per run, on a busy host
 HOLD = "example.test/hold"  # a finalizer
-# Where the failed server is and where its successor is, all the way.
+# The states of the failed server and its replacement, in order.
 WAY = [
     "Failing",
     "Failed, then Creating",
     "Failed, then Installing",
     "Failed, then Joining",
-    "Failed, then Serving",  # the name server is told
+    "Failed, then Serving",  # the DNS update is sent
     "Leaving: its connections end, then Serving",
     "Leaving: its machine is being deleted, then Serving",
 ]
 
 
 class Visitor(threading.Thread):
-    """Asks for a page all the time, and keeps what was no answer."""
+    """Sends requests continuously and records those that fail."""
 
     def __init__(self, balancer):
         super().__init__()
@@ -121,7 +122,7 @@ class Visitor(threading.Thread):
 
 
 class Onlooker(threading.Thread):
-    """Keeps the command lines of all processes that it sees, as any user of the machine could."""
+    """Records the command lines of all processes, which any local user can read."""
 
     def __init__(self):
         super().__init__()
@@ -131,12 +132,12 @@ class Onlooker(threading.Thread):
     def run(self):
         while not self.is_over.wait(0.05):
             for path in glob.glob("/proc/[0-9]*/cmdline"):
-                with contextlib.suppress(OSError), open(path, "rb") as file:  # it may have ended
+                with contextlib.suppress(OSError), open(path, "rb") as file:  # it may have exited
                     self.seen.add(file.read().decode(errors="replace"))
 
 
 def reach(what, condition, timeout_s=STEP_S):
-    """Waits for a step, and tells how long that took."""
+    """Waits for a step and prints how long it took."""
     begun = time.monotonic()
     wait_for(what, condition, timeout_s, 0.05, strict=timeout_s == STEP_S)
     print(f"{time.monotonic() - begun:5.1f} s  {what}", flush=True)
@@ -154,14 +155,14 @@ def members_of(pool):
 
 
 class Replacement:
-    """Of one member of a pool, as the pool's status tells it."""
+    """The replacement of one pool member, as seen in the pool's status."""
 
     def __init__(self, before, old):
         self.before = before
         self.old = old
 
     def place(self, pool):
-        """As in WAY."""
+        """Returns the current state in the format of STATES."""
         members = members_of(pool)
         old = members.get(self.old, {"step": "Gone"})
         new = [one["step"] for name, one in members.items() if name not in self.before]
@@ -193,7 +194,7 @@ class Pools(unittest.TestCase):
 
     @classmethod
     def write_providers(cls):
-        """Those of the example, and a playbook that is soon done."""
+        """Installs the example's providers and a fast playbook."""
         for name in ("ansible", "netns"):
             os.symlink(f"{EXAMPLE}/{name}", f"{cls.dir}/{name}.real")
             cls.write(f"{cls.dir}/{name}", PROVIDER, 0o755)
@@ -216,7 +217,7 @@ class Pools(unittest.TestCase):
 
     @classmethod
     def make_login(cls):
-        """The public half of the key with which Ansible logs in."""
+        """Creates Ansible's SSH key and its Secret, and returns the public key."""
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{cls.dir}/key"],
                        check=True)  # fmt: skip
         with (open(f"{cls.dir}/key", encoding="ascii") as own,
@@ -228,7 +229,7 @@ class Pools(unittest.TestCase):
 
     @classmethod
     def make_pool(cls, key):
-        """Two servers at work."""
+        """Creates a pool and waits until its two servers are serving."""
         cls.addClassCleanup(cls.remove_pool)
         cls.make("namespaces/default/serverpools", "ServerPool", "web", spec={
             "replicas": 2, "failureSeconds": 1,
@@ -236,13 +237,13 @@ class Pools(unittest.TestCase):
             "software": {"playbook": "web", "sshKeySecretRef": {"name": "login"}},
             "loadBalancer": {"name": "web", "port": PORT},
             "records": {"server": cls.way.server, "zone": ZONE, "name": "web",
-                        "ttl": 1,  # so long one that still works waits
+                        "ttl": 1,  # a working server waits this long before it leaves
                         "tsigSecretRef": {"name": "zone-key"}}})  # fmt: skip
         reach("two serve", cls.is_whole, ANSIBLE_S)
 
     @classmethod
     def remove_pool(cls):
-        """It goes with all that it made."""
+        """Deletes the pool and checks that everything it created is deleted too."""
         cls.cluster.call("DELETE", f"{POOLS}/web", codes=(200, 404))
         reach("the pool is gone", lambda: cls.cluster.call(
             "GET", f"{POOLS}/web", codes=(200, 404))["kind"] == "Status")  # fmt: skip
@@ -260,7 +261,7 @@ class Pools(unittest.TestCase):
         return [one["step"] for one in cls.members().values()] == ["Serving"] * 2
 
     def setUp(self):
-        """Somebody asks for pages all the time."""
+        """Starts a client that sends requests throughout the test."""
         self.visitor = run_beside(Visitor(self.balancer), self.addCleanup)
         self.revision = self.cluster.call("GET", POOLS)["metadata"]["resourceVersion"]
 
@@ -269,14 +270,14 @@ class Pools(unittest.TestCase):
                                  {"Content-Type": "application/merge-patch+json"})  # fmt: skip
 
     def hold(self, what):
-        """What lets it go on."""
+        """Blocks a step and returns a function that unblocks it."""
         path = self.shared / f"hold-{what}"
         path.touch()
         self.addCleanup(path.unlink, missing_ok=True)
         return path.unlink
 
     def keep(self, path):
-        """An object stays, though it is deleted. What lets it go."""
+        """Adds a finalizer to an object and returns a function that removes it."""
         def let_go():
             there = self.cluster.call("GET", path, codes=(200, 404))["metadata"]
             if HOLD not in there.get("finalizers", []):
@@ -294,7 +295,7 @@ class Pools(unittest.TestCase):
         return lambda: wait_for("it is let go", let_go)
 
     def lines(self, name):
-        """Of a file that the machines write."""
+        """Returns the words of a file that the machines write."""
         path = self.shared / name
         return path.read_text(encoding="ascii").split() if path.exists() else []
 
@@ -305,8 +306,8 @@ class Pools(unittest.TestCase):
         self.assertGreater(self.visitor.answered, 100)
 
     def history(self, path, revision=None):
-        """All that has become of objects since then, or since the test began: what happened, and to
-        which."""
+        """Returns (event type, object) for each change since `revision` or the start of the test.
+        """
         with self.cluster.client() as client:
             told = client.call("GET", f"{path}?watch=1&timeoutSeconds=1&resourceVersion="
                                       f"{revision or self.revision}").text  # fmt: skip
@@ -314,7 +315,7 @@ class Pools(unittest.TestCase):
 
     @staticmethod
     def end_machine(uid):
-        """Its first process is killed, and with it all others."""
+        """Kills all processes of a machine."""
         with open(f"{MACHINES}/{uid}/number", encoding="ascii") as file:
             namespace = f"tutti-{file.read()}"
         pids = subprocess.run(["ip", "netns", "pids", namespace], capture_output=True, text=True,
@@ -324,14 +325,14 @@ class Pools(unittest.TestCase):
                 os.kill(pid, signal.SIGKILL)
 
     def balanced(self):
-        """The servers that the HAProxy has, and how it finds them."""
+        """Returns {address: status} of HAProxy's servers."""
         with socket.create_connection(("127.0.0.1", self.balancer.api)) as connection:
             connection.sendall(b"show stat web 4 -1\n")
             rows = connection.makefile(encoding="ascii").read().strip().splitlines()
         return {row["addr"]: row["status"].split()[0] for row in csv.DictReader(rows)}
 
     def check_end(self, servers):
-        """Machines, load balancer and name server are as the pool says. servers: their history."""
+        """Checks that machines, HAProxy and DNS match the pool. `servers` is the Server history."""
         members = self.members()
         addresses = sorted(one["address"] for one in members.values())
         self.assertEqual(self.bind.ask(f"web.{ZONE}"), addresses)
@@ -341,8 +342,9 @@ class Pools(unittest.TestCase):
         self.assertEqual(there, uids.keys() & members.keys())
 
     def check_order(self, replacement):
-        """Each step was taken once, and the name server led to the new one before the old one was
-        told to leave."""
+        """Checks that each step happened once and that DNS pointed to the new server before the old
+        one started to leave.
+        """
         pools = [(replacement.place(pool), pool) for _, pool in self.history(POOLS)]
         places = [place for place, _ in itertools.groupby(pools, lambda one: one[0])
                   if place != "Serving"]  # fmt: skip
@@ -354,7 +356,7 @@ class Pools(unittest.TestCase):
         self.assertLess(*(int(one["metadata"]["resourceVersion"]) for one in (named, left)))
 
     def plans(self):
-        """Of changing both credentials, and of copying them."""
+        """Returns all plan output for changing and for copying both credentials."""
         wishes = []
         for name, entry in (("login", "ssh-privatekey"), ("zone-key", "secret")):
             there = self.cluster.call("GET", f"{SECRETS}/{name}")
@@ -369,17 +371,17 @@ class Pools(unittest.TestCase):
         return "".join([*told, saved.read_text(encoding="utf-8")])
 
     def check_credentials(self):
-        """Neither has shown anywhere since the pool was made, as it is or as a Secret has it."""
+        """Checks that neither credential has leaked, plain or base64, since the pool's creation."""
         stored = [base64.b64encode(key.encode()).decode()
                   for key in (self.login_key, self.zone_key)]  # fmt: skip
         self.assertTrue(all(key in str(self.cluster.call("GET", SECRETS)) for key in stored))
-        own_lines = self.login_key.splitlines()[2:-2]  # all keys begin and end alike
+        own_lines = self.login_key.splitlines()[2:-2]  # the other lines are the same in all keys
         pieces = [*stored, self.zone_key, *own_lines]
         kinds = {POOLS: "sshKeySecretRef", SERVERS: "hostKeys", SOFTWARE: "PLAY RECAP",
                  BACKENDS: "drainSeconds", RECORDS: "tsigSecretRef", EVENTS: "Installing"}
         with concurrent.futures.ThreadPoolExecutor(len(kinds)) as threads:
             told = threads.map(lambda path: str(self.history(path, self.first_revision)), kinds)
-        # Each with what shows that the right place is searched.
+        # Each source comes with a marker that proves that the right text is searched.
         places = [*zip(kinds, kinds.values(), told),
                   ("plans", "ssh-privatekey", self.plans()),
                   ("command lines", "--private-key", "\n".join(self.onlooker.seen.copy())),
@@ -389,7 +391,8 @@ class Pools(unittest.TestCase):
             self.assertFalse(any(piece in text for piece in pieces), f"{place}: a credential")
 
     def kill_leader_at(self, replacement, step, timeout_s=STEP_S):
-        """The step is held: the next leader finds the pool where the last one has left it."""
+        """Kills the leader during a blocked step and checks that the next one sees the same state.
+        """
         def place():
             return replacement.place(self.cluster.call("GET", f"{POOLS}/web"))
 
@@ -423,7 +426,7 @@ class Pools(unittest.TestCase):
         self.addCleanup(update.go_on)
         join()
         reach("the name server is told", update.is_there.is_set)
-        again = self.way.stop("arrived", "update")  # that of the next leader
+        again = self.way.stop("arrived", "update")  # the next leader's update
         self.addCleanup(again.go_on)
         self.kill_leader_at(replacement, next(steps))
         update.lose()
@@ -450,7 +453,7 @@ class Pools(unittest.TestCase):
         self.check_end(self.history(SERVERS))
 
     def look_after(self, name, timeout_s):
-        """The status of each server's Software is renewed by a change; that of one of them."""
+        """Refreshes every Software by changing its timeout, and returns the status of `name`."""
         def are_renewed():
             return all(one["spec"]["timeoutSeconds"] == timeout_s
                        and one["status"]["observedGeneration"] == one["metadata"]["generation"]
@@ -475,12 +478,12 @@ class Pools(unittest.TestCase):
         self.assertNotEqual(changed["hash"], first["hash"])
         self.assertIn("TASK [service : start it, other]", changed["output"])
 
-    # By its name the last one: it leaves the pool with one server.
+    # Must sort last by name, because it leaves the pool with one server.
     def test_with_fewer_replicas_one_leaves_once_it_has_answered(self):
         before = self.members()
         threads = self.enterContext(concurrent.futures.ThreadPoolExecutor(64))
         answer, asked = self.hold("slow"), []
-        while set(self.lines("slow")) != before.keys():  # whichever leaves has one
+        while set(self.lines("slow")) != before.keys():  # until every server has a request
             asked.append(threads.submit(self.balancer.get, "/slow"))
             wait_for("it has arrived", lambda: len(self.lines("slow")) == len(asked))
         self.patch(f"{POOLS}/web", spec={"replicas": 1})

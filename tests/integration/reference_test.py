@@ -1,4 +1,4 @@
-"""Completions and manual pages, as packages bring them, in the programs that read them."""
+"""Tests the packaged shell completions and manual pages in the shells and in man."""
 import shutil
 import subprocess
 import sys
@@ -16,7 +16,7 @@ BASH = """
 source "$1/bash-completion/completions/tuttictl"
 COMP_WORDS=($2); COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _tuttictl; echo "${COMPREPLY[@]}"
 """
-# What offers the list, and what tells of files, are zsh's own; here they print what is offered.
+# Stubs for zsh's _describe and _files, so that the candidates are printed.
 ZSH = """
 _describe() { for word in $list; do [[ $word = $words[-1]* ]] && print -r -- ${word%%:*}; done }
 _files() { }

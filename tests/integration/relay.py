@@ -1,15 +1,19 @@
-"""A TCP relay in front of every server's peer port, which can cut servers off from each other.
+"""A TCP relay in front of each server's peer port that can partition the servers.
 
-As a program (its own process, so that the test's threads do not slow it down):
-    relay.py DIR NAME=PORT…
-It listens on a port of its own for each NAME and forwards to PORT. Who connected is found by the
-socket's owner: DIR/<name>/pid names the processes. Commands are JSON lines on standard input, each
-answered by one line:
-    {"cut": [["s1", "s2"], …], "close": false}   connections from s1 to s2 carry nothing any more
-                                                 (close: they break), new ones neither
-    {"cut": []}                                  heal: what was held flows on
-A connection is cut by who opened it; each pair of servers has one in either direction, so cutting
-one of them is a one-way partition.
+The relay is a separate process, so that the test's threads do not slow it down:
+
+    relay.py DIR NAME=PORT...
+
+It listens on one port per NAME and forwards to PORT. It identifies the connecting server by the
+socket's owner, using the PIDs in DIR/<name>/pid. Commands are JSON lines on standard input, and
+each gets a one-line response:
+
+    {"cut": [["s1", "s2"], ...], "close": false}   stall existing and new connections
+                                                   from s1 to s2 (close: break them)
+    {"cut": []}                                    heal; buffered data is delivered
+
+A pair is (opener, target). Two servers have one connection in each direction, so cutting one of
+them is a one-way partition.
 """
 import glob
 import json
@@ -24,7 +28,7 @@ HELD_MAX = 1 << 20
 
 
 def socket_inode(port, peer_port):
-    """Inode of the loopback socket that is bound to port and connected to peer_port."""
+    """Returns the inode of the loopback socket bound to `port` and connected to `peer_port`."""
     local, remote = f":{port:04X}", f":{peer_port:04X}"
     with open("/proc/net/tcp", encoding="ascii") as table:
         for line in table:
@@ -35,7 +39,7 @@ def socket_inode(port, peer_port):
 
 
 def owner_of(directory, inode):
-    """The name of the server that has the socket open, "" if none has."""
+    """Returns the name of the server that has the socket open, or ""."""
     for path in glob.glob(f"{directory}/*/pid"):
         try:
             with open(path, encoding="ascii") as handle:
@@ -44,24 +48,24 @@ def owner_of(directory, inode):
                 if os.readlink(fd.path) == f"socket:[{inode}]":
                     return os.path.basename(os.path.dirname(path))
         except OSError:
-            continue  # it ended meanwhile
+            continue  # the process has exited
     return ""
 
 
 class Pipe:
-    """One relayed connection: two sockets and what was read from each but not yet written."""
+    """A relayed connection: two sockets and the data read from each but not yet written."""
 
     def __init__(self, source, target, ends):
         self.pair = (source, target)
         self.ends = ends
-        self.held = {ends[0]: b"", ends[1]: b""}  # read from that end
+        self.held = {ends[0]: b"", ends[1]: b""}  # keyed by the socket it was read from
 
     def other(self, end):
         return self.ends[1] if end is self.ends[0] else self.ends[0]
 
 
 class Switch:
-    """The relay's loop."""
+    """The relay's event loop."""
 
     def __init__(self, directory, targets):
         self.directory = directory
@@ -109,7 +113,8 @@ class Switch:
         inode = socket_inode(address[1], listener.getsockname()[1])
         pair = (owner_of(self.directory, inode), name)
         if pair[0] == "":
-            # Its pid is not written down yet: it comes again. Who is nobody could not be cut off.
+            # An unidentified connection could not be cut. The server reconnects, and by then its
+            # PID file exists.
             near.close()
             return
         try:
@@ -127,7 +132,7 @@ class Switch:
         self.watch(pipe)
 
     def watch(self, pipe):
-        """Tells the selector what the pipe can do now: nothing while it is cut."""
+        """Updates the selector's events for a pipe; a pipe that is cut has none."""
         for end in pipe.ends:
             wanted = 0
             if pipe.pair not in self.cut:
@@ -172,7 +177,7 @@ class Switch:
 
 
 class Relay:
-    """The relay process as the test sees it."""
+    """The test's handle on the relay process."""
 
     def __init__(self, directory, targets):
         words = [f"{name}={port}" for name, port in targets.items()]
@@ -184,7 +189,7 @@ class Relay:
         self.ports = json.loads(self.process.stdout.readline())
 
     def cut(self, pairs, close=False):
-        """Only these ordered pairs are cut from now on."""
+        """Cuts exactly these ordered pairs and heals all others."""
         self.process.stdin.write(json.dumps({"cut": list(pairs), "close": close}) + "\n")
         self.process.stdin.flush()
         assert self.process.stdout.readline() == "ok\n", "the relay has ended"

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Data directories of released versions are read by this one, with all that was in them.
+"""Tests that this version reads the data directories of released versions without loss.
 
-Each tests/data/releases/VERSION.tar.xz holds the data directory of a server that was killed, its
-seal key, and what its API said of each object (objects.json). `--make VERSION` makes one with the
-programs as they are: at a release, never again.
+Each tests/data/releases/VERSION.tar.xz contains the data directory of a killed server, its
+encryption key, and each object as its API returned it (objects.json). `--make VERSION` creates an
+archive with the current build. Run it once per release and never regenerate it.
 """
 import argparse
 import glob
@@ -34,7 +34,7 @@ SCHEMA = {
     "type": "object",
     "properties": {"spec": {"type": "object", "properties": {"size": {"type": "integer"}}}},
 }
-# Path of the collection, name, the rest of the object.
+# (collection path, name, rest of the object)
 OBJECTS = [
     (f"{CORE}/configmaps", "settings", {"data": {"colour": "blue", "text": "ä\n\t\"x\""}}),
     (f"{CORE}/secrets", "password", {"stringData": {"password": "kept in a sealed row"}}),
@@ -79,7 +79,7 @@ def make(version):
 
 
 def missing(old, new, path=""):
-    """Where new lacks something of old; later versions may say more."""
+    """Returns the first part of `old` that `new` lacks, or None. `new` may have more fields."""
     if isinstance(old, dict) and isinstance(new, dict):
         found = [missing(value, new.get(key), f"{path}.{key}") for key, value in old.items()]
         return next((each for each in found if each), None)
@@ -90,13 +90,13 @@ def missing(old, new, path=""):
 
 
 def settled(said):
-    """What reconcilers go on changing is no matter of the format."""
+    """Returns the object without the fields that controllers keep changing."""
     metadata = {k: v for k, v in said["metadata"].items() if k not in ("resourceVersion",)}
     return {**{k: v for k, v in said.items() if k != "status"}, "metadata": metadata}
 
 
 def gets_new_rules(client):
-    """Roles that were shipped with an old version allow what came later, too."""
+    """Checks that the built-in roles of an old version gain the rules added since."""
     role = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:aggregate-to-view"
     wait_for("rules that are new", lambda: any(
         "events.k8s.io" in rule["apiGroups"] for rule in client.call("GET", role).json["rules"]))

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""Certificates of servers, an agent and a user live for seconds, and are renewed and taken up under
-load: no request fails, no stream breaks, nobody is served on a certificate that has ended.
+"""Tests certificate renewal under load, with lifetimes of a few seconds.
+
+The certificates of servers, an agent and a user are renewed and reloaded. No request may fail, no
+stream may break, and no client may be served with an expired certificate.
 
 Usage: rotation_test.py [--seed N] [unittest arguments]
 """
@@ -16,8 +18,8 @@ import unittest
 from cluster import Cluster, run_tests, wait_for
 from workload import PATH, configmap
 
-LIFE_S = 12  # a third of it is left at the renewal: no pause of a busy machine may be as long
-RENEWALS = 3  # of each
+LIFE_S = 12  # renewed with a third left, which must exceed any pause of a busy host
+RENEWALS = 3  # per certificate
 RENEWED = "certificate was renewed"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
@@ -34,8 +36,9 @@ def stamp(seconds):
 
 
 def shorten(cluster, role, name, usage, subject="", hosts="", begins=-1, life=LIFE_S, pki=None):
-    """A certificate for the key NAME.key that counts from now + BEGINS to now + LIFE seconds, put
-    in the place of NAME.crt at once. pki: where these are, if not in the cluster's directory."""
+    """Atomically replaces NAME.crt with a certificate for NAME.key that is valid from `begins` to
+    `life` seconds from now. `pki` is their directory, if not the cluster's.
+    """
     pki = pki or cluster.pki
     work = f"{cluster.dir}/short-{name}"
     os.makedirs(work, exist_ok=True)
@@ -59,7 +62,7 @@ def shorten(cluster, role, name, usage, subject="", hosts="", begins=-1, life=LI
 
 
 class Actor:
-    """Something that goes on until it is told to stop; whatever goes wrong is kept."""
+    """A background thread that runs until it is stopped and records its errors."""
 
     def __init__(self, cluster, server):
         self.cluster = cluster
@@ -84,7 +87,7 @@ class Actor:
 
 
 class Writer(Actor):
-    """Numbers in one object, over one connection."""
+    """Writes increasing numbers to one object over one connection."""
 
     def run(self):
         name = f"load-{self.server.name}"
@@ -98,7 +101,7 @@ class Writer(Actor):
 
 
 class Caller(Actor):
-    """New connections all the time: the server's certificate must count at any moment."""
+    """Opens new connections continuously: the server's certificate must always be valid."""
 
     def __init__(self, *args):
         super().__init__(*args)
@@ -113,7 +116,7 @@ class Caller(Actor):
 
 
 class Follower(Actor):
-    """A stream that lives on, and misses nothing."""
+    """A long-lived watch that must not miss any event."""
 
     def __init__(self, *args):
         super().__init__(*args)
@@ -124,7 +127,7 @@ class Follower(Actor):
         self.connection.request("GET", f"{PATH}?watch=1&allowWatchBookmarks=1")
         response = self.connection.getresponse()
         while not self.stopping:
-            line = response.readline()  # a bookmark comes each second
+            line = response.readline()  # a bookmark arrives every second
             if not line.endswith(b"\n"):
                 raise AssertionError("the stream broke")
             event = json.loads(line)
@@ -141,8 +144,9 @@ class Follower(Actor):
 
 
 class User(Actor):
-    """Renews his own certificate when two thirds of its life are over, and goes on with the new
-    one; what he watches ends with the certificate it was opened with."""
+    """A user who renews their certificate after two thirds of its lifetime and switches to it. Each
+    of their watches must end when the certificate that opened it expires.
+    """
 
     def run(self):
         csr = openssl("req", "-new", "-key", f"{self.cluster.pki}/brief.key", "-subj", "/CN=brief")
@@ -230,7 +234,7 @@ class Rotation(unittest.TestCase):
             actor.thread.start()
 
         def renewals():
-            """Of the one with the fewest."""
+            """Returns the lowest renewal count of any certificate."""
             return min(user.count, self.log_of_agent().count(RENEWED),
                        *(s.log().count(RENEWED) for s in cluster.servers.values()),
                        *(len(c.ends) - 1 for c in callers))  # fmt: skip

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Who may do what, against real servers; what is cut off; what is never written in the clear.
+"""Tests authorization, revocation and encryption at rest against real servers.
 
 Usage: security_test.py [--seed N] [unittest arguments]
 """
@@ -50,7 +50,7 @@ def openssl(*args, stdin=None):
 
 
 class Watch:
-    """A watch that is followed until it ends."""
+    """A watch that is read in a thread until it ends."""
 
     def __init__(self, test, user, server, path):
         self.server = server
@@ -60,7 +60,7 @@ class Watch:
         self.connection.request("GET", f"{path}&watch=1&allowWatchBookmarks=1")
         self.response = self.connection.getresponse()
         test.assertEqual(self.response.status, 200)
-        assert self.response.readline()  # it is open
+        assert self.response.readline()  # the watch is established
         self.follower = threading.Thread(target=self.follow)
         self.follower.start()
 
@@ -112,14 +112,14 @@ class SecurityTest(unittest.TestCase):
 
 class Identities(SecurityTest):
     def refused(self, certificate, key, ca=None):
-        """A connection with that certificate gets no answer but a refusal."""
+        """Asserts that a connection with this certificate is rejected."""
         context = ssl.create_default_context(cafile=f"{self.cluster.pki}/ca.crt")
         context.load_cert_chain(certificate, key)
         with Client(self.cluster.servers["s1"].api_port, context) as client:
             try:
                 self.assertEqual(client.call("GET", "/healthz").code, 401)
             except (OSError, http.client.HTTPException):
-                pass  # the handshake failed: right as well
+                pass  # a failed handshake is also correct
 
     def test_no_certificate(self):
         self.assertEqual(self.code("", "GET", "/healthz"), 200)
@@ -173,7 +173,7 @@ class Identities(SecurityTest):
 class Agents(SecurityTest):
     def test_an_agent_sees_its_own_pods_and_their_secrets_only(self):
         for node in ("n1", "n2"):
-            # Pods of a node that is not there are removed at once.
+            # Pods on a nonexistent node are deleted immediately.
             item = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": node}}
             self.must("admin", "POST", "/api/v1/nodes", item)
             self.must("admin", "POST", SECRETS, secret(f"of-{node}", a=node))
@@ -191,7 +191,7 @@ class Agents(SecurityTest):
         self.assertEqual(self.code("n1", "PUT", f"{PODS}/on-n2/status", foreign), 403)
         self.assertEqual(self.code("n1", "POST", PODS, pod("forged", "n1", "of-n2")), 403)
         self.assertEqual(self.code("n1", "POST", "/tutti/v1/tokens", {"role": "agent"}), 403)
-        # A pod that goes takes the right to its secret along, and what still streams it.
+        # Deleting a pod revokes access to its Secret, including open watches.
         watches = [Watch(self, "n1", server, f"{SECRETS}?fieldSelector=metadata.name=of-n1")
                    for server in self.cluster.servers]  # fmt: skip
         self.must("admin", "POST", PODS, pod("beside", "n1", "of-other"))
@@ -208,7 +208,7 @@ class Agents(SecurityTest):
             watch.close()
 
     def test_what_is_judged_of_a_selector_is_what_is_used(self):
-        """An agent names its own node, and another node's pod by whatever else a request has."""
+        """An agent selects its own node and another node's pod in other parts of the request."""
         for node in ("n6", "n7"):
             self.cluster.issue("agent", node)
             item = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": node}}
@@ -233,7 +233,7 @@ class Agents(SecurityTest):
         ):  # fmt: skip
             for watch in ("", "&watch=1&timeoutSeconds=1"):
                 answer = self.call("n6", "GET", path + watch)
-                if answer.code == 200:  # a refusal may name what was asked for
+                if answer.code == 200:  # an error may repeat the requested name
                     self.assertNotIn("of-n7", answer.text, path + watch)
         for path in (
             f"{PODS}?{own}", f"/api/v1/pods?{own}", f"{PODS}/on-n6?{own}",
@@ -248,7 +248,7 @@ class Agents(SecurityTest):
             self.assertEqual(self.code("n6", "DELETE", path), 403, path)
 
     def test_an_agent_fills_no_server_with_what_it_reports(self):
-        """However many it sends at a time, and to whichever server."""
+        """The limit holds for concurrent requests to different servers."""
         self.cluster.issue("agent", "n8")
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n8"}}
         self.must("admin", "POST", "/api/v1/nodes", node)
@@ -271,7 +271,7 @@ class Agents(SecurityTest):
         self.assertEqual(self.code("n8", "PUT", "/api/v1/nodes/n8/status", node), 413)
 
     def test_a_right_that_ended_counts_on_no_server(self):
-        """Not on one either that has yet to hear of the end: what it reads is up to date."""
+        """Includes lagging servers, because authorization reads up-to-date state."""
         self.cluster.issue("agent", "n5")
         item = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n5"}}
         self.must("admin", "POST", "/api/v1/nodes", item)
@@ -289,7 +289,7 @@ class Agents(SecurityTest):
                 self.assertEqual(codes, [403] * len(agents))
 
     def test_a_new_token_may_begin_with_a_large_request(self):
-        """Also on a server that has yet to hear of it: it looks before it judges."""
+        """A lagging server catches up before it rejects an unknown token."""
         leader = self.cluster.leader()
         slow = next(server for server in self.cluster.first if server is not leader)
         accounts = "/api/v1/namespaces/default/serviceaccounts"
@@ -304,7 +304,7 @@ class Agents(SecurityTest):
                 self.assertEqual(answer.code, 201, answer.text)
                 return {"Authorization": f"Bearer {answer.json['status']['token']}"}
 
-            first = token_of("first")  # from now on there are keys that sign
+            first = token_of("first")  # creates the signing keys
             self.assertEqual(stranger.call("GET", maps, headers=first).code, 403)
             stranger.close()
             self.assertEqual(stranger.call("GET", "/healthz").code, 200)
@@ -314,7 +314,7 @@ class Agents(SecurityTest):
             finally:
                 slow.resume()
             answer = Answer(stranger.connection.getresponse())
-            self.assertEqual(answer.code, 403, answer.text)  # known, and without a right to it
+            self.assertEqual(answer.code, 403, answer.text)  # authenticated, but not authorized
 
     def test_an_agent_does_not_steer_pods_to_its_node(self):
         nodes = "/api/v1/nodes"
@@ -356,7 +356,7 @@ class SealedMetadata(SecurityTest):
         wait_for(f"{path} is gone", lambda: self.code("admin", "GET", path) == 404)
 
     def test_secrets_have_owners_and_finalizers(self):
-        """What is sealed is garbage collected and held like everything else."""
+        """Garbage collection and finalizers also work for encrypted objects."""
         owner = self.must("admin", "POST", PATH, configmap("owner", "1")).json
         item = secret("owned", a="b")
         item["metadata"]["ownerReferences"] = [{
@@ -400,7 +400,7 @@ class Revocation(SecurityTest):
         connection.request("GET", f"{PATH}?{query}")
         response = connection.getresponse()
         self.assertEqual(response.status, 200)
-        self.assertTrue(response.readline())  # a bookmark: it is open
+        self.assertTrue(response.readline())  # a bookmark: the watch is established
         ended = []
 
         def follow():
@@ -430,7 +430,7 @@ class Revocation(SecurityTest):
             return True
 
     def test_a_restarted_server_lets_no_revoked_certificate_in(self):
-        """Before it has the revocation from its log it must not answer at all."""
+        """The server must not respond before it has replayed the revocation from its log."""
         self.cluster.issue("user", "sleeper", "--groups", "tutti:admins")
         self.assertEqual(self.code("sleeper", "GET", "/version", server="s3"), 200)
         self.must("admin", "POST", "/tutti/v1/certificates/revoked", {"identity": "user/sleeper"})
@@ -455,7 +455,7 @@ class Revocation(SecurityTest):
 
 
 class Holder:
-    """An agent's certificates as the cluster issues them."""
+    """Obtains and uses an agent's certificates as the cluster issues them."""
 
     def __init__(self, test, name):
         self.test = test
@@ -485,7 +485,7 @@ class Holder:
         return self.test.call("", "POST", "/tutti/v1/join", body)
 
     def ask(self, context, method, path, body=None, server="s1"):
-        """The answer's code; 0 when there is none."""
+        """Returns the response, or None if the connection fails."""
         with Client(self.cluster.servers[server].api_port, context) as client:
             try:
                 return client.call(method, path, body)
@@ -518,7 +518,7 @@ class RevokedIdentity(SecurityTest):
                          lambda c=context, s=server: holder.is_out(c, s), REVOKE_S)
             answer = holder.ask(second, *renew, server=server)
             self.assertTrue(answer is None or answer.code in (401, 403), answer and answer.text)
-        # Nor does a token that was made before. One that was made since lets it in again.
+        # A token from before the revocation is rejected too. A newer one readmits the agent.
         self.assertEqual(holder.join(early).code, 401)
         third = holder.keep(holder.join(holder.token()))
         fourth = holder.keep(holder.ask(third, *renew))
@@ -583,7 +583,7 @@ class Tokens(SecurityTest):
 
 class Canaries(SecurityTest):
     def holds(self, text):
-        """Files of the servers (data and logs) that hold the text."""
+        """Returns the servers' data and log files that contain `text`."""
         while True:
             try:
                 found = []
@@ -594,7 +594,7 @@ class Canaries(SecurityTest):
                                 found.append(path)
                 return found
             except FileNotFoundError:
-                pass  # it has another name by now: all over again
+                pass  # a file was renamed; start over
 
     def test_secrets_are_nowhere_in_the_clear(self):
         hidden = secrets.token_hex(24)
@@ -603,7 +603,7 @@ class Canaries(SecurityTest):
         self.must("admin", "POST", PATH, configmap("plain", plain))
         self.must("admin", "POST", SECRETS, secret("canary", value=hidden))
         self.must("admin", "PUT", f"{SECRETS}/canary", secret("canary", value=hidden, b="c"))
-        # Refused ones must not leak either.
+        # Rejected Secrets must not leak either.
         self.assertEqual(self.code("admin", "POST", SECRETS, secret("canary", value=hidden)), 409)
         bad = secret("bad", value="x")
         bad["data"]["value"] = hidden + "!"

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-"""docs/examples/servers/run, as its reader plays it: a machine that is killed comes back, and goes
-with its object.
+"""Runs docs/examples/servers/run: a killed machine is recreated, and is deleted with its object.
 
 Usage: servers_example_test.py
 """

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Servers: a provider's program makes and ends machines, whatever becomes of the leader.
+"""Tests that provider executables create and delete machines despite leader failover.
 
-Most tests have a provider of their own, whose machines are files; one has real ones, with sshd in
-network namespaces (docs/examples/servers), where this machine can.
+Most tests use a fake provider whose machines are files. One uses real machines (sshd in network
+namespaces, as in docs/examples/servers) if the host supports them.
 
-Most of the time they wait for what comes on a schedule: the next look after 30 s, the next try
-after 10. So each class has a cluster of its own, and the classes run side by side.
+The tests mostly wait for timers: the next refresh after 30 s, the next retry after 10 s. Each class
+therefore has its own cluster, and the classes run in parallel.
 
 Usage: servers_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -28,7 +28,7 @@ POOLS = "/apis/infra.tutti.dev/v1/namespaces/default/serverpools"
 SOFTWARE = "/apis/infra.tutti.dev/v1/namespaces/default/software"
 NETNS = f"{ROOT}/docs/examples/servers/providers/netns"
 KILLS = 3
-# A machine is a file under its uid; a second one of the same Server would be a second line in it.
+# A machine is a file named by the Server's UID. A duplicate machine would add a second line.
 FILES = """#!/usr/bin/python3
 import json, os, sys, time
 wish = json.load(sys.stdin)
@@ -57,7 +57,7 @@ else:
     print(json.dumps({"address": address, "created": is_new, "refreshes": True}))
 """
 
-# Installs by adding a line to the machine's own file; two at a time would be told by a line "both".
+# Installs by appending a line to the machine's file. Concurrent runs write the line "both".
 INSTALLER = """#!/usr/bin/python3
 import json, os, sys, time
 wish = json.load(sys.stdin)
@@ -85,7 +85,7 @@ else:
 
 
 class Page(http.server.BaseHTTPRequestHandler):
-    """What the machines of a pool serve, all of them here: fine, or not."""
+    """The health check endpoint of all pool members; `status` sets the result."""
     status = 200
 
     def do_GET(self):
@@ -107,7 +107,7 @@ def processes_of(program):
 
 
 def can_make_namespaces():
-    """Root, the tools, and a kernel that lets us."""
+    """Reports whether this host has root, the tools, and support for network namespaces."""
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ssh", "ssh-keygen", "sshd"))):
         return False
     made = subprocess.run(["ip", "netns", "add", "tutti-probe"], capture_output=True, check=False)
@@ -116,14 +116,14 @@ def can_make_namespaces():
 
 
 def cards(*which):
-    """The MAC addresses of these links."""
+    """Returns the MAC addresses of the selected links."""
     said = subprocess.run(["ip", "-brief", "link", "show", *which], capture_output=True, text=True,
                           check=True).stdout  # fmt: skip
     return [line.split()[2] for line in said.splitlines()]
 
 
 def link_local(address):
-    """The IPv6 address that a neighbour gave itself, out of its MAC address."""
+    """Returns a neighbour's IPv6 link-local address, derived from its MAC address."""
     said = subprocess.run(["ip", "neigh", "show", address], capture_output=True, text=True,
                           check=True).stdout.split()  # fmt: skip
     mac = [int(part, 16) for part in said[said.index("lladdr") + 1].split(":")]
@@ -132,7 +132,7 @@ def link_local(address):
 
 
 class ServerTest(unittest.TestCase):
-    """A cluster, and the providers in its folder."""
+    """Base class with a cluster and a directory of providers."""
 
     @classmethod
     def setUpClass(cls):
@@ -159,14 +159,14 @@ class ServerTest(unittest.TestCase):
         return self.cluster.call(method, path, body, codes=codes)
 
     def make(self, wish):
-        made = self.call("POST", PATH, wish, (201, 409))  # 409: the answer before was lost
+        made = self.call("POST", PATH, wish, (201, 409))  # 409: an earlier response was lost
         return made["metadata"].get("uid") or self.get(wish)["metadata"]["uid"]
 
     def get(self, wish):
         return self.call("GET", f"{PATH}/{wish['metadata']['name']}")
 
     def ready(self, wish):
-        """The condition: status, reason and message."""
+        """Returns the status, reason and message of the Server's first condition."""
         for condition in self.get(wish)["status"].get("conditions", []):
             return condition["status"], condition["reason"], condition.get("message", "")
         return None, None, ""
@@ -252,7 +252,7 @@ class Providers(ServerTest):
         self.remove(second)
 
     def test_a_provider_that_hangs_is_ended_and_its_machine_is_found_again(self):
-        """It has made the machine, and nobody hears of that."""
+        """The provider creates the machine but never reports it."""
         hung = server("hung", settings={"hangs": "yes"}, timeoutSeconds=2)
         uid = self.make(hung)
         wait_for("it has made a machine", lambda: self.machine(uid))
@@ -294,14 +294,14 @@ class HealthChecks(ServerTest):
         return {m["name"]: (m["step"], m.get("message", "")) for m in members}
 
     def serves(self, pool):
-        """The name of its only server."""
+        """Creates the pool, waits until it serves, and returns the name of its only server."""
         self.call("POST", POOLS, pool, (201,))
         wait_for("it serves", lambda: ("Serving", "") in self.members().values())
         (first,) = self.members()
         return first
 
     def fails(self, first):
-        """Why it does, and its successor as well."""
+        """Waits until the server and its replacement fail the check, and returns the reason."""
         wait_for("it fails", lambda: self.members()[first][0] == "Failed")
         why = self.members()[first][1]
         wait_for("another is no better", lambda: ("Joining", why) in self.members().values())
@@ -397,7 +397,7 @@ class Software(ServerTest):
 @unittest.skipUnless(can_make_namespaces(), "needs root, ip, ssh and sshd")
 class RealMachines(ServerTest):
     def keeps_out(self, address):
-        """A rule that lets in somebody else keeps us out, at once; without it we may come again."""
+        """Checks that a rule for other sources blocks the test at once, until it is deleted."""
         def may_come(*place):
             with socket.socket(socket.AF_INET6 if place else socket.AF_INET) as caller:
                 caller.settimeout(0.3)
@@ -425,7 +425,7 @@ class RealMachines(ServerTest):
         self.loses_its_rules(rule, may_come)
 
     def loses_its_rules(self, rule, may_come):
-        """Somebody empties the firewall by hand: one rule comes back, the other is only told."""
+        """Flushes the firewall by hand: one rule is repaired, the other only reports drift."""
         rules = PATH.replace("servers", "firewallrules")
         policies = {"login": "Repair", "web": "Report"}
         for name, policy in policies.items():
@@ -471,7 +471,7 @@ class RealMachines(ServerTest):
 
 
 class SideBySide(unittest.TestSuite):
-    """Each of its suites has a thread; what they tell is not mixed."""
+    """Runs each suite in its own thread and keeps their output separate."""
 
     def run(self, result, debug=False):
         def run_one(suite):
@@ -490,7 +490,7 @@ class SideBySide(unittest.TestSuite):
 
 
 def load_tests(_loader, suites, _pattern):
-    """Asked by unittest, unless tests are named."""
+    """Called by unittest unless tests are named on the command line."""
     return SideBySide(suites)
 
 

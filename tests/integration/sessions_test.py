@@ -1,6 +1,7 @@
-"""Sessions in real containers with the real kubectl: exec, attach, cp, port-forward, and who may.
+"""Tests exec, attach, cp, port-forward and their authorization with real containers and kubectl.
 
-Each test is about one promise; all use one server, one node and one pod."""
+All tests share one server, one node and one pod.
+"""
 import fcntl
 import http.client
 import json
@@ -24,8 +25,8 @@ from nodes import Nodes, why_not  # noqa: E402
 from sites_test import SITES, Link  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
-BIG = 4 << 20  # more than all buffers on the way
-LOG = 9 << 20  # nearly as much as a log may have before it is rotated
+BIG = 4 << 20  # larger than all buffers along the path
+LOG = 9 << 20  # just under the log rotation size
 PODS = "/api/v1/namespaces/default/pods"
 
 
@@ -66,7 +67,7 @@ BINDING = {
 
 
 class SessionsTest(unittest.TestCase):
-    """One cluster for all."""
+    """All tests share one cluster."""
 
     @classmethod
     def setUpClass(cls):
@@ -85,7 +86,7 @@ class SessionsTest(unittest.TestCase):
         failed = len(result.failures) + len(result.errors)
         super().run(result)
         if len(result.failures) + len(result.errors) > failed:
-            type(self).cluster.keep = True  # shows the ends of the logs
+            type(self).cluster.keep = True  # prints the log tails
 
     @classmethod
     def apply(cls, *objects):
@@ -138,7 +139,7 @@ class SessionsTest(unittest.TestCase):
             while chunk := os.read(mine, 4096):
                 said += chunk
         except OSError:
-            pass  # the other side is closed
+            pass  # the terminal was closed
         os.close(mine)
         self.assertEqual(process.wait(20), 3, said)
         self.assertIn(b"/dev/pts/", said)
@@ -205,7 +206,8 @@ class SessionsTest(unittest.TestCase):
         done = self.ctl.run("exec", "-i", "shell", "-c", "main", "--", "sh", "-c",
                             "cat; echo err >&2; exit 9", stdin="word\n")  # fmt: skip
         self.assertEqual((done.stdout, done.stderr, done.returncode), ("word\n", "err\n", 9))
-        with open(f"{self.cluster.dir}/input", "wb+") as file:  # no pipe: read in another way
+        # a regular file is read differently from a pipe
+        with open(f"{self.cluster.dir}/input", "wb+") as file:
             file.write(b"x" * BIG)
             file.seek(0)
             done = subprocess.run(
@@ -225,7 +227,7 @@ class SessionsTest(unittest.TestCase):
         self.assertTrue(done.stdout.startswith("word\nhttpd"), done.stdout)
 
     def test_who_reads_a_log_slowly_gets_all_of_it(self):
-        """The agent waits for him; what is on its way is more than the server holds."""
+        """The agent applies backpressure, because the log exceeds what the server buffers."""
         text = f"(head -c {LOG} /dev/zero | tr '\\0' x | fold -w 8000; echo) >/proc/1/fd/1"
         self.ctl.ok("exec", "shell", "-c", "main", "--", "sh", "-c", text)
         server = self.cluster.servers["s1"]
@@ -295,7 +297,7 @@ class SessionsTest(unittest.TestCase):
             answer = client.call("GET", f"{base}/services/web/proxy")
             self.assertEqual(answer.code, 301)
             answer = client.call("POST", f"{base}/services/web/proxy", {})
-            self.assertNotEqual(answer.code, 301)  # the pod's own answer
+            self.assertNotEqual(answer.code, 301)  # the pod's own response
             big = client.call("GET", f"{base}/services/web/proxy/big")
             self.assertEqual(len(big.text), BIG)
         done = self.kubectl("get", "--raw", f"{base}/services/web/proxy/", ctl=self.eve)
@@ -340,11 +342,11 @@ class SessionsTest(unittest.TestCase):
         self.assertEqual(process.stdout.readline(), b"in\n")
         self.apply(ROLE)
         began = time.monotonic()
-        process.communicate(timeout=20)  # the command itself would take longer
+        process.communicate(timeout=20)  # the command itself runs much longer
         print(f"cut {time.monotonic() - began:.2f} s after the right ended", flush=True)
 
     def test_the_same_through_a_site(self):
-        """The cluster is its own site: what is asked of it goes out and comes back by the link."""
+        """The cluster is its own site, so requests loop back through the site agent."""
         link = Link("mirror", self.cluster, self.cluster)
         link.join()
         link.start()

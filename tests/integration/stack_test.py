@@ -67,7 +67,7 @@ class Stacks(unittest.TestCase):
                 with self.cluster.client(user=user, timeout_s=15) as client:
                     answer = client.call(method, path, body)
             except (OSError, http.client.HTTPException):
-                return None  # that server was killed just then
+                return None  # the server was just killed
             return answer if answer.code < 500 else None
 
         answer = wait_for(f"{method} {path}", done, 60)

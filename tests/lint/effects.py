@@ -17,7 +17,7 @@ import os
 import re
 import sys
 
-# Who acts on what: the folders, or single sources without ".c", that may read the fields of a kind.
+# The folders, or single source files without ".c", that are eligible to read the fields of a kind.
 READERS = {
     "PodSpec": ["agent/pod", "agent/probes", "agent/runtime", "agent/server", "agent/volumes",
                 "reconciler/containers", "api/admission", "model/kinds/core/pod_account"],
@@ -29,7 +29,7 @@ READERS = {
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage", "model/kinds/storage/volume",
          "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions"],
 }  # fmt: skip
-# What stands for the name of the object it looks into.
+# Maps a code fragment to the name of the parent field that it accesses.
 ACCESSORS = {
     "pod_security(": "securityContext",
     "pod_apparmor(": "securityContext",
@@ -52,9 +52,9 @@ ACCESSORS = {
     "filter->rules": "rules",
     "filter->excluded": "resourceRules",
 }
-# Lists whose items have the same fields as those of another one, which is looked at.
+# Lists whose items have the same fields as those of another list that is already checked.
 SAME_AS = {"PodSpec.initContainers", "PodSpec.ephemeralContainers"}
-# Data that is there for other programs and people to read, whole kinds first.
+# Data that is stored for external clients and users to read. Whole kinds come first.
 FOR_OTHERS = {
     "Event": "what happened, told to people",
     "APIService": "a part of the API that another server has; programs look for it",
@@ -82,7 +82,7 @@ FOR_OTHERS = {
     "Node.spec.externalID": "set by nobody since 2018",
     "Node.spec.providerID": "for programs of the cloud that the node stands in",
 }
-# Nothing has to happen for these to be true.
+# Fields that are satisfied without any code acting on them.
 HOLDS_ANYWAY = {
     "MutatingWebhookConfiguration.webhooks.sideEffects": "only what a dry run may ask is allowed",
     "ValidatingWebhookConfiguration.webhooks.sideEffects": "likewise",
@@ -122,7 +122,7 @@ HOLDS_ANYWAY = {
     "Service.spec.sessionAffinityConfig": "a client stays for as long as the endpoints do",
     "fieldRef.apiVersion": "there is one version of a pod's fields",
 }
-# Fields with a row of advice that code looks at all the same, or whose namesake elsewhere it reads.
+# Fields that have a warning although the code reads them, or reads another field of the same name.
 READ_IN_VAIN = {
     "PodSpec.securityContext.seLinuxOptions.level": "held to where the node has SELinux",
     "PodSpec.containers.securityContext.seLinuxOptions.level": "likewise",
@@ -133,7 +133,7 @@ READ_IN_VAIN = {
     "PodSpec.containers.resources.limits.ephemeral-storage": "told to programs, not kept",
     "PodSpec.sizeLimit": "kept in memory only",
 }
-# In the page for people: from here on it lists what a Warning is for.
+# The user guide, and the heading after which it lists the fields that produce a warning.
 PAGE = "docs/guides/containers/containers.md"
 PAGE_FROM = "## Fields that are stored but have no effect"
 KINDS_PAGE = "docs/reference/api.md"
@@ -146,18 +146,20 @@ PATH = re.compile(r"""(?<!\\)"([\w.$'/\[\]-]+)(?<!\\)\"""")
 
 
 def words_of(path):
-    """All parts of dotted names among a source's strings, and what its accessors stand for."""
+    """Returns the components of the dotted names in a source file's strings, plus the field names
+    implied by the ACCESSORS that it uses.
+    """
     with open(path, encoding="utf-8") as handle:
         text = re.sub(r"/\*.*?\*/", "", handle.read(), flags=re.S)
     text = re.sub(r"(?m)^#include.*$", "", text)
     found = {name for accessor, name in ACCESSORS.items() if accessor in text}
-    for match in PATH.finditer(text):  # sentences for people are no evidence
+    for match in PATH.finditer(text):  # skips prose, which is no evidence of a read
         found.update(re.split(r"[.\[\]']", match.group(1)))
     return found
 
 
 def sources_of(root, folder):
-    """Returns the C files below a folder, or the single file of that name."""
+    """Returns the C files under a folder, or the single C file with that name."""
     below = glob.glob(f"{root}/{folder}/**/*.c", recursive=True)
     return below + glob.glob(f"{root}/{folder}.c")
 
@@ -178,7 +180,7 @@ def warnings_of(root):
 
 
 class Effects:
-    """The schemas, the sources and the advice below a root."""
+    """Cross-checks the schemas, sources, warning table and documentation of a source tree."""
 
     def __init__(self, root):
         self.root, self.types, self.kinds, self.missing = root, {}, {}, []
@@ -200,7 +202,7 @@ class Effects:
         }  # fmt: skip
 
     def look(self, who, type_name, parent, path):
-        """All fields of a type, and of what they hold."""
+        """Records a finding for each field of a type that has no effect, recursively."""
         for name, field in self.types[type_name].items():
             here = f"{path}.{name}"
             short = f"{parent}.{name}"
@@ -229,7 +231,7 @@ class Effects:
         return self.missing + self.outdated() + self.untold()
 
     def outdated(self):
-        """Rows that warn of what works by now."""
+        """Returns a finding for each warning about a PodSpec field that the code reads."""
         found = []
         for path, value in self.advice.items():
             parent, name = path.split(".")[-2:]
@@ -241,7 +243,9 @@ class Effects:
         return found
 
     def untold(self):
-        """Rows that the page for people lacks, and fields that it names without one."""
+        """Returns a finding for each undocumented warning or kind, and for each field that the
+        guide lists although it has no warning.
+        """
         told = set(re.split(r"[^\w-]+", " ".join(re.findall(r"`([^`]+)`", self.page))))
         found, with_row = [], set()
         for path, value in self.advice.items():

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The check of fields without effect finds them, and only them."""
+"""Tests that effects.py reports the fields without effect, and no others."""
 import json
 import os
 import shutil
@@ -12,7 +12,7 @@ ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
 
 
 class EffectsTest(unittest.TestCase):
-    """The real sources with one change."""
+    """Runs the check on a copy of the real sources with one modification."""
 
     def setUp(self):
         self.root = tempfile.mkdtemp(prefix="tutti-effects-")
@@ -25,7 +25,7 @@ class EffectsTest(unittest.TestCase):
         self.before = effects.Effects(self.root).all()
 
     def found(self):
-        """What the change added."""
+        """Returns the findings that the modification introduced."""
         return [line for line in effects.Effects(self.root).all() if line not in self.before]
 
     def change(self, path, old, new):

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy over the given sources, in parallel, remembering what was clean.
+"""Runs clang-tidy on the given sources in parallel and caches the clean results.
 
-A file is skipped when nothing it depends on has changed since it was last found clean: the key of
-the memory is a hash of the tool's version, its configuration, the flags, the file and every header
-of ours it includes, directly or not. Usage: tidy.py TOOL BUILD_DIR CACHE_DIR FILE...
+A file is skipped if none of its inputs has changed since it last passed. The cache key is a hash of
+the tool's version, its configuration, the flags, the file and every project header that the file
+includes, directly or indirectly.
+
+Usage: tidy.py TOOL BUILD_DIR CACHE_DIR FILE...
 """
 import concurrent.futures
 import hashlib
@@ -15,7 +17,7 @@ import sys
 import time
 
 INCLUDE = re.compile(rb'^[ \t]*#[ \t]*include[ \t]*"([^"]+)"', re.M)
-# gcc's warning flags are the compiler's business; clang-tidy needs to know where headers are.
+# clang-tidy needs the include paths, defines and language standard, but not gcc's warning flags.
 KEPT_FLAG = re.compile(r"-[ID].+|-std=.+")
 
 
@@ -35,7 +37,7 @@ def flags_of(build_dir):
 
 
 class Contents:
-    """Files and the headers they include, read once each."""
+    """Caches the contents and includes of files, so that each file is read once."""
 
     def __init__(self, roots):
         self.roots = roots
@@ -54,7 +56,7 @@ class Contents:
         return self.known[name]
 
     def closure(self, name):
-        """All texts the file is made of, in a stable order."""
+        """Returns the contents of a file and of its transitive includes, in a stable order."""
         seen = {}
         waiting = [name]
         while waiting:
@@ -84,7 +86,7 @@ def check(tool, path, flags):
 
 
 def forget_old(cache_dir, days_max=14):
-    """The memory must not grow without bound: what was not asked for lately goes."""
+    """Bounds the cache by deleting the entries that have not been used for days_max days."""
     oldest = time.time() - days_max * 86400
     for name in os.listdir(cache_dir):
         path = os.path.join(cache_dir, name)
@@ -96,7 +98,7 @@ def main():
     tool, build_dir, cache_dir, *paths = sys.argv[1:]
     os.makedirs(cache_dir, exist_ok=True)
     flags = flags_of(build_dir)
-    # For what this build leaves out (the fuzzers): the flags of any source that sees all headers.
+    # Files outside this build (the fuzzers) borrow the flags of a source that can see all headers.
     root = f"-I{os.getcwd()}"
     generic = next((own for own in flags.values() if root in own), [root])
     contents = Contents([".", build_dir])

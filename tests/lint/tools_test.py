@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The analysers, with our configuration, must object to planted faults and pass good code."""
+"""Tests that the analysers, as configured here, detect injected defects and accept good code."""
 import os
 import subprocess
 import sys
@@ -44,7 +44,7 @@ BAD_PLAY = """---
 
 
 class ToolsTest(unittest.TestCase):
-    """Each tool on a file of one's own."""
+    """Runs each tool on a temporary file."""
 
     def run_on(self, text, command):
         with tempfile.TemporaryDirectory(prefix="tutti-lint-") as folder:

@@ -1,5 +1,6 @@
-/* The administrator: one membership change at a time, through any server. A server that is added
- * runs before it is; one that was removed goes on for a while, as a real one would. */
+/* The simulated administrator. It submits one membership change at a time, through any server. A
+ * new server is started before it is added. A removed server keeps running for a while, as a real
+ * one would. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -8,13 +9,13 @@
 enum { SIM_VOTERS_MIN = 3, ADMIN_TIMEOUT_MS = 20000, ALONE_MAX = 10 };
 
 struct sim_admin {
-    struct tt_change_op change; /* add, promote, remove */
+    struct tt_change_op change; /* add, promote or remove */
     struct tt_change_op side;   /* transfer or snapshot */
     bool change_out;
     bool side_out;
-    int change_server; /* slot the op was given to */
+    int change_server; /* slot that received the operation */
     int side_server;
-    struct tt_bytes *revocation; /* goes with each removal */
+    struct tt_bytes *revocation; /* submitted with each removal */
 };
 
 static uint64_t deadline_ms(const struct sim_server *server)
@@ -32,7 +33,7 @@ static void submit(struct sim_server *server, struct tt_change_op *op)
     op->done = change_done;
     op->ctx = server;
     int r = door->change(door, op);
-    TT_ASSERT(r == 0); /* there are two at most */
+    TT_ASSERT(r == 0); /* at most two are in flight */
 }
 
 static int free_slot(const struct sim *sim)
@@ -61,7 +62,7 @@ static void change_done(struct tt_change_op *op)
     struct sim_server *server = op->ctx;
     struct sim *sim = server->sim;
     if (!server->running) {
-        return; /* its process ended with the answer */
+        return; /* the response was lost with the process */
     }
     struct sim_admin *admin = sim->admin;
     char text[256];
@@ -95,7 +96,8 @@ static void add(struct sim *sim, struct tt_change_op *op, int slot)
     name_new(op, id);
 }
 
-/* What `server` takes for the membership decides what may be asked. */
+/* Chooses a random change that is valid for `members`, the membership as one server knows it.
+ * Returns false if it chooses none. */
 static bool choose(struct sim *sim, const struct tt_membership *members, struct tt_change_op *op)
 {
     for (size_t i = 0; i < members->count; i++) {
@@ -119,7 +121,8 @@ static bool choose(struct sim *sim, const struct tt_membership *members, struct 
     return false;
 }
 
-/* What a damaged member needs: out with it, another one in. */
+/* Chooses the next step in replacing a damaged member: remove it, add a new member, or promote that
+ * member. Returns false if there is nothing to do. */
 static bool choose_repair(struct sim *sim, const struct tt_membership *members,
                           struct tt_change_op *op)
 {
@@ -138,7 +141,7 @@ static bool choose_repair(struct sim *sim, const struct tt_membership *members,
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
         const struct sim_server *server = &sim->servers[i];
         if (server->used && server->running && !tt_membership_get(members, server->id)) {
-            name_new(op, server->id); /* an earlier addition did not come through */
+            name_new(op, server->id); /* retry a failed addition */
             return true;
         }
     }
@@ -186,8 +189,8 @@ static void side(struct sim *sim, enum tt_change_kind kind)
     submit(server, &admin->side);
 }
 
-/* What a server started with --join does (server/introduce.h): who knows nobody, or has had no
- * leader for long, asks another one for the members. */
+/* Imitates a server started with --join (server/introduce.h): a server that knows no members, or
+ * has been without a leader for a long time, requests the member list from another server. */
 void sim_admin_introduce(struct sim_server *server)
 {
     struct tt_node_view view;

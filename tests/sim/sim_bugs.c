@@ -1,5 +1,6 @@
-/* The planted bugs. `by` is what must find it: the invariant whose sense is that this does not
- * happen, several when the bug breaks several. seeds_max is a generous multiple of what it took. */
+/* The table of injected bugs. `detected_by` names the invariant that is meant to rule out the bug,
+ * or several if the bug violates several. seeds_max is a generous multiple of the number of seeds
+ * that detection took. */
 #include "tests/sim/sim_bugs.h"
 
 #include <string.h>
@@ -13,13 +14,13 @@ static const struct sim_bug BUGS[] = {
     {.name = "report_stale_writes",
      .what = "rule 2: a completed write is reported though its entries were replaced",
      .node = {.report_stale_writes = true},
-     /* of the server itself, or of a leader that counts on it */
+     /* Detected on the server itself, or on a leader that relies on it. */
      .by = SIM_BY(STORED) | SIM_BY(COMMIT_STORED),
      .seeds_max = 1500},
     {.name = "sole_voter_same_term",
      .what = "rule 3: a sole voter leads again in the same term",
      .node = {.sole_voter_same_term = true},
-     /* a standby was sent other entries of that term */
+     /* A standby has received different entries for that term. */
      .by = SIM_BY(ONE_LEADER) | SIM_BY(LOG_MATCHING),
      .seeds_max = 300},
     {.name = "no_own_barrier",
@@ -46,13 +47,13 @@ static const struct sim_bug BUGS[] = {
     {.name = "space_by_core",
      .what = "rule 8: the core's capacity threshold instead of a reserve at the proposer",
      .node = {.space_by_core = true},
-     /* the server that won the election stops, or nobody wins */
+     /* Either the election winner stops, or no server wins. */
      .by = SIM_BY(STAYS_UP) | SIM_BY(PROGRESS),
      .seeds_max = 100},
     {.name = "write_error_ignored",
      .what = "rule 10: a failed write is taken for done",
      .node = {.write_error_ignored = true},
-     /* of entries, on one server or on most of them; of a term */
+     /* The write holds entries (on one server or on a quorum) or a term. */
      .by = SIM_BY(STORED) | SIM_BY(COMMIT_STORED) | SIM_BY(SPEAKS_LATE),
      .seeds_max = 50},
     {.name = "ack_before_commit",
@@ -93,33 +94,33 @@ static const struct sim_bug BUGS[] = {
     {.name = "again_too_early",
      .what = "what was forwarded is sent again before the new term's first entry",
      .node = {.again_too_early = true},
-     /* both are done, or one is, and the answer is that of the other */
+     /* Both copies are applied, or the response belongs to the copy that was not. */
      .by = SIM_BY(ONCE) | SIM_BY(REFUSED),
      .seeds_max = 50},
     {.name = "again_at_loss",
      .what = "what was appended is proposed again as soon as leadership is lost",
      .node = {.again_at_loss = true},
-     /* likewise */
+     /* Detected in the same way as again_too_early. */
      .by = SIM_BY(ONCE) | SIM_BY(REFUSED),
      .seeds_max = 50},
     {.name = "forward_any_term",
      .what = "a leader appends what was forwarded for another term, and nobody compares disks",
-     /* who compares them drops nearly all frames of another term */
+     /* The stale disk check would drop nearly all frames from another term. */
      .node = {.forward_any_term = true, .old_disk_unseen = true},
-     /* likewise */
+     /* Detected in the same way as again_too_early. */
      .by = SIM_BY(ONCE) | SIM_BY(REFUSED),
      .unseen = SIM_BY(FORGETFUL),
      .seeds_max = 300},
     {.name = "own_not_recognised",
      .what = "a follower does not see its own commands in the entries it applies",
      .node = {.own_not_recognised = true},
-     /* they are sent again, or wait for an answer to the end */
+     /* The commands are resent, or never get a response. */
      .by = SIM_BY(ONCE) | SIM_BY(REFUSED) | SIM_BY(PROGRESS),
      .seeds_max = 50},
     {.name = "hidden_is_lost",
      .what = "what a snapshot may hide is taken for lost",
      .node = {.hidden_is_lost = true},
-     /* as again_too_early */
+     /* Detected in the same way as again_too_early. */
      .by = SIM_BY(ONCE) | SIM_BY(REFUSED),
      .seeds_max = 1000},
     {.name = "pin_late",
@@ -160,7 +161,7 @@ static const struct sim_bug BUGS[] = {
     {.name = "fed_unstaged",
      .what = "rule 5: a snapshot is fed to the core when it is offered, not when it lies here",
      .node = {.fed_unstaged = true},
-     /* the install fails, or a restart finds no file by the name that the log has */
+     /* The install fails, or a restart cannot find the file that the log names. */
      .by = SIM_BY(STAYS_UP) | SIM_BY(OPENS),
      .seeds_max = 300},
     {.name = "start_index_first",
@@ -181,7 +182,7 @@ static const struct sim_bug BUGS[] = {
     {.name = "skip_sync",
      .what = "the disk says synced and is not",
      .skip_sync = true,
-     /* recovery notices it, or it does not */
+     /* Recovery may or may not detect the loss. */
      .by = SIM_BY(KEPT) | SIM_BY(OPENS),
      .seeds_max = 50},
     {.name = "lose_vote",
@@ -204,7 +205,8 @@ static const struct sim_bug BUGS[] = {
     {.name = "lost_write",
      .what = "the same, and nobody compares disks: confirmed writes are lost",
      .early_ack = true,
-     /* seen by a reader, a state machine, the next writer, a server that is to forget it */
+     /* Detected by a reader, a state machine, the next writer, or a server that would have to
+      * discard the write. */
      .by = SIM_BY(FRESH) | SIM_BY(SAME_ORDER) | SIM_BY(REAL_TIME) | SIM_BY(STAYS_UP),
      .unseen = SIM_BY(KEPT),
      .seeds_max = 300},

@@ -1,16 +1,16 @@
-/* What must hold at every step.
+/* Checks the invariants that must hold at every step:
  *
- *   - one leader per term, over restarts too
- *   - log matching: an (index, term) has one content, on whatever server it was ever appended
- *   - what a leader commits is durable on a majority of the voters, and of its own term
- *   - everybody applies the same commands at the same places (rolling hash), and has the same state
- *     behind each, also when it came from a snapshot
- *   - every server's history of changes is the one history, without a gap
- *   - term and vote that were made durable are there after a restart
- *   - the core knows what is durable: no more and, when nothing is under way, no less
+ * - Each term has at most one leader, even across restarts.
+ * - Log matching: an (index, term) has the same content on every server that ever appended it.
+ * - An entry that a leader commits is durable on a quorum and belongs to the leader's term.
+ * - All servers apply the same commands at the same positions (rolling hash) and have the same
+ *   state after each one, including state restored from a snapshot.
+ * - Every server's change history matches the reference history, without gaps.
+ * - A durable term and vote survive a restart.
+ * - The core never overestimates what is durable, and does not underestimate it when idle.
  *
- * The truth is kept here, apart from the servers: the first server to apply or publish something
- * writes it down, all others are compared with it. */
+ * The reference data is kept here, separately from the servers. The first server to apply or
+ * publish something records it, and all others are compared with that record. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -28,12 +28,12 @@ static uint64_t hash_bytes(uint64_t hash, struct tt_str bytes)
     return mix(mix(hash, bytes.len), tt_crc32c((uint32_t)hash, bytes.ptr, bytes.len));
 }
 
-/* (index, term) → hash of type and payload; open addressing. */
+/* A slot of the open-addressing map from (index, term) to the hash of type and payload. */
 struct entry_slot {
-    uint64_t index; /* 0: free */
+    uint64_t index; /* 0 if the slot is free */
     uint64_t term;
     uint64_t hash;
-    bool is_change; /* of the members */
+    bool is_change; /* the entry is a membership change */
 };
 struct sim_entry_map {
     struct entry_slot *slots;
@@ -103,7 +103,8 @@ void sim_check_append(struct sim_server *server, const struct tt_wal_req *req)
     }
 }
 
-/* The state that the next command finds is the one that the last one left. */
+/* Checks that the store's hash equals the expected one, if that is known, and records it. `when`
+ * completes the failure message. */
 static void check_state(struct sim_server *server, const char *when)
 {
     uint64_t state = tt_store_hash(server->core.store);
@@ -118,7 +119,7 @@ void sim_check_applied(struct sim_server *server)
 {
     struct sim_applied *applied = &server->sim->applied[server->applied_position - 1];
     if (applied->state == 0) {
-        applied->state = tt_store_hash(server->core.store); /* the first one to apply it */
+        applied->state = tt_store_hash(server->core.store); /* first server to apply it */
     }
     server->state = applied->state;
     check_state(server, "than others");
@@ -147,7 +148,8 @@ void sim_check_apply(struct sim_server *server, uint64_t index, uint32_t positio
     server->applied_position++;
 }
 
-/* The state up to and with `index` came from a snapshot. */
+/* Resets the server's expected state after a snapshot up to and including `index` was restored, and
+ * checks the store against it. */
 void sim_check_restored(struct sim_server *server, uint64_t index)
 {
     struct sim *sim = server->sim;
@@ -177,7 +179,8 @@ static uint64_t change_hash(const struct tt_change *change)
     return change->item ? hash_bytes(hash, item->value.bytes) : hash;
 }
 
-/* Changes are numbered 1, 2, 3, …: a gap is a missing one. */
+/* Checks a change against the reference history, or appends it. Revisions are consecutive, so a gap
+ * means a missing change. */
 static void check_change(struct sim_server *server, const struct tt_change *change)
 {
     struct sim *sim = server->sim;
@@ -221,7 +224,7 @@ void sim_check_published(struct sim_server *server)
     struct tt_history_cursor cursor;
     uint64_t compacted = tt_version_compacted(version);
     if (server->watched < compacted) {
-        server->watched = compacted; /* told to start again: never a silent gap */
+        server->watched = compacted; /* watchers must relist, so the gap is not silent */
     }
     int r = tt_history_seek(version, server->watched, &cursor, NULL);
     struct tt_change change;
@@ -265,8 +268,9 @@ static void check_leader(struct sim_server *server)
     }
 }
 
-/* A leader's commit index: on a majority of the disks, and of its own term. Nobody can know that a
- * disk was put back to an older state after the answer that it holds the entry was sent. */
+/* Checks that the entry at a leader's commit index is durable on a quorum and belongs to the
+ * leader's term. A reverted disk still counts, because the leader cannot know that the disk was
+ * reverted after it acknowledged the entry. */
 static void check_commit(struct sim_server *server)
 {
     const struct tt_node *node = server->node;
@@ -295,7 +299,8 @@ static void check_commit(struct sim_server *server)
     }
 }
 
-/* The core takes for stored what the disk has, and for uncommitted what the node does. */
+/* Checks that the core agrees with the disk on the last durable index, and with the node on the
+ * newest configuration and whether it is committed. */
 static void check_core(struct sim_server *server)
 {
     const struct tt_node *node = server->node;
@@ -315,7 +320,7 @@ static void check_core(struct sim_server *server)
         sim_fail(server->sim, SIM_STORED, "%s takes index %" PRIu64 " for durable, and it is not",
                  server->name, stored);
     }
-    /* After a restart the core takes all but the last one for committed, rightly. */
+    /* After a restart, the core correctly treats all but the last configuration as committed. */
     uint64_t uncommitted = node->raft.configuration_uncommitted_index;
     uint64_t newest = uncommitted != 0 ? uncommitted : node->raft.configuration_committed_index;
     if (newest != node->config_index || (node->config_count == 0 && uncommitted != 0)) {
@@ -346,7 +351,7 @@ void sim_check_turn(struct sim_server *server)
     }
 }
 
-/* Reads a varint off *bytes. */
+/* Consumes a varint from the front of *bytes and returns it. */
 static uint64_t varint(struct tt_str *bytes)
 {
     uint64_t value = 0;
@@ -372,7 +377,8 @@ enum {
     REPLY = 8
 };
 
-/* The first numbers of a body, by field; field numbers as in proto/peer.proto. */
+/* Decodes the leading varint fields 1 to 3 of a message body into `values`, indexed by their field
+ * numbers in proto/peer.proto. */
 static void numbers(struct tt_str body, uint64_t values[4])
 {
     for (unsigned i = 0; i < 3 && body.len > 0; i++) {
@@ -390,7 +396,7 @@ static bool speaks_early(const struct sim_shadow *durable, uint64_t field, const
     if (field != RESULT) {
         return durable->term < values[1];
     }
-    bool vote = values[2] != 0 && values[3] == 0; /* granted, and no pre-vote */
+    bool vote = values[2] != 0 && values[3] == 0; /* granted, and not a pre-vote */
     return vote &&
            (durable->term < values[1] || (durable->term == values[1] && durable->vote != to_id));
 }
@@ -406,7 +412,7 @@ static void note_agreement(struct sim_server *from, uint64_t to_id, uint64_t fie
     }
 }
 
-/* Nothing leaves before the term and the vote it speaks for are durable. */
+/* Checks that no frame is sent before the term and vote that it carries are durable. */
 void sim_check_frame(struct sim_server *from, uint64_t to_id, const struct tt_bytes *frame)
 {
     struct tt_str rest = tt_str_skip(tt_bytes_view(frame), HEAD_AT);
@@ -416,7 +422,7 @@ void sim_check_frame(struct sim_server *from, uint64_t to_id, const struct tt_by
         field != REPLY && field != TIMEOUT_NOW) {
         return;
     }
-    (void)varint(&rest); /* size of the body */
+    (void)varint(&rest); /* body size */
     uint64_t values[4] = {0};
     numbers(rest, values);
     note_agreement(from, to_id, field, values);
@@ -427,7 +433,7 @@ void sim_check_frame(struct sim_server *from, uint64_t to_id, const struct tt_by
     }
 }
 
-/* Entries that were durable and not about to be replaced must be there again. */
+/* Checks that durable entries survived the restart, unless they were about to be replaced. */
 static void check_entries(struct sim_server *server, const struct tt_node_disk *disk)
 {
     const struct sim_shadow *durable = &server->durable;
@@ -437,7 +443,7 @@ static void check_entries(struct sim_server *server, const struct tt_node_disk *
     for (uint64_t i = durable->snapshot_index + 1; i <= durable->last_index; i++) {
         if (i > memory->last_index || memory->terms[i] != durable->terms[i] ||
             i <= memory->snapshot_index) {
-            return; /* a truncation or an install was under way */
+            return; /* a truncation or install was in progress */
         }
         bool there = i <= disk->snapshot.index ||
                      (i <= last && i >= disk->first_index &&
@@ -454,7 +460,7 @@ void sim_check_restart(struct sim_server *server, const struct tt_node_disk *dis
 {
     const struct sim_shadow *durable = &server->durable;
     if (server->copy.put_back) {
-        server->copy.put_back = false; /* it is not, and that is the point */
+        server->copy.put_back = false; /* state was lost deliberately */
         sim_shadow_load(&server->durable, disk);
         sim_shadow_load(&server->memory_log, disk);
         return;

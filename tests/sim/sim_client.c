@@ -1,8 +1,8 @@
-/* Writers and readers.
+/* Simulated writers and readers.
  *
- * Each client has one op out at a time; a burst adds many at once. Values are unique, so a change
- * in the history belongs to one write. Some writes carry a request id and are repeated when their
- * outcome is unknown: the store must do them once. */
+ * Each client has one operation in flight at a time, and a burst adds many at once. Values are
+ * unique, so each change in the history identifies one write. Some writes carry a request ID and
+ * are retried when their outcome is unknown. The store must apply those only once. */
 #include "tests/sim/sim_client.h"
 
 #include <inttypes.h>
@@ -18,14 +18,14 @@ struct sim_op {
     struct tt_propose_op propose;
     struct tt_read_op read;
     enum op_use use;
-    int server;              /* slot it was given to; -1: to none at present */
-    uint64_t given_us;       /* when */
-    int client;              /* -1: of a burst */
-    uint64_t floor_revision; /* confirmed before it began */
-    uint64_t value;          /* number of the unique value */
+    int server;              /* slot that is handling it, or -1 */
+    uint64_t given_us;       /* time of submission */
+    int client;              /* -1 if part of a burst */
+    uint64_t floor_revision; /* highest acknowledged when it began */
+    uint64_t value;          /* sequence number of its unique value */
     uint64_t key;
     bool deletes;
-    bool identified; /* carries a request id: may be repeated */
+    bool identified; /* has a request ID, so it can be retried */
     unsigned tries;
 };
 
@@ -33,9 +33,9 @@ enum { OPS_MAX = SIM_CLIENTS_MAX + 4 * OPS_PER_BURST };
 
 struct sim_client {
     struct sim_op ops[OPS_MAX];
-    uint64_t think_ms; /* at most, between two ops of a client */
+    uint64_t think_ms; /* maximum delay between a client's operations */
     bool calm;
-    bool proven[SIM_SERVERS_MAX]; /* a write went through this server since the healing */
+    bool proven[SIM_SERVERS_MAX]; /* server completed a write since healing began */
 };
 
 static void client_step(struct sim *sim, struct sim_event *event);
@@ -85,7 +85,7 @@ static uint64_t local_deadline_ms(const struct sim_server *server, uint64_t time
     return server->sim->now_us / SIM_MS + server->clock_offset_ms + timeout_ms;
 }
 
-/* Some wait long: until their server has fallen behind, and is there again. */
+/* Returns a write timeout. Some are long enough for the server to fall behind and then catch up. */
 static uint64_t write_timeout_ms(struct sim *sim)
 {
     return tt_rng_chance(&sim->rng, 0.8) ? TIMEOUT_MS
@@ -94,7 +94,7 @@ static uint64_t write_timeout_ms(struct sim *sim)
 
 static void propose_done(struct tt_propose_op *propose);
 
-/* By the door that production's API threads use. */
+/* Submits a write through the interface that the production API threads use. */
 static void propose(struct sim_server *server, struct sim_op *op)
 {
     struct tt_proposer *door = &server->core.proposer;
@@ -103,7 +103,7 @@ static void propose(struct sim_server *server, struct sim_op *op)
     op->propose.done = propose_done;
     op->propose.ctx = op;
     int r = door->propose(door, &op->propose);
-    TT_ASSERT(r == 0); /* the mailbox takes more than there are ops */
+    TT_ASSERT(r == 0); /* mailbox capacity exceeds OPS_MAX */
 }
 
 static void write_arrives(struct sim *sim, struct sim_event *event)
@@ -115,7 +115,7 @@ static void write_arrives(struct sim *sim, struct sim_event *event)
     propose(server, op);
 }
 
-/* Requests travel: a server that is paused finds them when it goes on. */
+/* Sends a request to a server after a short delay. A paused server receives it when it resumes. */
 static void send_to(struct sim *sim, struct sim_op *op, struct sim_server *server,
                     void (*arrives)(struct sim *sim, struct sim_event *event))
 {
@@ -151,7 +151,7 @@ static void read_arrives(struct sim *sim, struct sim_event *event)
     op->read.ctx = op;
     struct tt_cluster *door = &server->core.cluster;
     int r = door->read_index(door, &op->read);
-    TT_ASSERT(r == 0); /* the mailbox takes more than there are ops */
+    TT_ASSERT(r == 0); /* mailbox capacity exceeds OPS_MAX */
 }
 
 static void begin_read(struct sim *sim, struct sim_op *op, struct sim_server *server)
@@ -193,7 +193,7 @@ static void complete(struct sim *sim, uint64_t revision)
 static void check_written(struct sim *sim, const struct sim_op *op)
 {
     const struct tt_propose_op *propose = &op->propose;
-    bool nothing = op->deletes && propose->revision_last == 0; /* the key was not there */
+    bool nothing = op->deletes && propose->revision_last == 0; /* the key did not exist */
     if (nothing) {
         return;
     }
@@ -224,7 +224,8 @@ static void retry_event(struct sim *sim, struct sim_event *event)
     send_to(sim, op, server, write_arrives);
 }
 
-/* The outcome is unknown: once more with the same request id, or leave it. */
+/* Handles an unknown outcome: retries with the same request ID if possible, and otherwise abandons
+ * the operation. */
 static void unknown(struct sim *sim, struct sim_op *op)
 {
     if (op->use == USE_WRITE && op->identified && op->tries < TRIES_MAX) {
@@ -244,7 +245,7 @@ static void propose_done(struct tt_propose_op *propose)
     struct sim *sim = op->sim;
     struct sim_server *server = &sim->servers[op->server];
     if (!server->running) {
-        return; /* its process ended with the answer */
+        return; /* the response was lost with the process */
     }
     TT_ASSERT(op->use == USE_WRITE || op->use == USE_COMPACT);
     if (propose->code == 0 && op->use == USE_WRITE) {
@@ -262,14 +263,15 @@ static void propose_done(struct tt_propose_op *propose)
     op_free(sim, op);
 }
 
-/* What the API does with the answer: it looks into the newest version there is now. */
+/* Completes a read as the API does, by reading the store's current version, and checks that the
+ * result is not stale. */
 static void read_done(struct tt_read_op *read)
 {
     struct sim_op *op = read->ctx;
     struct sim *sim = op->sim;
     struct sim_server *server = &sim->servers[op->server];
     if (!server->running) {
-        return; /* its process ended with the answer */
+        return; /* the response was lost with the process */
     }
     TT_ASSERT(op->use == USE_READ);
     if (read->code != 0) {
@@ -280,7 +282,7 @@ static void read_done(struct tt_read_op *read)
     uint64_t revision = tt_version_revision(version);
     tt_version_unref(version);
     if (revision < read->revision) {
-        send_to(sim, op, server, read_arrives); /* a snapshot is being installed: again */
+        send_to(sim, op, server, read_arrives); /* retry: a snapshot is being installed */
         return;
     }
     if (revision < op->floor_revision) {
@@ -294,8 +296,8 @@ static void read_done(struct tt_read_op *read)
     op_free(sim, op);
 }
 
-/* Whatever happens, whoever asked is answered: at the deadline at the latest, or as soon as a
- * paused server goes on. */
+/* Checks periodically that every request gets a response, at the latest by its deadline or when a
+ * paused server resumes. */
 static void check_answered(struct sim *sim, struct sim_event *event)
 {
     for (size_t i = 0; i < OPS_MAX; i++) {

@@ -1,20 +1,21 @@
-/* Three rules of conduct.
+/* Checks three protocol invariants:
  *
- *   - Nobody begins a term while a majority follows a leader: a majority of its own voters has
- *     agreed before, or the leader handed over. What was agreed is read off the frames; the core
- *     counts a late answer for the term before as well, so do we. The core asks once: a candidate
- *     that was agreed to goes on from term to term until it leads or follows.
- *   - A snapshot on its way to a peer goes on: it is not offered anew while pieces travel.
- *   - A snapshot is begun when the newest configuration of the log is committed and part of it. */
+ * - While a quorum follows a leader, a server starts a term only after a quorum of its own voters
+ *   granted a pre-vote, or after a leadership transfer. Pre-votes are read from the frames. Like
+ *   the core, the check also counts a late response for the previous term. The core requests
+ *   pre-votes only once, so a candidate that won them keeps incrementing its term until it becomes
+ *   leader or follower.
+ * - A snapshot is not offered to a peer again while its chunks are in transit.
+ * - A snapshot starts only when the log's newest configuration is committed and included in it. */
 #include "tests/sim/sim_conduct.h"
 
 #include <inttypes.h>
 
 struct candidate {
-    uint64_t id;                      /* whose record it is: slots are used again */
-    uint64_t begun_term;              /* by its present candidacy; 0 = it is no candidate */
-    uint64_t handed_term;             /* newest term whose leader handed over to it */
-    uint64_t agreed[SIM_SERVERS_MAX]; /* by slot: newest term that was agreed to */
+    uint64_t id;                      /* server ID, because slots are reused */
+    uint64_t begun_term;              /* term of its current candidacy, or 0 */
+    uint64_t handed_term;             /* newest term whose leader transferred to it */
+    uint64_t agreed[SIM_SERVERS_MAX]; /* by slot: newest term with a granted pre-vote */
 };
 struct sim_conduct {
     struct candidate candidates[SIM_SERVERS_MAX]; /* by slot */
@@ -70,7 +71,8 @@ static bool is_up(const struct sim_server *server)
     return server && server->running && node_alive(server->node) && server->node->raft_open;
 }
 
-/* Of the voters of a leader; 0 when it does not lead or is no majority's leader. */
+/* Returns the number of voters that follow `leader`, including itself, or 0 if it is not a leader
+ * that a quorum follows. */
 static size_t follower_count(struct sim *sim, const struct sim_server *leader)
 {
     if (!is_up(leader) || raft_state(&leader->node->raft) != RAFT_LEADER) {
@@ -109,7 +111,8 @@ void sim_conduct_hard_state(struct sim_server *server, const struct tt_wal_req *
     }
 }
 
-/* Index of the newest configuration in the server's log; 0 when it lies before its snapshot. */
+/* Returns the index of the newest configuration in the server's log, or 0 if the snapshot covers
+ * it. */
 static uint64_t newest_change(const struct sim_server *server)
 {
     const struct sim_shadow *log = &server->memory_log;

@@ -1,11 +1,11 @@
-/* A member whose disk is put back to an older state: a virtual machine that was set back, a copy of
- * a data directory that somebody returned. Everything on it is intact, only votes and entries that
- * were confirmed since are missing. It must learn that from the others, end itself, and is replaced
- * like a damaged one.
+/* Reverts a member's disk to an older state, as when a virtual machine is rolled back or a copy of
+ * a data directory is restored. The disk is intact, but lacks the votes and entries that were
+ * acknowledged since the copy. The member must learn this from its peers and exit. It is then
+ * replaced like a damaged member.
  *
- * The copy is put back when every other member has written down that it was further: younger than
- * that, only those who heard it last can know. Like rot, this hits one member at a time, while all
- * others have everything. */
+ * The copy is restored only after every other member has persisted a watermark beyond it. Before
+ * that, only the peers that were last in contact with the member could detect the loss. Like bit
+ * rot, this fault affects one member at a time, while all others are caught up. */
 #include "tests/sim/sim.h"
 
 static struct sim_server *copied_one(struct sim *sim)
@@ -37,7 +37,7 @@ static bool is_outdated(struct sim *sim, const struct sim_server *server,
 
 static void take_copy(struct sim_server *server)
 {
-    const struct sim_shadow *log = &server->memory_log; /* as much as it can have */
+    const struct sim_shadow *log = &server->memory_log; /* upper bound of the disk's contents */
     server->copy.disk = tt_disk_memory_clone(server->memory);
     server->copy.mark =
         (struct tt_mark){server->id, 2 * log->term + (log->vote != 0), log->last_index};
@@ -61,7 +61,7 @@ void sim_copy_step(struct sim *sim)
 {
     const struct sim_bug *bug = sim->options.bug;
     if (bug && (bug->unseen & SIM_BY(FORGETFUL)) != 0) {
-        return; /* nobody would end it */
+        return; /* the member would never be stopped */
     }
     struct sim_server *server = copied_one(sim);
     const struct tt_membership *members = server ? sim_rot_whole(sim) : NULL;

@@ -1,6 +1,8 @@
-/* Copies of disks that are put back when they are out of date (sim_copy.c).
+/* Disk copies that are restored after they have become stale (sim_copy.c).
  *
- * Ownership: a server owns its copy until it is put back. Thread: one. Errors: sim_fail. */
+ * Ownership: a server owns its copy until the copy is restored.
+ * Thread: single-threaded.
+ * Errors: reported through sim_fail. */
 #ifndef TESTS_SIM_SIM_COPY_H
 #define TESTS_SIM_SIM_COPY_H
 
@@ -9,14 +11,14 @@
 
 struct sim_copy {
     struct tt_disk_memory *disk; /* owned; NULL = none */
-    struct tt_mark mark;         /* how far it goes at most */
-    bool put_back;               /* it is the server's disk now, and was not started yet */
-    bool forgetful;              /* likewise, and it may have been started */
-    uint64_t confirmed; /* forgetful: last entry on the disk it had; answers may be on their way */
+    struct tt_mark mark;         /* upper bound of the copy's progress */
+    bool put_back;               /* restored, and not yet started */
+    bool forgetful;              /* restored, whether or not started since */
+    uint64_t confirmed; /* last durable index before the restore; acknowledgements may still be in flight */
 };
 
 struct sim;
 void sim_copy_step(struct sim *sim);
-bool sim_copy_lives(const struct sim *sim); /* a member with an older disk, not refused */
+bool sim_copy_lives(const struct sim *sim); /* a member with a stale disk is still undetected */
 
 #endif

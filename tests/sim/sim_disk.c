@@ -1,12 +1,12 @@
-/* The log's executor in virtual time, like the log thread: all that has queued is staged and
- * written as one batch, the sync takes a while, then everything completes in order. Between write
- * and sync a crash tears what was written.
+/* Executes log requests in virtual time, as the log thread does. All queued requests are staged and
+ * written as one batch, the sync takes some time, and the requests then complete in order. A crash
+ * between write and sync tears the write.
  *
- * The shadow records what a completed sync made durable, independently of the code under test: what
- * commits must be there on a majority, and terms and votes must be there after a restart.
+ * The shadow records what each completed sync made durable, independently of the code under test.
+ * Committed entries must be in the shadows of a quorum, and terms and votes must survive a restart.
  *
- * Planted bugs that live here: hard states that are acknowledged but not written, or without the
- * vote; a batch that is acknowledged before its sync. */
+ * This file implements three injected bugs: hard states that are acknowledged but not written, hard
+ * states that are written without the vote, and batches that are acknowledged before their sync. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -159,7 +159,8 @@ static bool to_wal(struct sim_server *server, struct tt_wal_req *req)
     return fits;
 }
 
-/* Stages what there is, up to a full batch or a read. True: there is something to sync. */
+/* Stages queued requests until the batch is full or a read is reached. Returns true if there is
+ * something to sync. */
 static bool stage(struct sim_server *server)
 {
     bool staged = false;
@@ -181,7 +182,8 @@ static bool stage(struct sim_server *server)
     return staged;
 }
 
-/* Entries only: a vote that is lost is another bug. */
+/* Reports whether the early_ack bug applies to the batch. It affects only batches of entries,
+ * because a lost vote is a separate bug. */
 static bool early_ack(const struct sim_server *server)
 {
     const struct sim_bug *bug = server->sim->options.bug;

@@ -1,8 +1,8 @@
-/* What a replica core asks for, in virtual time: mailboxes whose thread wakes a little later, a
- * pool whose jobs take their time or are refused, frames for the network.
+/* The environment of a replica core, in virtual time: mailboxes whose threads wake up after a
+ * delay, a thread pool that delays or rejects jobs, and the network for outgoing frames.
  *
- * Work of a job happens at one instant, its completion arrives at a later one. A crash in between
- * leaves what the simulated disk kept, and the job never comes back. */
+ * A job runs at one instant and its completion is delivered at a later one. After a crash in
+ * between, only what the simulated disk retained is left, and the job never completes. */
 #include "tests/sim/sim_client.h"
 
 static void core_wakes(struct sim *sim, struct sim_event *event)
@@ -24,7 +24,8 @@ static void api_wakes(struct sim *sim, struct sim_event *event)
     (void)tt_mailbox_drain(sim->servers[event->server].api_box);
 }
 
-/* Now and then the thread that asked is busy when its answer comes, or sleeps for long. */
+/* Schedules the API thread to wake up. Occasionally the thread is busy when a response arrives, or
+ * sleeps for a long time. */
 static void api_wake(void *ctx)
 {
     struct sim_server *server = ctx;
@@ -35,7 +36,7 @@ static void api_wake(void *ctx)
     sim_schedule(sim, sim_between(sim, 5, sim->healing ? 200 : most), event);
 }
 
-/* As between machines: what arrives is a copy. */
+/* Sends a copy of the frame, as a real network would. */
 static void send_frame(void *ctx, uint64_t peer_id, struct tt_bytes *const *parts,
                        size_t part_count, bool bulk)
 {
@@ -56,7 +57,7 @@ static void set_timer(void *ctx, uint64_t at_ms)
 
 static void peers_changed(void *ctx, const struct tt_member *members, size_t count)
 {
-    (void)ctx, (void)members, (void)count; /* everybody can always reach everybody */
+    (void)ctx, (void)members, (void)count; /* no connections to manage */
 }
 
 static void die_event(struct sim *sim, struct sim_event *event)
@@ -72,7 +73,7 @@ static void fault(void *ctx, const struct tt_err *err)
     (void)tt_err_format(err, text, sizeof text);
     sim_trace(server->sim, "%s faulted: %s", server->name, text);
     if (server->copy.forgetful) {
-        server->refused = true; /* rightly */
+        server->refused = true; /* expected for a stale disk */
         server->removed = true;
         server->sim->refused_count++;
     } else if (!server->fault_expected) {
@@ -96,7 +97,7 @@ static void work_event(struct sim *sim, struct sim_event *event)
     work->work(work);
     work->msg.run = work_done;
     int r = tt_mailbox_post_answer(work->reply, &work->msg);
-    TT_ASSERT(r == 0); /* the box is open while its server runs */
+    TT_ASSERT(r == 0); /* the mailbox is open while the server runs */
 }
 
 static int run_work(void *ctx, struct tt_work *work, bool slow)
@@ -115,7 +116,7 @@ static int run_work(void *ctx, struct tt_work *work, bool slow)
 
 static void idle(void *ctx)
 {
-    (void)ctx; /* nobody waits: a stopped server is freed with its jobs */
+    (void)ctx; /* no wait: a stopped server is freed with its jobs */
 }
 
 struct replica_env sim_env(struct sim_server *server)
@@ -150,7 +151,7 @@ static void box_end(struct tt_mailbox *box)
 
 void sim_env_close(struct sim_server *server)
 {
-    TT_ASSERT(!server->running); /* what the messages do now is seen by nobody */
+    TT_ASSERT(!server->running); /* the drained messages have no visible effect */
     server->core.stopping = true;
     box_end(TT_TAKE(server->core_box));
     box_end(TT_TAKE(server->api_box));

@@ -1,6 +1,8 @@
-/* What the nemesis does, counted by kind; sim_nemesis.h has their names.
+/* The kinds of fault that the nemesis injects and counts. sim_nemesis.h provides their names.
  *
- * Ownership: plain enum. Thread: any. Errors: none. */
+ * Ownership: plain enum.
+ * Thread: any.
+ * Errors: none. */
 #ifndef TESTS_SIM_SIM_FAULTS_H
 #define TESTS_SIM_SIM_FAULTS_H
 
@@ -25,7 +27,7 @@ enum sim_fault {
     SIM_TAKEN_FOR_GONE,
     SIM_ROT,
     SIM_OLD_DISK,
-    SIM_FRAME_DROPPED, /* from here on: single frames, counted apart */
+    SIM_FRAME_DROPPED, /* first per-frame fault; counted separately */
     SIM_FRAME_DUPLICATED,
     SIM_FRAME_DELAYED,
     SIM_FAULT_COUNT

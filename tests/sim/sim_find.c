@@ -1,5 +1,6 @@
-/* Each planted bug must be found, and by an invariant that is about it: seeds from 1 on until one
- * fails. What another invariant saw first does not count, or a broken one would not be missed. */
+/* Runs each injected bug with seeds from 1 upwards until one fails. The bug counts as detected only
+ * if one of its expected invariants is violated first. Otherwise a broken invariant check could go
+ * unnoticed. */
 #include "tests/sim/sim_find.h"
 
 #include <inttypes.h>
@@ -20,7 +21,7 @@ static void print_expected(const struct sim_bug *bug)
     printf("\n");
 }
 
-/* True: found, and by the right one. */
+/* Reports whether one of the expected invariants detects options->bug, and prints the result. */
 static bool find(const struct sim_options *options, size_t jobs)
 {
     const struct sim_bug *bug = options->bug;

@@ -1,6 +1,9 @@
-/* What must hold, one name each: a violation says which, and a planted bug which may find it.
+/* Names the invariants. A violation reports one of these names, and each injected bug lists the
+ * names that may detect it.
  *
- * Ownership: plain enum, static names. Thread: any. Errors: sim_fail ends the run. */
+ * Ownership: plain enum and static strings.
+ * Thread: any.
+ * Errors: sim_fail ends the run. */
 #ifndef TESTS_SIM_SIM_INVARIANTS_H
 #define TESTS_SIM_SIM_INVARIANTS_H
 

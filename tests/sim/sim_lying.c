@@ -1,5 +1,5 @@
-/* A disk that says "synced" and is not: every call goes to the real one, but sync does nothing.
- * One of the planted bugs (skip_sync). */
+/* A disk that reports syncs without performing them, for the injected bug skip_sync. All other
+ * calls are forwarded to the underlying disk. */
 #include "tests/sim/sim.h"
 
 static void *real_ctx(void *ctx)

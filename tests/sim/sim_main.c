@@ -1,14 +1,14 @@
 /* The simulator's command line.
  *
- *   sim --seed N [--trace] [--bug NAME] [--chaos-ms N]     one seed, in this process
- *   sim --seeds FROM..TO [--jobs N] [--bug NAME]           many, in worker processes
- *       [--days-min N] [--faults-min N]                    fails if they simulated less
- *   sim --find-bugs [--bug NAME] [--jobs N]                each planted bug must be found by an
- *                                                          invariant that is about it
- *   sim --matrix                                           damaged files on one member of three
+ *   sim --seed N [--trace] [--bug NAME] [--chaos-ms N]   run one seed in this process
+ *   sim --seeds FROM..TO [--jobs N] [--bug NAME]         run many seeds in worker processes
+ *       [--days-min N] [--faults-min N]                  fail if they simulated less
+ *   sim --find-bugs [--bug NAME] [--jobs N]              check that each injected bug violates
+ *                                                        an expected invariant
+ *   sim --matrix                                         corrupt files on one member of three
  *
- * Exit codes: 0 as expected, 1 a violation (or a bug not found), 2 wrong usage. A worker that dies
- * (an assertion) counts as a violation of the seed it was at. */
+ * Exit codes: 0 for success, 1 for a violation or an undetected bug, 2 for a usage error. A worker
+ * that crashes (on an assertion) counts as a violation in the seed that it was running. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -18,10 +18,10 @@
 #include "tests/sim/sim_matrix.h"
 #include "tests/sim/sim_workers.h"
 
-/* What a run of many seeds must reach. */
+/* The minimum coverage that a run of many seeds must reach. */
 struct floor {
-    uint64_t days;   /* of clusters, simulated */
-    uint64_t faults; /* of the nemesis */
+    uint64_t days;   /* simulated cluster-days */
+    uint64_t faults; /* injected by the nemesis */
 };
 
 static int run_one(const struct sim_options *options)

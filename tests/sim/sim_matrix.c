@@ -1,11 +1,11 @@
-/* The corruption matrix of three members: every kind of file × every kind of damage × every class
- * of place, on one member of a running cluster that has logs of several segments and snapshots.
+/* The corruption matrix. It applies every combination of file type, damage type and position to one
+ * member of a running three-member cluster that has several log segments and snapshots.
  *
- * The damaged member was stopped cleanly, so that all of its log lies below the watermark: what is
- * cut off or zeroed there is lost data, not a torn write. The verdict: it refuses to start (then it
- * is replaced), or it starts with every term, vote and entry that was durable (sim_check_restart).
- * Either way the three must be able to write again. A file that the member does not have now, or
- * damage that leaves it as it was, is counted as nothing done. */
+ * The member is stopped cleanly first, so its whole log is below the watermark. Truncated or zeroed
+ * bytes are therefore lost data, not a torn write. The member must either fail to start, in which
+ * case it is replaced, or start with every durable term, vote and entry (sim_check_restart). In
+ * both cases, all three members must accept writes again. A case counts as skipped if the file does
+ * not exist or the damage leaves it unchanged. */
 #include "tests/sim/sim_matrix.h"
 
 #include <stdio.h>
@@ -53,7 +53,7 @@ static int by_name(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* Files whose path has `part`, in order of their names. */
+/* Returns the paths that contain `part`, sorted by name. */
 static struct paths paths_with(struct tt_disk_memory *disk, const char *part)
 {
     struct paths paths = {.count = 0};
@@ -67,7 +67,8 @@ static struct paths paths_with(struct tt_disk_memory *disk, const char *part)
     return paths;
 }
 
-/* The file of this kind and, to swap it with, another one like it; NULL when there is none. */
+/* Returns the path of the file of this kind, or NULL if there is none. Sets *ret_other to a similar
+ * file to swap it with, or to NULL. */
 static const char *find_file(struct tt_disk_memory *disk, enum file_kind kind,
                              const char **ret_other)
 {
@@ -126,7 +127,7 @@ static void swap_files(struct tt_disk_memory *disk, const char *a, const char *b
     void *copy_a = tt_xmemdup(bytes, size_a);
     bytes = tt_disk_memory_bytes(disk, b, &size_b);
     void *copy_b = tt_xmemdup(bytes, size_b);
-    TT_AUTO_FREE char *path_a = tt_xstrdup(a); /* the disk's own names go away in between */
+    TT_AUTO_FREE char *path_a = tt_xstrdup(a); /* a put invalidates the disk's path strings */
     TT_AUTO_FREE char *path_b = tt_xstrdup(b);
     tt_disk_memory_put(disk, path_a, copy_b, size_b);
     tt_disk_memory_put(disk, path_b, copy_a, size_a);
@@ -145,7 +146,7 @@ static bool put_stale(struct tt_disk_memory *disk, struct tt_disk_memory *old, c
     return bytes != NULL;
 }
 
-/* False: there was nothing to damage. */
+/* Applies the damage that `cell` describes. Returns false if there was nothing to damage. */
 static bool apply_damage(struct tt_disk_memory *disk, struct tt_disk_memory *old,
                          const struct cell *cell)
 {
@@ -181,7 +182,8 @@ static bool apply_damage(struct tt_disk_memory *disk, struct tt_disk_memory *old
     return true;
 }
 
-/* Several segments and snapshots on all three. */
+/* Writes until all three members have several segments and snapshots. Returns a copy of the
+ * victim's disk that was taken along the way. */
 static struct tt_disk_memory *fill(struct sim *sim, struct sim_server *victim)
 {
     struct tt_disk_memory *old = NULL;
@@ -201,7 +203,7 @@ static struct tt_disk_memory *fill(struct sim *sim, struct sim_server *victim)
     return old;
 }
 
-/* ret_done: the damage was done. */
+/* Runs one case of the matrix. Sets *ret_done if the damage was applied. */
 static void run_cell(const struct cell *cell, uint64_t seed, struct sim_report *ret, bool *ret_done)
 {
     const struct sim_options options = {.seed = seed, .voter_count = 3};
@@ -252,7 +254,8 @@ static void try_cell(const struct cell *cell, uint64_t seed, struct sums *sums)
     }
 }
 
-/* What must be noticed whatever the place: a test that never sees a refusal proves nothing. */
+/* Reports whether this damage must prevent a start in at least one case. A matrix in which no start
+ * ever fails would prove nothing. */
 static bool must_refuse(enum file_kind file, enum damage_kind damage)
 {
     bool log = file == FILE_SEGMENT_FIRST || file == FILE_SEGMENT_MIDDLE;

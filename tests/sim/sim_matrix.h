@@ -1,9 +1,12 @@
-/* The corruption matrix on one member of three; prints a line per kind of file and of damage.
+/* Runs the corruption matrix on one member of three, and prints one line for each combination of
+ * file type and damage type.
  *
- * Ownership: nothing is kept. Thread: one. Errors: the exit code. */
+ * Ownership: retains nothing.
+ * Thread: single-threaded.
+ * Errors: returned as an exit code. */
 #ifndef TESTS_SIM_SIM_MATRIX_H
 #define TESTS_SIM_SIM_MATRIX_H
 
-int sim_matrix(void); /* 0, or 1 when a verdict was wrong */
+int sim_matrix(void); /* returns 0, or 1 if any case failed */
 
 #endif

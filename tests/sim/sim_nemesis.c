@@ -1,6 +1,7 @@
-/* The nemesis: every now and then a fault, what kind and how bad drawn from the seed. At the end
- * everything heals; within SETTLE_MS there must be a leader again, a write must go through every
- * member, and all members must have applied all of it with the same state. */
+/* The nemesis (fault injector). It injects faults at random intervals, and the seed determines
+ * their kind and severity. At the end it heals all faults. Within SETTLE_MS, the cluster must then
+ * have a leader, a write must succeed through every member, and all members must have applied the
+ * log and reached the same state. */
 #include "tests/sim/sim_nemesis.h"
 
 #include <inttypes.h>
@@ -87,7 +88,7 @@ static void stall_over(struct sim *sim, struct sim_event *event)
     sim->servers[event->a].sync_us = 2 * SIM_MS;
 }
 
-/* What it writes now takes longer than the election of another one. */
+/* Stalls the server's current disk writes for longer than it takes to elect another leader. */
 static void stall_disk(struct sim *sim, struct sim_server *server)
 {
     sim->faults[SIM_SLOW_DISK]++;
@@ -96,7 +97,7 @@ static void stall_disk(struct sim *sim, struct sim_server *server)
     sim_schedule(sim, sim_between(sim, 5, 50) * SIM_MS, event);
 }
 
-/* With writes under way that others will replace. */
+/* Isolates the leader, sometimes with writes in flight that the next leader will overwrite. */
 static void isolate_leader(struct sim *sim)
 {
     struct sim_server *leader = sim_leader(sim);
@@ -142,8 +143,8 @@ static void net_quality(struct sim *sim)
     sim->delay_us = sim_between(sim, 100, bad ? 100 * SIM_MS : 2 * SIM_MS);
 }
 
-/* Long enough to fall behind the others' logs; or it is only deaf, and asks them to write what it
- * will find in a snapshot. */
+/* Isolates a server for long enough to fall behind the other logs. Half of the time only inbound
+ * links are cut, so the server forwards writes that it later finds in a snapshot. */
 static void lag(struct sim *sim, struct sim_server *server)
 {
     sim->faults[SIM_LAG]++;
@@ -224,7 +225,7 @@ static void hit(struct sim *sim)
         sim_admin_snapshot(sim);
     } else if (server) {
         sim->faults[SIM_TAKEN_FOR_GONE]++;
-        sim_net_gone(server); /* which it is not */
+        sim_net_gone(server); /* the server is actually running */
     }
 }
 
@@ -268,13 +269,13 @@ static void end_faults(struct sim *sim)
             tt_disk_memory_fail_at(server->memory, 0, 0);
         }
         if (server->used && server->running && server->fault_expected) {
-            sim_server_crash(server, 100); /* its disk may be dead without its log knowing */
+            sim_server_crash(server, 100); /* the disk may have failed without the log noticing */
         }
     }
     sim_clients_calm(sim);
 }
 
-/* Every member works again and has everything. */
+/* Reports whether every member accepts writes again and has caught up. */
 static bool settled(struct sim *sim)
 {
     const struct sim_server *leader = sim_leader(sim);
@@ -289,7 +290,7 @@ static bool settled(struct sim *sim)
             return false;
         }
         if (members->members[i].role == TT_ROLE_SPARE) {
-            continue; /* gets nothing by design */
+            continue; /* spares receive no entries */
         }
         if (!sim_client_write_through_ok(sim, server)) {
             (void)sim_client_write_through(sim, server);

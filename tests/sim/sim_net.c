@@ -1,6 +1,6 @@
-/* Frames between servers. Each may be dropped, delayed for long, duplicated or overtaken; links are
- * cut per direction. What the transport never does (deliver a forwarded command twice) is not done
- * to those either. */
+/* The simulated network between servers. Frames can be dropped, delayed, duplicated or reordered,
+ * and links are cut per direction. Forwarded commands are never duplicated, because the real
+ * transport never delivers them twice. */
 #include "tests/sim/sim.h"
 
 static void deliver(struct sim *sim, struct sim_event *event)
@@ -20,15 +20,15 @@ static uint64_t delay_us(struct sim *sim)
     uint64_t delay = sim_between(sim, 50, sim->delay_us);
     if (tt_rng_chance(&sim->rng, sim->delay_chance)) {
         sim->faults[SIM_FRAME_DELAYED]++;
-        /* Now and then beyond an election: who led when it left may lead again, in another term. */
+        /* Some delays outlast an election, so the sender may be leader again in a later term. */
         uint64_t most_ms = tt_rng_chance(&sim->rng, 0.1) ? 4000 : 400;
         delay += sim_between(sim, 1 * SIM_MS, most_ms * SIM_MS);
     }
     return delay;
 }
 
-/* The tag of the body in a frame: behind the size of the head field 1 (cluster) takes nine bytes,
- * then comes the body's key. */
+/* Reports whether a frame must not be duplicated, based on the field number of its body. The body's
+ * key follows the 4-byte header size and the 9 bytes of field 1 (cluster). */
 static bool at_most_once(const struct tt_bytes *frame)
 {
     enum { KEY_AT = 4 + 9 };

@@ -1,16 +1,16 @@
-/* Each write is done once or not at all, and its answer is true: a value that a client made up for
- * one write must not appear twice in the history, must be there at the revision that was confirmed,
- * and must never appear when the answer was a definite no. */
+/* Checks that each write is applied at most once and that its response is accurate. The unique
+ * value of a write must not appear twice in the history, must appear at the acknowledged revision,
+ * and must never appear if the write was definitely rejected. */
 #include <inttypes.h>
 
 #include "tests/sim/sim.h"
 
 struct sim_write {
-    uint64_t revision; /* in the history; 0 = not there (yet) */
-    bool refused;      /* answered: it was not done, and never will be */
+    uint64_t revision; /* in the history; 0 if not applied */
+    bool refused;      /* rejected, so it must never be applied */
 };
 struct sim_once {
-    struct sim_write *writes; /* by number of the value */
+    struct sim_write *writes; /* indexed by value number */
     uint64_t cap;
 };
 
@@ -29,7 +29,7 @@ static struct sim_write *write_of(struct sim *sim, uint64_t value)
     return &once->writes[value];
 }
 
-/* "seed/value/…" */
+/* Parses the value number from "seed/value/...". Returns false if the format differs. */
 static bool value_of(struct tt_str bytes, uint64_t *ret)
 {
     ptrdiff_t slash = tt_str_find_str(bytes, TT_STR("/"));
@@ -45,7 +45,7 @@ void sim_once_changed(struct sim *sim, const struct tt_change *change)
 {
     uint64_t value = 0;
     if (!change->item || !value_of(change->item->value.bytes, &value)) {
-        return; /* a delete says nothing of itself */
+        return; /* a delete carries no value */
     }
     struct sim_write *write = write_of(sim, value);
     if (write->revision != 0) {

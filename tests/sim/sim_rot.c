@@ -1,9 +1,10 @@
-/* Disks whose durable bytes change by themselves, on one member at a time.
+/* Simulates bit rot: durable bytes are corrupted on one member at a time.
  *
- * Damage is done while all voters hold everything, so the cluster can lose this one. The member may
- * go on for a while; its next start is the verdict: it either refuses (its directory is then in
- * quarantine, the administrator removes it and adds another) or has everything that was durable,
- * which sim_check_restart looks at. Anything between would be a vote with a hole in its memory. */
+ * Damage is injected only while all voters are caught up, so the cluster can afford to lose the
+ * member. The member may keep running for a while. At its next start it must either fail or have
+ * all of its durable state, which sim_check_restart verifies. If it fails, its directory is
+ * quarantined and the administrator replaces it. Any other outcome would let a member vote after
+ * losing state. */
 #include <stdio.h>
 
 #include "tests/sim/sim_client.h"
@@ -13,9 +14,10 @@ static bool is_whole(const struct sim_server *server, uint64_t index)
     return server->durable.snapshot_index >= index || server->durable.last_index >= index;
 }
 
-/* The leader, when every member is a running voter that has stored all that is committed. The
- * members are those of its newest configuration: with one that is not committed the others may know
- * fewer voters, and without the damaged one have no majority. */
+/* Returns the leader if there are at least three members and each is a running voter that has
+ * stored all committed entries, and NULL otherwise. The leader's newest configuration must be
+ * committed: otherwise the others might know fewer voters and have no quorum without the damaged
+ * member. */
 static struct sim_server *whole_leader(struct sim *sim)
 {
     struct sim_server *leader = sim_leader(sim);
@@ -61,7 +63,7 @@ static bool damage(struct sim *sim, struct sim_server *server)
     size_t at = (size_t)tt_rng_below(&sim->rng, size);
     if (tt_rng_chance(&sim->rng, 0.5)) {
         at =
-            (size_t)tt_rng_below(&sim->rng, tt_size_min(size, 8192)); /* where the bytes are used */
+            (size_t)tt_rng_below(&sim->rng, tt_size_min(size, 8192)); /* the part that is in use */
     }
     size_t count = tt_rng_chance(&sim->rng, 0.5) ? 1 : (size_t)sim_between(sim, 2, 700);
     for (size_t i = at; i < at + count && i < size; i++) {
@@ -91,7 +93,7 @@ void sim_rot_step(struct sim *sim)
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
         struct sim_server *server = &sim->servers[i];
         if (server->used && server->running && server->rotten) {
-            sim_server_crash(server, 100); /* time for the verdict */
+            sim_server_crash(server, 100); /* the restart checks the damage */
             return;
         }
     }

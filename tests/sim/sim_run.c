@@ -1,4 +1,4 @@
-/* A seed: draw the cluster, let the nemesis loose, heal, judge. */
+/* Runs one seed: creates a random cluster, injects faults, heals them and reports the result. */
 #include "tests/sim/sim_run.h"
 
 #include <stdio.h>
@@ -57,7 +57,7 @@ static void collect(const struct sim *sim, struct sim_report *ret)
 static void destroy(struct sim *sim)
 {
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
-        sim_server_fini(&sim->servers[i]); /* may still hold ops of the clients */
+        sim_server_fini(&sim->servers[i]); /* may still reference client operations */
     }
     sim_admin_fini(sim);
     sim_clients_fini(sim);
@@ -69,8 +69,8 @@ static void destroy(struct sim *sim)
     tt_free(sim);
 }
 
-/* Many begin, some live long. With a planted bug nearly all are short: most show early, and many
- * beginnings find more than a few long lives. */
+/* Returns a random duration for the fault injection phase. With an injected bug, nearly all runs
+ * are short, because most bugs appear early and many short runs find more than a few long ones. */
 static uint64_t draw_chaos_ms(struct sim *sim)
 {
     if (sim->options.bug && !sim->options.bug->lives_long) {

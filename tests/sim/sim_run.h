@@ -1,6 +1,7 @@
-/* One seed from the first event to the verdict.
+/* Runs one seed, from the first event to the final report.
  *
- * Ownership: nothing is kept. Thread: one. */
+ * Ownership: retains nothing.
+ * Thread: single-threaded. */
 #ifndef TESTS_SIM_SIM_RUN_H
 #define TESTS_SIM_SIM_RUN_H
 
@@ -16,14 +17,14 @@ struct sim_report {
     uint64_t unknown_count;
     uint64_t read_count;
     uint64_t trace_hash;
-    uint64_t installed_count; /* snapshots */
-    uint64_t refused_count;   /* members that found their disk damaged */
-    uint64_t intact_count;    /* damaged disks that held everything nevertheless */
+    uint64_t installed_count; /* snapshots installed */
+    uint64_t refused_count;   /* members that detected disk damage */
+    uint64_t intact_count;    /* damaged disks that lost no data */
     uint64_t faults[SIM_FAULT_COUNT];
 };
-/* A cluster that has just begun; no nemesis yet. */
+/* Creates and starts a cluster, without the nemesis. */
 struct sim *sim_begin(const struct sim_options *options);
-void sim_end(struct sim *sim, struct sim_report *ret); /* frees it */
+void sim_end(struct sim *sim, struct sim_report *ret); /* frees `sim` */
 void sim_seed(const struct sim_options *options, struct sim_report *ret);
 
 #endif

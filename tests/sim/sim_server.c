@@ -1,9 +1,9 @@
-/* One simulated server: the production replica core, its node, log and store; sim_env.c is its
- * surroundings.
+/* One simulated server: the production replica core with its node, log and store. sim_env.c
+ * provides its environment.
  *
- * A crash is power loss: the node and its memory go at once, the disk keeps a random part of what
- * was not synced. A start is that of production. A fault that the node reports is the end of that
- * process; unless a disk failure was ordered it is a violation. */
+ * A crash is a power loss: the node and its memory are lost immediately, and the disk keeps a
+ * random subset of the unsynced data. Startup uses the production code. A fault that the node
+ * reports ends the process, and is a violation unless a disk failure was injected. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -39,7 +39,7 @@ static void plan_restart(struct sim_server *server, uint64_t after_ms)
     sim_schedule(server->sim, after_ms * SIM_MS, event);
 }
 
-/* The production state machine, looked over. */
+/* Wrappers that add invariant checks to the production state machine. */
 
 static int fsm_stamp(void *ctx, uint8_t *command, size_t size, uint64_t wall_ms, struct tt_err *err)
 {
@@ -66,7 +66,7 @@ static int fsm_apply(void *ctx, uint64_t index, uint32_t position, struct tt_str
     sim_check_installed(server);
     sim_check_apply(server, index, position, command);
     if (server->sim->failed) {
-        return TT_FAIL(err, TT_ECORRUPT, "the run is over"); /* the store would not survive it */
+        return TT_FAIL(err, TT_ECORRUPT, "the run is over"); /* applying it could crash the store */
     }
     int r = server->fsm.apply(server->fsm.ctx, index, position, command, ret, err);
     if (r == 0) {
@@ -128,7 +128,7 @@ static void snapshot_install(void *ctx, const struct tt_node_snapshot *meta)
     server->snapshots.install(server->snapshots.ctx, meta);
 }
 
-/* Who reconciles is told of the end of a leadership before the next one begins. */
+/* Controllers must be notified that one leadership has ended before the next begins. */
 
 static void gained(struct tt_leadership_listener *listener, uint64_t term)
 {
@@ -153,7 +153,7 @@ static void lost(struct tt_leadership_listener *listener)
 void sim_server_create(struct sim *sim, int slot, uint64_t id, const struct tt_membership *first)
 {
     struct sim_server *server = &sim->servers[slot];
-    uint32_t incarnation = server->incarnation; /* of an earlier server: its events stay void */
+    uint32_t incarnation = server->incarnation; /* keeps a previous server's events stale */
     memset(server, 0, sizeof *server);
     server->incarnation = incarnation;
     server->sim = sim;
@@ -196,7 +196,7 @@ static void init_core(struct sim_server *server)
     }
 }
 
-/* As production makes it, with what is to be looked over passing by here first. */
+/* Creates the node as production does, but routes its callbacks through the checking wrappers. */
 static void make_node(struct sim_server *server)
 {
     struct sim *sim = server->sim;
@@ -237,7 +237,7 @@ static void housekeeping(struct sim *sim, struct sim_event *event)
     sim_schedule(sim, HOUSEKEEPING_MS * SIM_MS, *event);
 }
 
-/* Everything in memory is gone. */
+/* Discards all in-memory state of the server. */
 static void drop(struct sim_server *server)
 {
     server->running = false;
@@ -327,7 +327,7 @@ void sim_server_stop(struct sim_server *server, uint64_t restart_after_ms)
     plan_restart(server, restart_after_ms);
 }
 
-/* What others read of the leadership is what the node knows. */
+/* Checks that the published cluster status has the same leader and term as the node. */
 static void check_status(struct sim_server *server)
 {
     struct tt_cluster_status status;

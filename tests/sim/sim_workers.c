@@ -1,7 +1,8 @@
-/* Worker processes get one seed at a time over a pipe and answer with a report of fixed size.
+/* Each worker process receives one seed at a time over a pipe and responds with a fixed-size
+ * report.
  *
- * Stopping at the first failure: every seed below it was begun before and is waited for, so which
- * one is the lowest that fails does not depend on who is faster. */
+ * When a run stops at the first failure, all lower seeds have already started and are awaited. The
+ * lowest failing seed therefore does not depend on the speed of the workers. */
 #include "tests/sim/sim_workers.h"
 
 #include <inttypes.h>
@@ -18,7 +19,7 @@ enum { FAILURES_SHOWN_MAX = 20 };
 struct worker {
     pid_t pid;
     int fd;
-    uint64_t seed; /* it is at */
+    uint64_t seed; /* current seed; 0 if idle */
 };
 
 void sim_print_report(uint64_t seed, const struct sim_report *report)
@@ -53,7 +54,7 @@ void sim_add_report(struct sim_total *total, uint64_t seed, const struct sim_rep
     }
 }
 
-/* Those of the nemesis; what it does to single frames is counted apart. */
+/* Returns the number of faults that the nemesis injected, excluding per-frame faults. */
 uint64_t sim_fault_count(const struct sim_total *total)
 {
     uint64_t faults = 0;
@@ -87,7 +88,7 @@ void sim_print_total(const struct sim_total *total, uint64_t elapsed_ms)
     printf("\n");
 }
 
-/* One seed at a time over the pipe: request and report have fixed sizes. */
+/* Runs the seeds that arrive on `fd` and writes a report for each. Exits on seed 0 or EOF. */
 _Noreturn static void worker_loop(int fd, struct sim_options options)
 {
     uint64_t seed;
@@ -119,16 +120,17 @@ static bool worker_start(struct worker *worker, const struct sim_options *option
     return worker->pid > 0;
 }
 
-/* Closing its pipe would not do: workers that were forked later hold copies. */
+/* Stops a worker by sending seed 0. Closing the pipe is not enough, because workers that were
+ * forked later hold copies of the descriptor. */
 static void worker_end(struct worker *worker)
 {
     uint64_t no_seed = 0;
-    (void)send(worker->fd, &no_seed, sizeof no_seed, MSG_NOSIGNAL); /* it may be gone already */
+    (void)send(worker->fd, &no_seed, sizeof no_seed, MSG_NOSIGNAL); /* it may have exited already */
     (void)close(worker->fd);
     (void)waitpid(worker->pid, NULL, 0);
 }
 
-/* False: the worker died at its seed. */
+/* Reads the worker's report. Returns false if the worker died while running its seed. */
 static bool worker_report(struct worker *worker, struct sim_report *ret)
 {
     size_t have = 0;
@@ -153,7 +155,8 @@ static bool worker_feed(struct worker *worker, struct sim_span *span, const stru
            (ssize_t)sizeof worker->seed;
 }
 
-/* Takes one report, or notes a death and starts another worker; then hands out the next seed. */
+/* Collects one report, or records a crash and restarts the worker, and then assigns the next seed.
+ * Returns false if the worker has no more work. */
 static bool worker_turn(struct worker *worker, const struct sim_options *options,
                         struct sim_span *span, struct sim_total *total)
 {

@@ -1,5 +1,6 @@
-/* Events in virtual time. A binary heap ordered by (time, order of scheduling), beside it one timer
- * per server; everything random comes from the one generator, so a seed is a run. */
+/* Runs events in virtual time. Events are kept in a binary heap ordered by (time, scheduling
+ * order), and each server has one additional timer. All randomness comes from one generator, so the
+ * seed determines the whole run. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,7 +11,7 @@ void sim_fail(struct sim *sim, enum sim_invariant broken, const char *fmt, ...)
 {
     const struct sim_bug *bug = sim->options.bug;
     if (sim->failed || (bug && (bug->unseen & UINT64_C(1) << broken) != 0)) {
-        return; /* the first one is the cause */
+        return; /* keep the first violation, the root cause */
     }
     sim->broken = broken;
     sim->failed = true;
@@ -124,7 +125,7 @@ static void run_event(struct sim *sim, struct sim_event *event)
     tt_bytes_unref(event->bytes);
 }
 
-/* The server whose timer fires first; its time goes to *ret_at. */
+/* Returns the server whose timer fires first, or NULL, and stores the time in *ret_at. */
 static struct sim_server *next_timer(struct sim *sim, uint64_t *ret_at)
 {
     struct sim_server *next = NULL;
@@ -154,7 +155,7 @@ static void turn_dirty(struct sim *sim)
 {
     for (size_t i = 0; i < SIM_SERVERS_MAX && !sim->failed; i++) {
         if (sim->servers[i].running && sim->servers[i].dirty) {
-            sim_check_turn(&sim->servers[i]); /* before the turn may append a new configuration */
+            sim_check_turn(&sim->servers[i]); /* before the turn can append a configuration */
             sim_server_turn(&sim->servers[i]);
         }
     }

@@ -1,14 +1,19 @@
-/* A small API server for tests: the real routes, watches, TLS and HTTP over a store with the direct
- * proposer, without raft.
+/* A small API server for tests. It runs the real routes, watches, TLS and HTTP on a store with the
+ * direct proposer, without Raft.
  *
  *   api_testd DIR [PORT]
- * makes a CA, a server certificate and identities below DIR (admin, reader, nobody, agent-n1),
- * writes a kubeconfig for each user, serves on two threads until SIGTERM or SIGINT and then exits 0
- * when everything was freed. Prints one line "ready PORT AGENT-PORT" on standard output: on the
- * second port something that looks like the agent of node n1 serves container logs. A line "fail
- * COUNT CODE" on standard input makes the next COUNT proposals fail with the error of that number,
- * "compact REVISION" forgets the history up to that revision; each is answered by a line.
- * Errors end it with 1 and a message. */
+ *
+ * It creates a CA, a server certificate and the identities "admin", "reader", "agent-n1" and one
+ * user without permissions under DIR, and writes a kubeconfig for each. It serves on two threads
+ * until SIGTERM or SIGINT, frees everything and exits with 0. On an error, it prints a message and
+ * exits with 1.
+ *
+ * At startup it prints "ready PORT AGENT-PORT" to standard output. A fake agent for node n1 serves
+ * container logs on the second port. Each command on standard input gets a one-line response:
+ *
+ *   fail COUNT CODE    fail the next COUNT proposals with the numeric error CODE
+ *   compact REVISION   compact the history up to REVISION
+ */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -48,14 +53,14 @@ struct testd {
     struct tt_api_worker *worker;
     struct second second;
     struct tt_tls_context *agent_tls;
-    struct tt_http_server *agent; /* of node n1, or so it seems */
+    struct tt_http_server *agent; /* fake agent of node n1 */
     uv_pipe_t input;
-    char line[INPUT_SIZE]; /* of standard input */
-    unsigned open;         /* what stopping waits for */
+    char line[INPUT_SIZE]; /* buffer for standard input */
+    unsigned open;         /* pending closes during shutdown */
     struct tt_pki_ca *ca;
     uv_signal_t term, interrupt;
     struct tt_propose_op bootstrap;
-    struct tt_propose_op compaction; /* one at a time: its asker waits for the answer */
+    struct tt_propose_op compaction; /* one at a time: the test awaits the response */
     char ca_path[PATH_SIZE], ca_key_path[PATH_SIZE];
 };
 
@@ -71,7 +76,7 @@ static int issue(struct testd *d, const char *file, const struct tt_pki_subject 
     char name[64];
     char cert[PATH_SIZE];
     char key[PATH_SIZE];
-    (void)snprintf(name, sizeof name, "%s.crt", file); /* short constants */
+    (void)snprintf(name, sizeof name, "%s.crt", file); /* short names always fit */
     path_of(d, cert, name);
     (void)snprintf(name, sizeof name, "%s.key", file);
     path_of(d, key, name);
@@ -115,7 +120,7 @@ static int write_kubeconfig(struct testd *d, const char *user, struct tt_err *er
                   d->port, d->dir, user, d->dir, user, d->dir, user, user);
     char name[64];
     char path[PATH_SIZE];
-    (void)snprintf(name, sizeof name, "%s.kubeconfig", user); /* short constants */
+    (void)snprintf(name, sizeof name, "%s.kubeconfig", user); /* short names always fit */
     path_of(d, path, name);
     return tt_file_write_atomic(path, tt_buf_view(&buf), 0600, err);
 }
@@ -170,7 +175,7 @@ static void on_input_closed(uv_handle_t *handle)
 
 static void second_closed(void *ctx)
 {
-    (void)ctx; /* its loop ends: no handle is left */
+    (void)ctx; /* the loop exits, as no handles remain */
 }
 
 static void second_stop(void *ctx)
@@ -195,7 +200,8 @@ static int start_second(struct testd *d, struct tt_err *err)
 
 /* ---- the agent ---- */
 
-/* Answers with what it was asked, and who asked; a pod "big" says much more. */
+/* Responds with the request's path, query and peer identity. For a pod named "big", pads the
+ * response to BIG_LOG_SIZE. */
 static void agent_request(void *ctx, struct tt_http_exchange *ex)
 {
     (void)ctx;
@@ -220,7 +226,7 @@ static void agent_request(void *ctx, struct tt_http_exchange *ex)
 
 static void agent_cancelled(void *ctx, struct tt_http_exchange *ex)
 {
-    (void)ctx; /* nothing is kept */
+    (void)ctx; /* no per-request state */
     (void)ex;
 }
 
@@ -248,7 +254,7 @@ static int start_agent(struct testd *d, struct tt_err *err)
     return tt_http_server_new(&config, &d->agent, err);
 }
 
-/* ---- faults by standard input ---- */
+/* ---- fault injection through standard input ---- */
 
 static void input_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
@@ -266,14 +272,14 @@ static void fail_next(struct testd *d, struct tt_str arguments)
         tt_str_to_i64(tt_str_trim(arguments), &code)) {
         tt_direct_fail_next(d->direct, (unsigned)count, (int)code);
         printf("failing\n");
-        (void)fflush(stdout); /* a reader that went away is no matter */
+        (void)fflush(stdout); /* the reader may have exited */
     }
 }
 
 static void compacted(struct tt_propose_op *op)
 {
     printf("compacted %s\n", tt_err_name(op->code));
-    (void)fflush(stdout); /* a reader that went away is no matter */
+    (void)fflush(stdout); /* the reader may have exited */
 }
 
 static void compact(struct testd *d, struct tt_str arguments)
@@ -285,7 +291,7 @@ static void compact(struct testd *d, struct tt_str arguments)
                                                .reply = tt_loop_mailbox(d->loop),
                                                .done = compacted};
         int r = proposer->propose(proposer, &d->compaction);
-        TT_ASSERT(r == TT_OK); /* the direct proposer takes everything */
+        TT_ASSERT(r == TT_OK); /* the direct proposer accepts everything */
     }
 }
 
@@ -293,7 +299,7 @@ static void input_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 {
     struct testd *d = stream->data;
     if (size < 0) {
-        (void)uv_read_stop(stream); /* nobody types any more */
+        (void)uv_read_stop(stream); /* end of input */
         return;
     }
     struct tt_str rest = tt_str(buf->base, (size_t)size);
@@ -346,7 +352,7 @@ static void bootstrapped(struct tt_propose_op *op)
         fprintf(stderr, "bootstrap: %s\n", tt_err_name(op->code));
     }
     printf("ready %u %u\n", d->port, tt_http_server_port(d->agent));
-    (void)fflush(stdout); /* a reader that went away is no matter */
+    (void)fflush(stdout); /* the reader may have exited */
 }
 
 static int bootstrap(struct testd *d, struct tt_err *err)
@@ -420,7 +426,7 @@ static int start(struct testd *d, struct tt_err *err)
 
 static void finish(struct testd *d)
 {
-    tt_loop_join(d->second.loop); /* its worker is closed then */
+    tt_loop_join(d->second.loop); /* also waits for its worker to close */
     tt_api_worker_free(d->second.worker);
     tt_loop_free(d->second.loop);
     tt_api_worker_free(d->worker);
@@ -452,7 +458,7 @@ int main(int argc, char **argv)
     tt_log_setup(2, TT_LOG_INFO, "testd");
     if (start(&d, &err)) {
         char text[1024];
-        (void)tt_err_format(&err, text, sizeof text); /* cut is fine */
+        (void)tt_err_format(&err, text, sizeof text); /* truncation is acceptable */
         fprintf(stderr, "api_testd: %s\n", text);
         return 1;
     }

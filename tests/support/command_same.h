@@ -1,7 +1,9 @@
-/* Two decoded commands say the same: for the test and the fuzzer that set the reader of canonical
- * commands against protobuf-c.
+/* Compares decoded commands for equality. Used by the test and the fuzzer that check the canonical
+ * command decoder against protobuf-c.
  *
- * Ownership: borrows. Thread: any. Errors: none. */
+ * Ownership: arguments are borrowed.
+ * Thread: any.
+ * Errors: none. */
 #ifndef TESTS_SUPPORT_COMMAND_SAME_H
 #define TESTS_SUPPORT_COMMAND_SAME_H
 

@@ -1,6 +1,8 @@
-/* Indexes of roles, for tests: of what a store holds, and of the roles that every cluster has.
+/* Builds RBAC indexes for tests, from a store's contents or from the default roles.
  *
- * Ownership: the caller's reference. Thread: one. Errors: assertions. */
+ * Ownership: the caller owns the returned reference.
+ * Thread: single-threaded.
+ * Errors: assertions. */
 #ifndef TESTS_SUPPORT_DEFAULT_RBAC_H
 #define TESTS_SUPPORT_DEFAULT_RBAC_H
 
@@ -18,7 +20,7 @@ static inline struct tt_rbac *rbac_of(struct store_fixture *f)
     return rbac;
 }
 
-/* Puts the shipped roles first. */
+/* Writes the default roles to the store and returns its RBAC index. */
 static inline struct tt_rbac *default_rbac(struct store_fixture *f)
 {
     for (size_t i = 0; i < tt_default_role_count(); i++) {

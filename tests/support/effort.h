@@ -1,7 +1,9 @@
-/* How much of a long random or exhaustive test is worth doing. ThreadSanitizer makes a test of one
- * thread twenty times slower and can find nothing in it; the other builds do all of it.
+/* Scales down long random or exhaustive tests under ThreadSanitizer, which makes a single-threaded
+ * test twenty times slower and cannot find anything in it. Other builds run the full test.
  *
- * Ownership: none. Thread: any. Errors: none. */
+ * Ownership: none.
+ * Thread: any.
+ * Errors: none. */
 #ifndef TESTS_SUPPORT_EFFORT_H
 #define TESTS_SUPPORT_EFFORT_H
 

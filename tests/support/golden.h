@@ -1,6 +1,9 @@
-/* Golden cases: NAME.json of a folder of tests/golden goes in, NAME.txt is to come out.
+/* Golden file tests. In a folder under tests/golden, NAME.json is the input and NAME.txt is the
+ * expected output.
  *
- * Ownership: documents are the caller's. Thread: one. Errors: end the test. */
+ * Ownership: the caller owns the returned documents.
+ * Thread: single-threaded.
+ * Errors: fail the test. */
 #ifndef TESTS_SUPPORT_GOLDEN_H
 #define TESTS_SUPPORT_GOLDEN_H
 
@@ -42,7 +45,7 @@ static inline yyjson_doc *golden_json(const char *folder, const char *name)
     return doc;
 }
 
-/* Shows the first line that differs. */
+/* Asserts that `text` equals NAME.txt, and shows the first differing line otherwise. */
 static inline void golden_assert(const char *folder, const char *name, const struct tt_buf *text)
 {
     struct tt_buf file;

@@ -1,11 +1,14 @@
-/* A port of 127.0.0.1 that stays ours while nobody listens on it: before a server starts, while it
- * restarts, and where connecting is to be refused. A port that was only looked up may meanwhile
- * become that of another program.
+/* Reserves a port on 127.0.0.1 while no server listens on it: before a server starts, while it
+ * restarts, or when connections must be refused. Without a reservation, another process could take
+ * the port in the meantime.
  *
- * A socket is bound to it and never listens. Linux gives such a port to nobody who asks for any,
- * and lets those who name it listen beside it, as long as both sides ask to reuse addresses.
+ * The reservation is a bound socket that never listens. Linux does not assign such a port as an
+ * ephemeral port, but lets a process bind it explicitly and listen if both sockets set
+ * SO_REUSEADDR.
  *
- * Ownership: the caller closes the descriptor. Thread: any. Errors: assertions. */
+ * Ownership: the caller closes the descriptor.
+ * Thread: any.
+ * Errors: assertions. */
 #ifndef TESTS_SUPPORT_KEPT_PORT_H
 #define TESTS_SUPPORT_KEPT_PORT_H
 
@@ -18,7 +21,7 @@
 
 #include <cmocka.h>
 
-/* Keeps any free port until the returned descriptor is closed. */
+/* Reserves a free port, stored in *ret_port, until the returned descriptor is closed. */
 static inline int kept_port(uint16_t *ret_port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};

@@ -1,4 +1,4 @@
-/* The seed of a random test.
+/* Provides the seed for randomized tests.
  *
  * Thread: any. */
 #ifndef TESTS_SUPPORT_RANDOM_H
@@ -14,7 +14,7 @@
 
 #include "base/rng.h"
 
-/* $TT_SEED or a fresh one; printed. */
+/* Prints and returns the seed: $TT_SEED if it is set, and otherwise a random one. */
 static inline uint64_t test_seed(const char *name)
 {
     const char *text = getenv("TT_SEED");

@@ -1,6 +1,8 @@
-/* Rows in a store, for tests: objects are put and deleted directly, each as its own command.
+/* A store fixture for tests. Objects are written and deleted directly, each with its own command.
  *
- * Ownership: the fixture owns the store. Thread: one. Errors: a refused command fails the test. */
+ * Ownership: the fixture owns the store.
+ * Thread: single-threaded.
+ * Errors: a rejected command fails the test. */
 #ifndef TESTS_SUPPORT_STORE_FIXTURE_H
 #define TESTS_SUPPORT_STORE_FIXTURE_H
 
@@ -9,7 +11,7 @@
 
 struct store_fixture {
     struct tt_store *store;
-    uint64_t index; /* of the command applied last */
+    uint64_t index; /* index of the last applied command */
 };
 
 static inline void store_fixture_init(struct store_fixture *f)
@@ -23,7 +25,7 @@ static inline void store_fixture_fini(struct store_fixture *f)
     tt_store_free(f->store);
 }
 
-/* The revision of the change. */
+/* Applies and publishes `command`, consuming its reference. Returns the revision of the change. */
 static inline uint64_t store_fixture_apply(struct store_fixture *f, struct tt_bytes *command)
 {
     struct tt_apply_result result;
@@ -44,7 +46,8 @@ static inline uint64_t store_fixture_op(struct store_fixture *f, const struct tt
     return store_fixture_apply(f, command);
 }
 
-/* json: compact, with `"metadata":{`. */
+/* Stores `json` under `key` and returns the revision. `json` must be compact and contain
+ * `"metadata":{`. */
 static inline uint64_t store_fixture_put(struct store_fixture *f, const char *key, const char *json)
 {
     static const char mark[] = "\"metadata\":{";

@@ -1,13 +1,14 @@
-/* Who makes a key acts as its ServiceAccount from then on, so he needs the same right as for a
- * token. What was decided then stays true: the Secret is immutable from its beginning, whoever
- * writes it later. */
+/* The creator of a key can act as its ServiceAccount, so they need the same permission as for
+ * creating a token. The Secret is immutable from creation, so later writers cannot invalidate that
+ * check. */
 #include "api/admission/plugins/access_key.h"
 
 #include "api/admission/plugin.h"
 
 enum { TEXT_SIZE_MAX = 512 };
 
-/* A member of a Secret's data, decoded into the arena; TT_STR_NONE: there is none. */
+/* Decodes a value of a Secret's data into the arena. Returns TT_STR_NONE if it is absent or
+ * invalid. */
 static struct tt_str decode(struct tt_arena *arena, struct tt_str encoded)
 {
     char *out =
@@ -16,7 +17,7 @@ static struct tt_str decode(struct tt_arena *arena, struct tt_str encoded)
     return size > 0 ? tt_str(out, (size_t)size) : TT_STR_NONE;
 }
 
-/* ---- making one ---- */
+/* ---- creation ---- */
 
 static bool may_act_as(struct tt_admission *admission, struct tt_str ns, struct tt_str account)
 {
@@ -70,7 +71,7 @@ static int secret_create(struct tt_admission *admission, struct tt_object *secre
     return r;
 }
 
-/* ---- reading it ---- */
+/* ---- lookup ---- */
 
 int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
                        struct tt_access_key *ret_key, struct tt_err *err)

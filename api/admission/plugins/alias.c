@@ -1,11 +1,12 @@
-/* A StateMachineAlias leads to one version of its StateMachine, or to two that share what is
- * started. Which one an Execution begins with is drawn when it is created, with its uid as the die:
- * admission stays a function of what it is given, and the choice stands in the object.
+/* A StateMachineAlias routes to one version of its StateMachine, or splits new executions between
+ * two. The version is chosen when the Execution is created, using its uid as the source of
+ * randomness, so admission stays a pure function and the choice is recorded in the object.
  *
- *   an alias is written → its versions are there (their rows are compared), and the row
- *                         t/workflow/aliases is written
- *   a version is deleted → no alias leads to it, and nobody wrote that row meanwhile
- * So no alias is left without its version, though two requests do not see each other. */
+ *   write an alias   → its versions must exist (their rows are compared), and the row
+ *                      t/workflow/aliases is written
+ *   delete a version → no alias may route to it, and that row must be unchanged
+ *
+ * As a result, concurrent requests cannot leave an alias without its version. */
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/version.h"
 #include "base/clock.h"
@@ -26,9 +27,10 @@ static int refuse(const struct tt_object *alias, struct tt_err *err, const char 
                    TT_STR_ARG(tt_object_name(alias)), why);
 }
 
-/* ---- one that is written ---- */
+/* ---- writing an alias ---- */
 
-/* spec.title, or what follows the name of the StateMachine. */
+/* Validates the alias's name and sets spec.title, which defaults to the part of the name after the
+ * StateMachine's name. */
 static int settle_name(struct tt_admission *admission, const struct tt_object *alias,
                        struct tt_str machine, struct tt_err *err)
 {
@@ -128,7 +130,7 @@ static int alias_create(struct tt_admission *admission, struct tt_object *alias,
 static int alias_update(struct tt_admission *admission, struct tt_object *alias,
                         const struct tt_object *old, struct tt_err *err)
 {
-    static const char title[] = "spec.title"; /* it was settled when the alias was created */
+    static const char title[] = "spec.title"; /* set when the alias was created */
     if (tt_json_mut_get(alias->root, title) == NULL &&
         !tt_json_set_str(alias->doc, alias->root, title, tt_json_mut_get_str(old->root, title))) {
         return too_large(err);
@@ -142,9 +144,9 @@ static int alias_update(struct tt_admission *admission, struct tt_object *alias,
     return r == TT_OK ? note_change(admission, alias, err) : r;
 }
 
-/* ---- an execution that is started ---- */
+/* ---- starting an execution ---- */
 
-/* Nothing to choose from leaves it without a version, upon which it fails as it begins. */
+/* If the alias is missing, the execution gets no version and fails when it starts. */
 bool admission_alias_choose(const struct tt_admission *admission, const struct tt_object *execution)
 {
     static const char field[] = "spec.version";
@@ -161,7 +163,8 @@ bool admission_alias_choose(const struct tt_admission *admission, const struct t
     if (item == NULL || tt_json_read(admission->arena, item->value.bytes, &doc, NULL) != TT_OK) {
         return true;
     }
-    /* The first step has the whole uid as its seed: this is to say nothing about that. */
+    /* Skips one character, so that the choice is independent of the first step's seed, which is the
+     * whole uid. */
     int64_t die = (int64_t)(tt_str_hash(tt_str_skip(tt_object_uid(execution), 1)) % WHOLE);
     int64_t chosen = 0;
     yyjson_arr_foreach(tt_json_get(yyjson_doc_get_root(doc), "spec.routes"), i, count, route)

@@ -1,4 +1,5 @@
-/* Who decides on an Approval: one of its assignees, once, under his own name. */
+/* Ensures that an Approval is decided only once, by one of its assignees, and records that user's
+ * name. */
 #include "api/admission/plugin.h"
 
 static bool is_assignee(const struct tt_subject *subject, yyjson_mut_val *assignees)

@@ -1,5 +1,5 @@
-/* A CustomResourceDefinition stays until its objects are gone: reconciler/core/definition_controller.c
- * removes them, then the finalizer that is added here. */
+/* Adds a finalizer that keeps a CustomResourceDefinition until its objects are deleted.
+ * reconciler/core/definition_controller.c deletes the objects and then removes the finalizer. */
 #include "model/crd/crd.h"
 
 #include "api/admission/plugin.h"
@@ -7,7 +7,7 @@
 static int definition_create(struct tt_admission *admission, struct tt_object *definition,
                              struct tt_err *err)
 {
-    (void)admission; /* the same for everybody */
+    (void)admission;
     bool ok = tt_object_add_finalizer(definition, TT_STR(TT_DEFINITION_FINALIZER));
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }

@@ -1,5 +1,6 @@
-/* What a site says of a Delivery is as old as status.reportedTime. The clock is ours, since that of
- * a shop may be wrong; what says nothing new keeps its time, so that it changes nothing. */
+/* Sets status.reportedTime when a site reports a Delivery's status. The hub's clock is used,
+ * because a site's clock may be wrong. An unchanged status keeps its timestamp, so that the write
+ * is a no-op. */
 #include "api/admission/plugin.h"
 #include "base/clock.h"
 
@@ -12,7 +13,7 @@ static int delivery_status(struct tt_admission *admission, struct tt_object *del
     struct tt_str before = tt_json_mut_get_str(old->root, REPORTED);
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(admission->now_ms, text));
-    (void)tt_json_remove_path(delivery->root, REPORTED); /* it may have none */
+    (void)tt_json_remove_path(delivery->root, REPORTED); /* may be absent */
     bool ok = before.len == 0 || tt_json_set_str(doc, delivery->root, REPORTED, before);
     bool is_news = !tt_json_equal(yyjson_mut_obj_get(delivery->root, "status"),
                                   yyjson_mut_obj_get(old->root, "status"));

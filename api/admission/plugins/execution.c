@@ -1,42 +1,42 @@
-/* An Execution that needs nothing from outside ends in the write that creates it: its first step is
- * taken here, so that it costs one entry of the log and no turn of the reconciler.
+/* Runs the first step of an Execution during admission. An execution that needs no external work
+ * finishes in the write that creates it, at the cost of one log entry and no controller pass.
  *
- *   StateMachine, or a version of it (their rows are compared) → first step → succeeded, or waits?
- *                                                   status, history and state go with the write
+ *   StateMachine or version (rows are compared) → first step → succeeded or waiting:
+ *                                     status, history and state are part of the write
  *
- * Anything else (it has tasks, fails, or takes more than a request may) leaves the object as it is:
- * the reconciler takes the same step, and what was tried here never happened. Limits are smaller
- * here, but what succeeds within them does the same within larger ones. */
+ * In every other case (the step has tasks, fails, or exceeds the limits of a request) the result is
+ * discarded and the controller runs the same step. The limits here are lower, but a step that
+ * succeeds within them has the same result under higher ones. */
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/version.h"
 #include "model/execution/journal.h"
 #include "model/kinds/workflow/workflow.h"
 
 enum {
-    DEFINITION_SIZE_MAX = 64 << 10, /* bytes; checked anew for each execution */
+    DEFINITION_SIZE_MAX = 64 << 10, /* bytes; validated again for each execution */
     TRANSITIONS_MAX = 100,
-    BUDGET = 20000,            /* of one state */
-    STATE_SIZE_MAX = 64 << 10, /* bytes; of one that waits */
+    BUDGET = 20000,            /* per state */
+    STATE_SIZE_MAX = 64 << 10, /* bytes; of a waiting execution */
     SCRATCH_CHUNK = 32 << 10,
-    SCRATCH_MAX = 2 << 20,       /* bytes of memory that a step may take here */
-    STANDARD_TTL_S = 90 * 86400, /* as long as Step Functions shows them */
+    SCRATCH_MAX = 2 << 20,       /* bytes of memory for the step */
+    STANDARD_TTL_S = 90 * 86400, /* the retention period of Step Functions */
     EXPRESS_TTL_S = 300,
 };
 
-/* The StateMachine, or the version of it that is run; NULL: there is none. */
+/* Returns the StateMachine or the version that the execution runs, or NULL if it does not exist. */
 static const struct tt_item *find_machine(const struct tt_admission *admission,
                                           const struct tt_object *execution)
 {
     int64_t version = tt_json_mut_get_i64(execution->root, "spec.version", 0);
     bool is_lost =
-        version == 0 && tt_json_mut_get_str(execution->root, "spec.alias").len > 0; /* no alias */
+        version == 0 && tt_json_mut_get_str(execution->root, "spec.alias").len > 0; /* the alias does not exist */
     return is_lost ? NULL
                    : admission_machine(admission, tt_object_namespace(execution),
                                        tt_json_mut_get_str(execution->root, "spec.stateMachine"),
                                        version);
 }
 
-/* Randomness comes from the uid, which is drawn for each object: admission stays pure. */
+/* Randomness is seeded from the object's random uid, so admission stays pure. */
 static bool take_first_step(const struct tt_object *execution, yyjson_val *machine,
                             const struct tt_asl_machine *definition, struct tt_arena *scratch,
                             uint64_t now_ms, struct tt_asl_outcome *ret)
@@ -61,7 +61,7 @@ static int too_large(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-/* A row that is written with the object. */
+/* Adds a row to the transaction that writes the object. */
 static int add_row(struct tt_admission *admission, const char *table, struct tt_str id,
                    struct tt_str json, struct tt_err *err)
 {
@@ -81,7 +81,7 @@ static int add_row(struct tt_admission *admission, const char *table, struct tt_
     return tt_admission_also(admission, &change, err);
 }
 
-/* The StateMachine as it is now, unless others began with it already. */
+/* Stores a snapshot of the StateMachine, unless another execution has already stored this one. */
 static int keep_machine(struct tt_admission *admission, const struct tt_object *execution,
                         const struct tt_item *machine, struct tt_err *err)
 {
@@ -108,7 +108,7 @@ static int write_step(struct tt_admission *admission, struct tt_object *executio
                               tt_buf_view(&journal.history), err)
                     : too_large(err);
     tt_journal_close(&journal);
-    if (r == TT_OK && now->status == TT_ASL_RUNNING) { /* it waits: what its next step needs */
+    if (r == TT_OK && now->status == TT_ASL_RUNNING) { /* waiting: save what the next step needs */
         r = add_row(admission, TT_EXECUTION_TABLE, tt_journal_part_id(execution, "state"),
                     now->state, err);
         r = r == TT_OK ? keep_machine(admission, execution, machine, err) : r;
@@ -120,7 +120,7 @@ static const char ttl_field[] = "spec.ttlSecondsAfterFinished";
 
 static const char logging_field[] = "spec.logging";
 
-/* What is logged of it, unless it says so itself. machine: NULL: there is none. */
+/* Defaults spec.logging from `machine`, which may be NULL. */
 static bool fill_logging(const struct tt_object *execution, yyjson_val *machine)
 {
     yyjson_val *logging = tt_json_get(machine, logging_field);
@@ -131,8 +131,8 @@ static bool fill_logging(const struct tt_object *execution, yyjson_val *machine)
                        yyjson_val_mut_copy(execution->doc, logging));
 }
 
-/* How long it stays after its end, unless it says so itself: none stays for ever by oversight.
- * machine: NULL: there is none. */
+/* Defaults the TTL from `machine`, which may be NULL, so that no finished execution is kept forever
+ * by accident. */
 static bool fill_ttl(const struct tt_object *execution, yyjson_val *machine)
 {
     bool is_express = tt_str_eq_c(tt_json_get_str(machine, "spec.type"), "Express");
@@ -143,8 +143,8 @@ static bool fill_ttl(const struct tt_object *execution, yyjson_val *machine)
                        yyjson_mut_sint(execution->doc, ttl_s));
 }
 
-/* Whoever replaces it by the manifest that it was made from does not name what it got since.
- * Whoever wants it once more takes an earlier stop back. */
+/* Preserves the defaulted fields when a user replaces the execution with its original manifest. A
+ * redrive clears an earlier stop request. */
 static int execution_update(struct tt_admission *admission, struct tt_object *execution,
                             const struct tt_object *old, struct tt_err *err)
 {
@@ -155,7 +155,7 @@ static int execution_update(struct tt_admission *admission, struct tt_object *ex
     bool is_good = true;
     (void)admission;
     for (size_t i = 0; is_redriven && i < sizeof stops / sizeof stops[0]; i++) {
-        (void)tt_json_remove_path(execution->root, stops[i]); /* a later stop is of the new run */
+        (void)tt_json_remove_path(execution->root, stops[i]); /* a later stop applies to the new run */
     }
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         yyjson_mut_val *before = tt_json_mut_get(old->root, fields[i]);
@@ -167,7 +167,8 @@ static int execution_update(struct tt_admission *admission, struct tt_object *ex
     return is_good ? TT_OK : too_large(err);
 }
 
-/* What it runs is a StateMachine: nothing is said that goes with a definition. */
+/* Admits an execution of a StateMachine, which must not set fields that require an inline
+ * definition. */
 static int admit_machine(struct tt_admission *admission, const struct tt_object *execution,
                          struct tt_err *err)
 {
@@ -177,7 +178,7 @@ static int admit_machine(struct tt_admission *admission, const struct tt_object 
                : TT_FAIL(err, TT_EINVALID, "spec.variables and spec.roleArn go with a definition");
 }
 
-/* Bytes of JSON, as they are in each write of it. */
+/* Limits the size of the inline JSON, which is part of every write of the execution. */
 static bool is_small(const struct tt_object *execution)
 {
     static const char *const fields[] = {"spec.definition", "spec.variables"};
@@ -192,8 +193,8 @@ static bool is_small(const struct tt_object *execution)
     return tt_buf_ok(&text);
 }
 
-/* One that says itself what it does is judged as a StateMachine of whoever makes it. Nor may it
- * pass for an execution of one that is there. */
+/* Admits an execution with an inline definition. It is authorized like a StateMachine written by
+ * the same user, and must not pose as an execution of an existing StateMachine. */
 static int admit_definition(struct tt_admission *admission, struct tt_object *execution,
                             struct tt_err *err)
 {
@@ -255,7 +256,7 @@ static int execution_create(struct tt_admission *admission, struct tt_object *ex
     int r = is_own ? admit_definition(admission, execution, err)
                    : admit_machine(admission, execution, err);
     if (r != TT_OK || admission->subject == NULL || !is_read) {
-        return r; /* of an execution that started it: it is taken on with that one */
+        return r; /* a child execution is run together with its parent */
     }
     struct tt_str text = tt_json_get_str(machine, "spec.definition");
     if (text.len > DEFINITION_SIZE_MAX ||
@@ -272,7 +273,7 @@ static int execution_status(struct tt_admission *admission, struct tt_object *ex
     static const char field[] = "status.machineRevision";
     yyjson_mut_val *revision = tt_json_mut_get(old->root, field);
     (void)admission;
-    (void)tt_json_remove_path(execution->root, field); /* fine when it is not there */
+    (void)tt_json_remove_path(execution->root, field); /* may be absent */
     return revision == NULL || tt_json_set(execution->doc, execution->root, field,
                                            tt_json_copy(execution->doc, revision))
                ? TT_OK

@@ -1,4 +1,4 @@
-/* An Ingress that names no class gets the default class. */
+/* Gives an Ingress that specifies no class the default IngressClass. */
 #include "api/admission/plugin.h"
 
 static int ingress_create(struct tt_admission *admission, struct tt_object *ingress,

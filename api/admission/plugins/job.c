@@ -1,5 +1,4 @@
-/* A Job selects its pods by its own uid, which their labels carry, unless its writer says that the
- * selector is his own. */
+/* Generates a Job's selector and pod labels from its uid, unless spec.manualSelector is set. */
 #include "api/admission/plugin.h"
 
 static int job_create(struct tt_admission *admission, struct tt_object *job, struct tt_err *err)
@@ -10,7 +9,7 @@ static int job_create(struct tt_admission *admission, struct tt_object *job, str
     yyjson_mut_val *template = tt_json_mut_get(job->root, "spec.template");
     yyjson_mut_val *labels = tt_json_mut_get(template, "metadata.labels");
     yyjson_mut_val *wanted = yyjson_mut_obj(job->doc);
-    (void)admission; /* the same for everybody */
+    (void)admission;
     bool ok = wanted != NULL;
     if (template == NULL || yyjson_mut_is_true(tt_json_mut_get(job->root, "spec.manualSelector"))) {
         return TT_OK;

@@ -1,9 +1,11 @@
-/* LimitRanges: what a pod's containers take when they do not say, and what they may say.
+/* Enforces LimitRanges: the default resources of a pod's containers, and the values they may
+ * specify.
  *
- *   defaults of all ranges of the namespace → the pod's own defaults again (a limit is a request,
- *   too, and its class follows) → least, most and ratio of all ranges, for each container and for
- *   the pod as a whole
- * Failure: 403 in the words of Kubernetes, the first finding. */
+ * 1. Apply the defaults of every range in the namespace.
+ * 2. Apply the pod's own defaults again (a limit implies a request, and the QoS class follows).
+ * 3. Check min, max and ratio of every range, for each container and for the whole pod.
+ *
+ * Failure: 403 for the first violation, with the message of Kubernetes. */
 #include "api/admission/plugin.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/quota_usage.h"
@@ -11,8 +13,8 @@
 struct limits {
     struct tt_admission *admission; /* borrowed */
     struct tt_object *pod;          /* borrowed */
-    bool is_changed;                /* a default was put in */
-    yyjson_val *spec; /* of the pod with its defaults, for the checks; NULL: not yet */
+    bool is_changed;                /* a default was applied */
+    yyjson_val *spec; /* defaulted pod spec; NULL until needed */
 };
 
 /* ---- defaults ---- */
@@ -73,17 +75,19 @@ static int fill_defaults(void *ctx, const struct tt_item *item, struct tt_err *e
 
 /* ---- bounds ---- */
 
-/* What one container, or the pod, says of one resource, beside one bound of it. */
+/* The request and limit of one resource in a container or pod, and the bound to check them
+ * against. */
 struct said {
-    const char *type;                  /* "Container", "Pod" */
-    struct tt_str name;                /* of the resource */
-    struct tt_str text;                /* of the bound */
-    struct tt_quantity bound;          /* its value */
-    struct tt_quantity request, limit; /* 0 when they are not said */
-    bool has_request, has_limit;       /* they are */
+    const char *type;                  /* "Container" or "Pod" */
+    struct tt_str name;                /* resource name */
+    struct tt_str text;                /* the bound as written */
+    struct tt_quantity bound;
+    struct tt_quantity request, limit; /* 0 if unspecified */
+    bool has_request, has_limit;
 };
 
-/* what: "request" or "limit"; amount: of it; NULL: it is missing. */
+/* Rejects the pod. `what` is "request" or "limit", and `amount` is its value, or NULL if it is
+ * unspecified. */
 static int refuse(const struct limits *limits, const struct said *said, const char *which,
                   const char *what, const struct tt_quantity *amount, struct tt_err *err)
 {
@@ -121,7 +125,7 @@ static int check_most(const struct limits *limits, const struct said *said, stru
                : TT_OK;
 }
 
-/* In doubles: these are shares, not sums. */
+/* Uses doubles, which are precise enough for a ratio. */
 static int check_ratio(const struct limits *limits, const struct said *said, struct tt_err *err)
 {
     double most = (double)said->bound.nano / (double)TT_QUANTITY_ONE;
@@ -137,12 +141,11 @@ static int check_ratio(const struct limits *limits, const struct said *said, str
 }
 
 static const struct {
-    const char *member; /* of an entry of spec.limits */
-    /* Is what is said within it? */
+    const char *member; /* key in an entry of spec.limits */
     int (*check)(const struct limits *limits, const struct said *said, struct tt_err *err);
 } bounds[] = {{"min", check_least}, {"max", check_most}, {"maxLimitRequestRatio", check_ratio}};
 
-/* spec: of the pod, or of a pod with one container. */
+/* `spec` is the pod's spec, or a synthetic spec with a single container. */
 static int check_spec(const struct limits *limits, yyjson_val *limit, yyjson_val *spec,
                       struct tt_err *err)
 {
@@ -167,7 +170,7 @@ static int check_spec(const struct limits *limits, yyjson_val *limit, yyjson_val
     return r;
 }
 
-/* Each container as a pod of its own. */
+/* Checks each container as if it were a separate pod. */
 static int check_containers(const struct limits *limits, yyjson_val *limit, const char *list,
                             struct tt_err *err)
 {
@@ -221,7 +224,7 @@ static int limits_create(struct tt_admission *admission, struct tt_object *pod, 
     struct limits limits = {.admission = admission, .pod = pod};
     int r = admission_each(admission, &ranges, fill_defaults, &limits, err);
     if (r == TT_OK && limits.is_changed) {
-        (void)tt_json_remove_path(pod->root, "status.qosClass"); /* it follows from the amounts */
+        (void)tt_json_remove_path(pod->root, "status.qosClass"); /* recomputed from the new amounts */
         r = tt_object_default(pod, err);
     }
     return r == TT_OK ? admission_each(admission, &ranges, check_bounds, &limits, err) : r;

@@ -1,5 +1,5 @@
-/* What a Namespace has from its creation on: the finalizer that keeps it until its content is gone,
- * and the label with its own name, by which selectors of namespaces find it. */
+/* Gives a new Namespace the finalizer that keeps it until its content is deleted, and a label with
+ * its name, for namespace selectors. */
 #include "api/admission/plugin.h"
 #include "model/object/strategy.h"
 
@@ -20,7 +20,7 @@ static bool set_name_label(struct tt_object *ns)
 static int namespace_create(struct tt_admission *admission, struct tt_object *ns,
                             struct tt_err *err)
 {
-    (void)admission; /* the same for everybody */
+    (void)admission;
     yyjson_mut_val *finalizers = yyjson_mut_arr(ns->doc);
     if (!finalizers || !yyjson_mut_arr_add_str(ns->doc, finalizers, "kubernetes") ||
         !tt_json_set(ns->doc, ns->root, "spec.finalizers", finalizers) ||
@@ -34,8 +34,8 @@ static int namespace_create(struct tt_admission *admission, struct tt_object *ns
 static int namespace_update(struct tt_admission *admission, struct tt_object *ns,
                             const struct tt_object *old, struct tt_err *err)
 {
-    (void)admission; /* the same for everybody */
-    (void)old;       /* the label follows the name, whatever was there */
+    (void)admission;
+    (void)old;       /* the label is always reset to the name */
     return set_name_label(ns) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
@@ -45,12 +45,12 @@ enum { CONTENT_COMPARES_MAX = TT_ADMISSION_COMPARES_MAX / 2 };
 
 struct ns_content {
     struct tt_admission *admission;       /* borrowed */
-    const struct tt_behaviour *behaviour; /* of the kind that is looked at */
+    const struct tt_behaviour *behaviour; /* of the kind being checked */
 };
 
-/* It becomes a compare: what is written into it before the Namespace is marked counts, too. Where
- * there are very many, the rest is left to the Namespace's controller, which looks at each again.
- */
+/* Checks one object and adds a compare for it, so that a write before the Namespace is marked is
+ * detected. Beyond CONTENT_COMPARES_MAX, this is left to the namespace controller, which checks
+ * each object again. */
 static int check_content(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     const struct ns_content *content = ctx;
@@ -68,7 +68,8 @@ static int check_content(void *ctx, const struct tt_item *item, struct tt_err *e
                : tt_admission_compare(content->admission, item->key, item->mod_revision, err);
 }
 
-/* A Namespace takes along all that is in it, and nobody asks its Terraform states any more. */
+/* Deleting a Namespace deletes all its content without consulting its Terraform states again, so
+ * they are checked here. */
 static int namespace_delete(struct tt_admission *admission, struct tt_object *ns,
                             const struct tt_delete_options *options, struct tt_err *err)
 {

@@ -1,11 +1,12 @@
-/* What a node agent may write on its own Node, besides its status: what Kubernetes' NodeRestriction
- * leaves to a kubelet, and less. Labels and taints steer where pods run: an agent that could change
- * them would draw other tenants' pods, and with them their Secrets, onto its machine.
+/* Restricts what a node agent may write to its own Node, apart from the status. The rules are
+ * stricter than Kubernetes' NodeRestriction. Labels and taints control scheduling, so an agent that
+ * could change them could attract other tenants' pods, and their Secrets, to its machine.
  *
- *   when it registers   labels outside of Kubernetes' own domains and those that say what the
- *                       machine is; taints; no range of pod addresses
- *   afterwards          annotations; nothing of labels, spec, finalizers, owners
- * Failure: 403 in the words of Kubernetes' admission, naming what may not be changed. */
+ *   on registration   taints, labels that describe the machine, and labels outside
+ *                     Kubernetes' domains; no pod CIDR
+ *   afterwards        annotations only; no labels, spec, finalizers or owners
+ *
+ * Failure: 403, worded as in Kubernetes, naming the forbidden change. */
 #include <stdio.h>
 
 #include "api/admission/plugin.h"
@@ -25,7 +26,7 @@ static int forbid(const struct tt_object *object, const char *what, struct tt_er
                    TT_STR_ARG(name), TT_STR_ARG(name), what);
 }
 
-/* "example.com/x" → "example.com"; "" for a key without a domain. */
+/* Returns "example.com" for "example.com/x", and "" for a key without a domain. */
 static struct tt_str domain_of(struct tt_str key)
 {
     ptrdiff_t slash = tt_str_find(key, '/');
@@ -39,7 +40,7 @@ static bool is_below(struct tt_str domain, const char *parent)
                                       domain.ptr[domain.len - top.len - 1] == '.');
 }
 
-/* Labels that say what the machine is, and what an operator keeps for his own use. */
+/* Allows labels that describe the machine, and labels that operators define for their own use. */
 static bool may_label(struct tt_str key)
 {
     static const char *const own[] = {"kubernetes.io/hostname",
@@ -75,7 +76,7 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
     yyjson_mut_val *key;
     yyjson_mut_val *value;
     if (tt_json_mut_get(object->root, "spec.podCIDR") !=
-        NULL) { /* others would send it their pods' */
+        NULL) { /* it could attract other nodes' pod traffic */
         return forbid(object, "set the range of its pods' addresses", err);
     }
     yyjson_mut_obj_foreach(tt_json_mut_get(object->root, "metadata.labels"), index, count, key,
@@ -84,7 +85,7 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
         struct tt_str name = tt_json_mut_str_of(key);
         if (!may_label(name)) {
             char what[KEYS_SHOWN_MAX];
-            (void)snprintf(what, sizeof what, "set the following labels: %.*s", /* cut is fine */
+            (void)snprintf(what, sizeof what, "set the following labels: %.*s", /* truncation is harmless */
                            TT_STR_ARG(name));
             return forbid(object, what, err);
         }
@@ -98,7 +99,7 @@ static bool is_empty(yyjson_mut_val *val)
            (yyjson_mut_is_obj(val) && yyjson_mut_obj_size(val) == 0);
 }
 
-/* An empty list or object is the same as none. */
+/* Treats an empty list or object as absent. */
 static bool is_same(const struct tt_object *object, const struct tt_object *old, const char *path)
 {
     yyjson_mut_val *a = tt_json_mut_get(object->root, path);
@@ -113,8 +114,8 @@ static int node_update(struct tt_admission *admission, struct tt_object *object,
                        const struct tt_object *old, struct tt_err *err)
 {
     static const struct {
-        const char *path; /* dotted; must stay equal */
-        const char *what; /* the refusal's words behind "to" */
+        const char *path; /* dotted path; must not change */
+        const char *what; /* message text after "to" */
     } fixed[] = {
         {"metadata.labels", "modify labels"},
         {"spec.taints", "modify taints"},

@@ -1,13 +1,16 @@
-/* A Placement sends work to other clusters, with the Secrets that it names, and whoever runs these
- * can read them. So its writer needs the verb `place` on sites: on all of them, since labels may
- * choose any, one day; or on those that spec.siteNames confines it to. A change takes work away
- * from sites, too, so he needs it for those that it reached before; so does whoever deletes it. And
- * he needs the right to read the Secrets of the namespace, and its Stacks, which may hold some,
- * when he places those. */
+/* A Placement sends workloads and the Secrets they reference to other clusters, whose operators can
+ * read them. Its writer therefore needs:
+ *
+ * - The verb `place` on the sites in spec.siteNames, or otherwise on all sites, because a label
+ *   selector may come to match any site.
+ * - For an update or delete, also `place` on the sites targeted before, which lose workloads.
+ * - Permission to read the namespace's Secrets and, when placing Stacks, its Stacks, which may
+ *   contain secrets.
+ */
 #include "api/admission/plugin.h"
 #include "model/kinds/site/placed.h"
 
-enum { TOLD_MAX = 3 }; /* sites that a refusal names */
+enum { TOLD_MAX = 3 }; /* sites named in a rejection */
 
 static bool has_stacks(const struct tt_object *placement)
 {
@@ -21,7 +24,7 @@ static bool has_stacks(const struct tt_object *placement)
     return has;
 }
 
-/* site: "" for all there are and will be. */
+/* An empty `site` means all present and future sites. */
 static bool may_place(struct tt_admission *admission, struct tt_str site)
 {
     const struct tt_rbac_request place = {.verb = TT_STR("place"),
@@ -74,7 +77,8 @@ static int judge_sites(struct tt_admission *admission, const struct tt_object *p
                          admission_title(placement, admission->arena));
 }
 
-/* Of a change or its end: what the sites have of it is as much theirs as what they are to get. */
+/* Authorizes an update or delete against the sites targeted so far, because removing a workload
+ * affects a site as much as adding one. */
 static int judge_reached(struct tt_admission *admission, const struct tt_object *old,
                          struct tt_err *err)
 {
@@ -86,7 +90,7 @@ static int judge_reached(struct tt_admission *admission, const struct tt_object 
                          admission_title(old, admission->arena));
 }
 
-/* It ends with its owners: to give it some is a way to delete it. */
+/* Adding an owner is a way to delete the Placement, through garbage collection. */
 static bool has_new_owners(const struct tt_object *placement, const struct tt_object *old)
 {
     static const char field[] = "metadata.ownerReferences";

@@ -1,17 +1,18 @@
-/* Labels of a Namespace say what its pods may ask of their nodes:
+/* Enforces the Pod Security level set by a Namespace's labels:
  *
- *   pod-security.kubernetes.io/enforce   others are refused, whoever makes them
- *   …/warn, …/audit                      whoever writes them, or a workload of such, is warned
+ *   pod-security.kubernetes.io/enforce   rejects violating pods, regardless of the creator
+ *   .../warn, .../audit                  warns the user who writes such a pod or workload
  *
- * Without them anything goes, as in Kubernetes. Its labels for versions count for nothing: there is
- * one version of the rules. */
+ * Without the labels everything is allowed, as in Kubernetes. The version labels are ignored,
+ * because only one version of the rules exists. */
 #include "model/kinds/core/pod_security.h"
 #include "api/admission/plugin.h"
 
 enum { FINDINGS_SIZE_MAX = 8 << 10 };
 #define LABEL "pod-security.kubernetes.io/"
 
-/* The Namespace's labels, if any of them is ours; its row becomes a compare then. */
+/* Reads the Namespace's labels if any is a Pod Security label, and then adds a compare for its
+ * row. */
 static int read_labels(struct tt_admission *admission, struct tt_str ns, yyjson_val **ret_labels,
                        struct tt_err *err)
 {
@@ -60,7 +61,7 @@ static int pod_security_create(struct tt_admission *admission, struct tt_object 
 static int pod_update(struct tt_admission *admission, struct tt_object *pod,
                       const struct tt_object *old, struct tt_err *err)
 {
-    static const char added[] = "spec.ephemeralContainers"; /* nothing else of it can change */
+    static const char added[] = "spec.ephemeralContainers"; /* the only relevant mutable field */
     return tt_json_equal(tt_json_mut_get(pod->root, added), tt_json_mut_get(old->root, added))
                ? TT_OK
                : pod_security_create(admission, pod, err);

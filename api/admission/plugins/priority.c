@@ -1,15 +1,16 @@
-/* What a pod has of its PriorityClass. The number is written into the pod, so that the class may go
- * later; nobody gives himself another one. */
+/* Resolves a pod's PriorityClass. The value is copied into the pod, so that the class can be
+ * deleted later. A pod cannot specify a different value. */
 #include "api/admission/plugin.h"
 
 #define POLICY_DEFAULT "PreemptLowerPriority"
 
 struct search {
     struct tt_admission *admission; /* borrowed */
-    yyjson_val *class;              /* found; NULL: none */
+    yyjson_val *class;              /* NULL if none was found */
 };
 
-/* Of several that are marked the lowest counts: nobody gains by a mistake. */
+/* Selects the lowest of several default classes, so that a misconfiguration raises no pod's
+ * priority. */
 static int see_class(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct search *search = ctx;

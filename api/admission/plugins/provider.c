@@ -1,5 +1,5 @@
-/* A Provider hands Secrets to a program, which does with them what objects of other people ask for.
- * So who names a Secret in one must be allowed to read it. */
+/* A Provider passes Secrets to an executable, which uses them on behalf of other users' objects. A
+ * user who references a Secret in a Provider must therefore be allowed to read it. */
 #include "api/admission/plugin.h"
 
 static int provider_update(struct tt_admission *admission, struct tt_object *provider,

@@ -1,24 +1,27 @@
-/* Who writes a role or a binding gives rights away: only those that he has.
+/* Prevents privilege escalation: a user who writes a role or binding can grant only permissions
+ * that they hold.
  *
- * Happy path: the verb escalate (on the role) or bind (on the role that is bound) says yes at once;
- * else each right is asked for as the request that it allows, by the same index that judges
- * requests. An aggregated ClusterRole may become anything, so it needs everything. The rows that
- * said yes become compares: a right that is revoked meanwhile is not given away any more. Failure:
- * 403 that names the first right that is missing, as Kubernetes writes it. A role whose rules
- * multiply out to more than QUESTIONS_MAX rights is refused to those who must be asked. */
+ * Happy path: the verb escalate (on the role) or bind (on the bound role) allows the write
+ * immediately. Otherwise each permission is checked as the request that it would allow, against the
+ * index that authorizes requests. An aggregated ClusterRole can gain any rule, so it requires all
+ * permissions. The granting rows become compares, so a concurrently revoked permission is not
+ * granted.
+ *
+ * Failure: 403 naming the first missing permission, as in Kubernetes. Without escalate or bind, a
+ * role that expands to more than CHECKS_MAX permissions is rejected. */
 #include "api/admission/plugin.h"
 #include "api/auth/rbac.h"
 
 enum { QUESTIONS_MAX = 20000, RULE_SHOWN_MAX = 512 };
 
-/* Whether somebody has what a role allows. */
+/* State for checking that the user holds every permission of a role. */
 struct asking {
     struct tt_admission *admission; /* borrowed */
-    const struct tt_object *object; /* that is written: for messages */
-    struct tt_str ns;               /* where the rights are needed; "": everywhere */
-    unsigned questions;             /* so far */
-    int code;                       /* of the parts of a role that is bound */
-    struct tt_err *err;             /* of the first right that is missing */
+    const struct tt_object *object; /* the object being written, for messages */
+    struct tt_str ns;               /* scope of the permissions; "" for cluster-wide */
+    unsigned questions;             /* permissions checked so far */
+    int code;                       /* result for the bound role's parts */
+    struct tt_err *err;             /* reports the first missing permission */
 };
 
 static int forbid(const struct tt_object *object, const char *what, struct tt_err *err)
@@ -39,7 +42,7 @@ static bool may_do(struct tt_admission *admission, const char *verb, const char 
     return tt_admission_may(admission, &question);
 }
 
-/* ---- the rights of a rule ---- */
+/* ---- permissions of a rule ---- */
 
 static size_t count_of(yyjson_val *rule, const char *member)
 {
@@ -76,7 +79,7 @@ static int ask(struct asking *asking, yyjson_val *rule, const struct tt_rbac_req
     return tt_admission_may(asking->admission, question) ? TT_OK : missing(asking, rule);
 }
 
-/* A resource "pods/log" is asked for as a request for it would be. */
+/* Splits a name such as "pods/log" into resource and subresource, as in a request. */
 static void split(struct tt_str resource, struct tt_rbac_request *question)
 {
     ptrdiff_t slash = tt_str_find(resource, '/');
@@ -206,7 +209,7 @@ static int rights_create(struct tt_admission *admission, struct tt_object *objec
                          struct tt_err *err)
 {
     if (!admission->subject) {
-        return TT_OK; /* the cluster's own roles come without a subject */
+        return TT_OK; /* built-in roles are created without a subject */
     }
     struct tt_err own;
     tt_err_init(&own);
@@ -219,7 +222,7 @@ static int rights_create(struct tt_admission *admission, struct tt_object *objec
 static int rights_update(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err)
 {
-    (void)old; /* who writes a role gives all of it away, also what was in it */
+    (void)old; /* the writer grants all rules, including existing ones */
     return rights_create(admission, object, err);
 }
 

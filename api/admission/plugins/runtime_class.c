@@ -1,5 +1,4 @@
-/* What a pod gets of the RuntimeClass it names: the nodes that have it, and what it takes beyond
- * its containers. */
+/* Applies a pod's RuntimeClass to the pod: its scheduling constraints and its overhead. */
 #include "api/admission/plugin.h"
 
 static int merge_selector(const struct tt_admission *admission, struct tt_object *pod,
@@ -50,7 +49,7 @@ static bool append_tolerations(struct tt_object *pod, yyjson_val *tolerations)
     return ok;
 }
 
-/* The class alone says what running a pod costs. */
+/* Only the RuntimeClass may define the pod's overhead. */
 static int set_overhead(const struct tt_admission *admission, struct tt_object *pod,
                         yyjson_val *fixed, struct tt_err *err)
 {

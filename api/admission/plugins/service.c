@@ -1,24 +1,26 @@
-/* Services get their address, and ports on nodes, while they are written: whoever creates one is
- * told them in the answer.
+/* Allocates a Service's cluster IP and node ports during admission, so that the response contains
+ * them.
  *
- *   what the writer asks for → is it in range and free? → else the next free one
- *   what a changed Service does not say → as it was
- * What is taken is read from all Services of the version. Two that are written at a time would not
- * see each other: each also writes the row t/network/services, and one of them has to decide again.
- * So nothing has to be given back, and a restored cluster forgets nothing. Failure: 422 in the
- * words of Kubernetes, since clients show them. */
+ *   requested value              → must be in range and free
+ *   no value                     → the next free one
+ *   value omitted from an update → unchanged
+ *
+ * The allocated values are derived from all Services in the store version. Concurrent writes would
+ * not see each other, so each also writes the row t/network/services, which forces one of them to
+ * be admitted again. Nothing needs to be released, and a restored cluster loses no allocation.
+ * Failure: 422 with the messages of Kubernetes, because clients display them. */
 #include "api/admission/plugin.h"
 #include "model/kinds/core/service_range.h"
 
 enum {
     ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
     PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
-    ADDRESSES_KEPT = 16 /* the first ones are the cluster's own */
+    ADDRESSES_KEPT = 16 /* the first addresses are reserved for the cluster */
 };
 
 struct taken {
-    uint8_t *addresses; /* one bit each, in the arena */
-    uint8_t *ports;     /* likewise, from TT_NODE_PORT_FIRST on */
+    uint8_t *addresses; /* bitmap, in the arena */
+    uint8_t *ports;     /* bitmap, starting at TT_NODE_PORT_FIRST */
 };
 
 static bool is_set(const uint8_t *bits, uint32_t at)
@@ -31,10 +33,10 @@ static void set(uint8_t *bits, uint32_t at)
     bits[at / 8] = (uint8_t)(bits[at / 8] | 1u << at % 8);
 }
 
-/* ---- what others have ---- */
+/* ---- existing allocations ---- */
 
-/* The text is searched, not parsed: a thousand Services cost a millisecond. What stands in an
- * annotation has its quotes escaped, so it is not found. */
+/* Searches the text instead of parsing it, so a thousand Services take a millisecond. Quotes in
+ * annotations are escaped and cannot match. */
 static struct tt_str next_value(struct tt_str *text, struct tt_str member)
 {
     ptrdiff_t at = tt_str_find_str(*text, member);
@@ -68,16 +70,16 @@ static void take_json(const struct taken *taken, struct tt_str json)
     }
 }
 
-/* Of one scan. */
+/* State of one scan over all Services. */
 struct look {
-    const struct taken *taken; /* borrowed; filled */
-    struct tt_str own_key;     /* of the Service that is written */
+    const struct taken *taken; /* borrowed; filled by the scan */
+    struct tt_str own_key;     /* key of the Service being written */
 };
 
 static int take_item(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     const struct look *look = ctx;
-    (void)err; /* nothing fails */
+    (void)err;
     if (!tt_str_eq(item->key, look->own_key) && item->value.codec == TT_CODEC_JSON) {
         take_json(look->taken, item->value.bytes);
     }
@@ -112,7 +114,8 @@ static int check_address(const struct taken *taken, struct tt_str text, struct t
     return TT_OK;
 }
 
-/* From a place that follows from the Service's uid, so that an address rests after its Service. */
+/* Finds a free slot, starting at an offset derived from the Service's uid, so that a released
+ * address is not reused immediately. */
 static int choose(const uint8_t *bits, uint32_t count, uint32_t first, uint64_t start,
                   uint32_t *ret_place)
 {
@@ -151,13 +154,14 @@ static int give_address(const struct taken *taken, struct tt_object *object, uin
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-/* clusterIPs says the same as clusterIP; a client that changes one leaves the other as it was. */
+/* Makes clusterIPs match clusterIP, because a client that changes one leaves the other as it
+ * was. */
 static int set_families(struct tt_object *object, struct tt_err *err)
 {
     yyjson_mut_val *spec = tt_json_mut_get(object->root, "spec");
     struct tt_str address = tt_json_mut_get_str(spec, "clusterIP");
     if (address.len == 0) {
-        (void)tt_json_remove(spec, TT_STR("clusterIPs")); /* absent is fine */
+        (void)tt_json_remove(spec, TT_STR("clusterIPs")); /* may be absent */
         return TT_OK;
     }
     yyjson_mut_val *list = yyjson_mut_arr(object->doc);
@@ -174,7 +178,7 @@ static int set_families(struct tt_object *object, struct tt_err *err)
     return is_full ? TT_FAIL(err, TT_ETOOLARGE, "the request is too large") : TT_OK;
 }
 
-/* ---- ports on nodes ---- */
+/* ---- node ports ---- */
 
 static int give_port(const struct taken *taken, struct tt_object *object, yyjson_mut_val *port,
                      uint64_t start, struct tt_err *err)
@@ -216,7 +220,7 @@ static int give_ports(const struct taken *taken, struct tt_object *object, uint6
     yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
     {
         if (!wants_ports) {
-            (void)tt_json_remove(port, TT_STR("nodePort")); /* absent is usual */
+            (void)tt_json_remove(port, TT_STR("nodePort")); /* usually absent */
         } else if (r == TT_OK) {
             r = give_port(taken, object, port, start + index, err);
         }
@@ -224,7 +228,7 @@ static int give_ports(const struct taken *taken, struct tt_object *object, uint6
     return r;
 }
 
-/* ---- what a change leaves out ---- */
+/* ---- fields omitted from an update ---- */
 
 static bool keep_port(struct tt_object *object, yyjson_mut_val *port, yyjson_mut_val *old_ports)
 {
@@ -252,7 +256,7 @@ static bool keep(struct tt_object *object, const struct tt_object *old)
     size_t count;
     yyjson_mut_val *port;
     if (is_outside) {
-        (void)tt_json_remove_path(object->root, "spec.clusterIP"); /* absent is fine */
+        (void)tt_json_remove_path(object->root, "spec.clusterIP"); /* may be absent */
     } else if (address.len > 0 && tt_json_mut_get_str(object->root, "spec.clusterIP").len == 0 &&
                !tt_json_set_str(object->doc, object->root, "spec.clusterIP", address)) {
         return false;
@@ -267,9 +271,9 @@ static bool keep(struct tt_object *object, const struct tt_object *old)
     return true;
 }
 
-/* ---- the way in ---- */
+/* ---- plugin callbacks ---- */
 
-/* Whoever gets an address or port writes the row that all of them write. */
+/* Adds a write of the row that serializes all allocations. */
 static int take_turn(struct tt_admission *admission, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
@@ -285,7 +289,7 @@ static int take_turn(struct tt_admission *admission, struct tt_err *err)
     return tt_admission_also(admission, &turn, err);
 }
 
-/* What decides about addresses and ports is as it was. */
+/* Reports whether the fields that determine the allocation are unchanged. */
 static bool is_settled(const struct tt_object *object, const struct tt_object *old)
 {
     static const char *const paths[] = {"spec.type", "spec.clusterIP", "spec.ports"};

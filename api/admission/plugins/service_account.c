@@ -4,7 +4,7 @@
 #include "api/admission/token.h"
 #include "model/kinds/core/pod_account.h"
 
-/* Of the pod's uid, which is random: another attempt to create it gives the same pod. */
+/* Derives a number from the pod's random uid, so that a retried create produces the same pod. */
 static uint64_t random_of(struct tt_str uid)
 {
     uint64_t random = 0;

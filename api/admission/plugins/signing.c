@@ -1,6 +1,7 @@
-/* Requests for certificates. Signers are programs of users', which trust what stands here: the
- * identity of who asks comes from the request's own, and each decision needs its own right.
- * Source: Kubernetes 1.32, admission plugins CertificateApproval and CertificateSigning. */
+/* Admits CertificateSigningRequests. Signers are external clients that trust these objects, so the
+ * requester's identity is taken from the authenticated request, and approving and signing each
+ * require their own permission. Source: Kubernetes 1.32, admission plugins CertificateApproval and
+ * CertificateSigning. */
 #include "api/admission/plugin.h"
 
 #include "model/object/condition.h"
@@ -44,9 +45,9 @@ static int signing_create(struct tt_admission *admission, struct tt_object *requ
     const struct tt_subject *subject = admission->subject;
     yyjson_mut_val *spec = yyjson_mut_obj_get(request->root, "spec");
     if (spec == NULL) {
-        return TT_OK; /* the schema refuses it */
+        return TT_OK; /* schema validation rejects it */
     }
-    if (subject == NULL) { /* a Stack, say: what stands there is its writer's word for it */
+    if (subject == NULL) { /* for example a Stack, whose identity fields are unverified */
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is forbidden: who wants a certificate has to ask for it himself",
                        admission_title(request, admission->arena));
@@ -61,7 +62,7 @@ static int signing_create(struct tt_admission *admission, struct tt_object *requ
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-/* For one signer, or for all of its domain: "example.com/…". */
+/* Checks the verb on one signer, or on the wildcard for its domain. */
 static bool may(struct tt_admission *admission, const char *verb, struct tt_str signer)
 {
     struct tt_str rest = signer, domain;
@@ -74,7 +75,7 @@ static bool may(struct tt_admission *admission, const char *verb, struct tt_str 
     if (admission->subject == NULL || tt_admission_may(admission, &question)) {
         return true;
     }
-    (void)tt_str_cut(&rest, '/', &domain); /* the schema demands a name */
+    (void)tt_str_cut(&rest, '/', &domain); /* the schema requires a name */
     const char *all = tt_arena_printf(admission->arena, "%.*s/*", TT_STR_ARG(domain));
     question.name = tt_str_c(all);
     return all != NULL && tt_admission_may(admission, &question);

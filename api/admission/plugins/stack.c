@@ -1,13 +1,13 @@
-/* A Stack makes objects in the name of whoever writes it: he must be allowed to get, create, update
- * and delete each of them, to read what it refers to beside them, and to give away the rights that
- * roles and bindings among them give. So that this can be judged, where an object lies, what kind
- * it is and what rights it gives cannot be references.
+/* A Stack manages objects on behalf of the user who writes it. That user must be allowed to get,
+ * create, update and delete each object, to read the external objects it references, and to grant
+ * the permissions of its roles and bindings. To make this checkable, an object's location, kind and
+ * granted permissions cannot be references.
  *
- * Happy path: the graph is read and checked, then each object's rights are asked for, those of
- * inner stacks too. An update that leaves the spec alone asks for nothing, unless it says that the
- * stack is another's. What leaves the stack, or an inner one, is deleted by it: that needs the
- * right as well, and what is protected cannot leave. Failure: 422 with the field, 403 with the
- * resource and the right. */
+ * Happy path: the graph is read and validated, then each resource is authorized, including those of
+ * nested stacks. An update that leaves the spec unchanged needs no authorization, unless it changes
+ * the owning stack. A resource removed from the stack or a nested one will be deleted, which also
+ * requires permission; a protected resource cannot be removed. Failure: 422 with the field, or 403
+ * with the resource and the missing permission. */
 #include "api/admission/plugins/stack.h"
 
 #include "api/admission/plugin.h"
@@ -18,12 +18,12 @@
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
 
-/* One stack, maybe within another. */
+/* State for checking one stack, which may be nested. */
 struct judge {
     struct tt_admission *admission; /* borrowed */
     struct tt_arena *scratch;       /* borrowed */
-    struct tt_graph graph;          /* of the stack that is judged */
-    const struct tt_part *part;     /* whose references are looked at; NULL: spec.outputs' */
+    struct tt_graph graph;
+    const struct tt_part *part;     /* current resource; NULL for spec.outputs */
     struct tt_err *err;             /* may be NULL */
 };
 
@@ -57,7 +57,7 @@ static int ask(const struct judge *judge, const char *verb, const struct tt_obje
     return tt_admission_may(judge->admission, &question) ? TT_OK : missing(judge, verb, ref, err);
 }
 
-/* What lies beside the stack is read for it. */
+/* A reference to an object outside the stack requires permission to read that object. */
 static int judge_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
 {
     const struct judge *judge = ctx;
@@ -80,7 +80,7 @@ static int found_reference(void *ctx, struct tt_str text, const struct tt_field_
     return 1;
 }
 
-/* What a reference stands for would be there, and nobody would have looked at it. */
+/* Rejects references in a field, because their resolved values would bypass authorization. */
 static int check_written_out(const struct judge *judge, const char *field, struct tt_err *err)
 {
     const struct tt_reference_visit visit = {found_reference, NULL};
@@ -95,8 +95,9 @@ static int check_written_out(const struct judge *judge, const char *field, struc
                          field, TT_STR_ARG(judge->part->name));
 }
 
-/* The object becomes what it will be: one that is there keeps what the stack does not name, as
- * model/stack/change.c merges it. A Placement that is there is changed by it like by its writer. */
+/* Merges `object` with the stored object, as model/stack/change.c will, so that unspecified fields
+ * keep their values. A change to an existing Placement is authorized as an update by the stack's
+ * writer. */
 static int merge_stored(const struct judge *judge, struct tt_object *object, struct tt_err *err)
 {
     const struct tt_kind *kind = object->kind;
@@ -124,7 +125,7 @@ static int merge_stored(const struct judge *judge, struct tt_object *object, str
     return r;
 }
 
-/* The field by which such an object gives something away; NULL: it does not. */
+/* Returns the field through which objects of this kind grant access, or NULL if there is none. */
 static const char *gift_of(const struct tt_kind *kind)
 {
     bool is_binding = tt_str_ends(kind->plural, TT_STR("bindings"));
@@ -135,10 +136,10 @@ static const char *gift_of(const struct tt_kind *kind)
                                                                         : "rules";
 }
 
-/* Fields that the stack does not name stay as others make them, today or one day, and the stack
- * goes on writing the rest. So what the object gives away is named, or its writer may do
- * everything. What was in a stack that is taken over goes, and nobody here has asked who may delete
- * it. */
+/* Requires the granting field to be specified, unless the user is a superuser: otherwise other
+ * users could set it at any time while the stack keeps writing the rest. Adopting a stack also
+ * requires a superuser, because its previous resources are deleted without an authorization
+ * check. */
 static int check_named(const struct judge *judge, struct tt_err *err)
 {
     const struct tt_part *part = judge->part;
@@ -159,7 +160,7 @@ static int check_named(const struct judge *judge, struct tt_err *err)
                               TT_STR_ARG(part->name), field);
 }
 
-/* What an object of such a kind gives away is there to be read. */
+/* Checks that the fields through which the resource grants access are literal. */
 static int check_gifts(const struct judge *judge, struct tt_err *err)
 {
     static const char *const of_policies[] = {"paramKind", "paramRef", "policyName"};
@@ -197,8 +198,9 @@ static int judge_content(const struct judge *judge, struct tt_object *object, st
     return admission_roles_plugin.on_create(judge->admission, object, err);
 }
 
-/* Roles and bindings give rights away, Placements give objects to other clusters, Providers give
- * Secrets to programs, policies give parameters to whoever reads their messages. */
+/* Authorizes what the resource grants: roles and bindings grant permissions, Placements send
+ * objects to other clusters, Providers pass Secrets to executables, and policies reveal parameters
+ * in their messages. */
 static int judge_rights(const struct judge *judge, struct tt_err *err)
 {
     const struct tt_kind *kind = judge->part->kind;
@@ -221,14 +223,15 @@ static int judge_rights(const struct judge *judge, struct tt_err *err)
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
     if (admission_plugin_applies(&admission_placement_plugin, kind)) {
-        /* sites that others named there, they may take away again */
+        /* Check before merging too: other users may later remove the sites that they added. */
         r = judge_content(judge, &object, err);
     }
     r = r == TT_OK ? merge_stored(judge, &object, err) : r;
     return r == TT_OK ? judge_content(judge, &object, err) : r;
 }
 
-/* One with successors has many names: without one, only rights to all of the kind count. */
+/* A resource that is created before its predecessor is deleted has many names, so it requires
+ * permissions on the whole kind. */
 static struct tt_object_ref reach_of(const struct tt_part *part)
 {
     struct tt_object_ref ref = part->ref;
@@ -269,7 +272,7 @@ static int read_graph(struct judge *judge, struct tt_str ns, yyjson_val *spec, s
     return read_from(judge, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
 }
 
-/* outputs: of the spec whose graph judge has. */
+/* Authorizes every resource in the checker's graph, and the `outputs` of the same spec. */
 static int judge_graph(struct judge *judge, yyjson_val *outputs, struct tt_err *err)
 {
     int r = TT_OK;
@@ -281,7 +284,8 @@ static int judge_graph(struct judge *judge, yyjson_val *outputs, struct tt_err *
     return r == TT_OK ? tt_references_each(NULL, outputs, NULL, &visit) : r;
 }
 
-/* Inner stacks lie in their outer one's text, so their depth is bounded by that of documents. */
+/* Nested stacks are embedded in the outer stack's JSON, so the document depth limit bounds the
+ * recursion. */
 static int judge_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
                        yyjson_val *spec, struct tt_err *err)
 {
@@ -305,8 +309,8 @@ static int judge_gone(struct judge *before, const struct tt_part *part, struct t
 
 static int judge_leaving(struct judge *before, const struct tt_graph *after, struct tt_err *err);
 
-/* An inner stack takes along, or lets go of, what is in it. kept: the same one as it will be; NULL:
- * it goes. */
+/* Authorizes the deletion of resources from a nested stack. `kept` is the new state of that stack,
+ * or NULL if it is removed. */
 static int judge_inner(const struct judge *outer, const struct tt_part *part,
                        const struct tt_part *kept, struct tt_err *err)
 {
@@ -316,15 +320,15 @@ static int judge_inner(const struct judge *outer, const struct tt_part *part,
     bool stays = kept == NULL && (part->is_retained ||
                                   tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"));
     if (stays || read_graph(&before, part->ref.ns, spec, NULL) != TT_OK) {
-        return TT_OK; /* one that could not be read has made nothing */
+        return TT_OK; /* an unreadable stack has created nothing */
     }
     int r = kept != NULL ? read_graph(&now, kept->ref.ns, yyjson_obj_get(kept->object, "spec"), err)
                          : TT_OK;
     return r == TT_OK ? judge_leaving(&before, kept != NULL ? &now.graph : NULL, err) : r;
 }
 
-/* What was listed before and is not any more (with after NULL: all of it) is deleted. Bounded like
- * judge_stack. */
+/* Authorizes the deletion of each resource that is missing from `after`, or of all resources if
+ * `after` is NULL. Recursion is bounded as in authorize_stack. */
 static int judge_leaving(struct judge *before, const struct tt_graph *after, struct tt_err *err)
 {
     int r = TT_OK;
@@ -356,12 +360,12 @@ static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyj
     return r;
 }
 
-/* An edit is not held up by what it leaves alone, nor does that cost it time. before: NULL for a
- * new stack. */
+/* Validates only the edited resources, so that unchanged ones neither block nor slow down an edit.
+ * `before` is NULL for a new stack. */
 static int check(const struct judge *judge, const struct tt_object *object,
                  const struct judge *before, yyjson_val *outputs, struct tt_err *err)
 {
-    const bool *is_edited = /* in doubt all are */
+    const bool *is_edited = /* NULL means all */
         before ? tt_edit_find(object, &before->graph, &judge->graph, judge->scratch) : NULL;
     struct tt_issues issues;
     tt_issues_init(&issues, judge->scratch);
@@ -380,7 +384,8 @@ static int refuse_reference(void *ctx, struct tt_str text, const struct tt_field
                          TT_STR_ARG(tt_field_path_format(path, judge->scratch)), TT_STR_ARG(text));
 }
 
-/* Only an outer stack fills in what it gives: others would hand on the very words. */
+/* Only an outer stack interpolates parameters. In a top-level stack, a reference would be passed on
+ * as literal text. */
 static int check_parameters(const struct judge *judge)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
@@ -389,14 +394,16 @@ static int check_parameters(const struct judge *judge)
     return tt_references_each(NULL, judge->graph.parameters, &path, &visit);
 }
 
-/* Whose the stack says it is: that one may change it without being asked again. */
+/* Returns the stack's owner annotation. The owning stack may change it without further
+ * authorization. */
 static struct tt_str mark_of(const struct tt_object *stack)
 {
     return tt_json_mut_str_of(tt_json_member(tt_json_mut_get(stack->root, "metadata.annotations"),
                                              TT_STR(TT_STACK_MARK)));
 }
 
-/* Not of an inner stack that the controller writes: its outer one's writer was asked. */
+/* Authorizes a user's write. Not called when the controller writes a nested stack, because the
+ * outer stack's writer was authorized. */
 static int judge_writer(struct judge *now, const struct tt_object *object, yyjson_val *outputs,
                         struct tt_err *err)
 {
@@ -404,8 +411,8 @@ static int judge_writer(struct judge *now, const struct tt_object *object, yyjso
     return r ? r : judge_graph(now, outputs, err);
 }
 
-/* What leaves the stack may, and is remembered if it is to stay. A resource that is listed as
- * before does not leave, nor does anything within it. */
+/* Authorizes the removal of resources and records those to be retained. A resource whose entry is
+ * unchanged is not removed, nor is anything nested in it. */
 static int take_leave(const struct judge *now, struct judge *before, struct tt_object *object,
                       const struct tt_object *old, struct tt_err *err)
 {
@@ -453,10 +460,10 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
     struct judge now = {
         .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
     struct judge before = {.admission = admission, .scratch = scratch};
-    struct tt_graph_source stored = {.ns = now.graph.ns, .is_places_only = true}; /* may be pared */
+    struct tt_graph_source stored = {.ns = now.graph.ns, .is_places_only = true}; /* the spec may be partial */
     tt_arena_hold_secret(scratch);
     int r = old ? spec_of(old, scratch, &stored.spec, err) : TT_OK;
-    bool is_known = !r && old && !read_from(&before, stored, NULL); /* its kinds may have gone */
+    bool is_known = !r && old && !read_from(&before, stored, NULL); /* its kinds may no longer exist */
     r = r ? r : check(&now, object, is_known ? &before : NULL, edit->outputs, err);
     r = r || !admission->subject ? r : judge_writer(&now, object, edit->outputs, err);
     if (r || !old) {
@@ -467,7 +474,7 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
                : take_leave(&now, &before, object, old, err);
 }
 
-/* Whoever deletes it and leaves what depends on it means its objects, too. */
+/* Orphan deletion of a stack also retains its objects. */
 static int retain(struct tt_object *object, struct tt_err *err)
 {
     return tt_json_set_str(object->doc, object->root, "spec.deletionPolicy", TT_STR("Retain"))
@@ -483,7 +490,7 @@ static int stack_delete(struct tt_admission *admission, struct tt_object *object
     }
     if (!admission->subject ||
         tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Retain")) {
-        return TT_OK; /* nothing in it is deleted */
+        return TT_OK; /* none of its objects is deleted */
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct judge judge = {.admission = admission, .scratch = scratch};

@@ -1,11 +1,11 @@
-/* A StateMachine makes and deletes objects (`object:apply`, `object:delete`) in the name of whoever
- * writes it: he must be allowed to. So that this can be judged, what kind it is cannot be data, and
- * the namespace is always the machine's own.
+/* A StateMachine creates and deletes objects (`object:apply`, `object:delete`) on behalf of the
+ * user who writes it, so that user needs the permissions. To make this checkable, the kind must be
+ * literal, and the namespace is always the state machine's own.
  *
- * Kinds that are themselves judged by who writes them (roles, bindings, access keys, placements,
- * other state machines) are not for workflows to make. Of those, a Stack may be made, changed and
- * deleted if the writer may do everything: what will be in it is not known yet. Nor do workflows
- * touch what clients cannot create: it is written by the system, or has an API of its own. */
+ * Workflows cannot create kinds whose admission depends on the writer (roles, bindings, access
+ * keys, placements, other state machines). The exception is a Stack, which requires a superuser
+ * because its content is not known yet. Workflows also cannot touch kinds that clients cannot
+ * create, which are written by the system or have their own API. */
 #include "api/admission/plugin.h"
 #include "model/schema/registry.h"
 
@@ -13,7 +13,7 @@ enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
 
 struct machine_judge {
     struct tt_admission *admission; /* borrowed */
-    struct tt_str ns;               /* of the machine */
+    struct tt_str ns;               /* the state machine's namespace */
     struct tt_err *err;             /* may be NULL */
 };
 
@@ -38,8 +38,8 @@ static int ask(const struct machine_judge *judge, const struct tt_kind *kind, co
                : forbid(judge, kind->kind, "needs rights that its writer does not have");
 }
 
-/* Executions are started by startExecution, which counts how deep they stand in each other: one
- * that applies two of its own kind would never come to an end. */
+/* Executions must be started with startExecution, which limits nesting. Otherwise a workflow that
+ * applies two executions of itself would never terminate. */
 static bool is_refused(const struct tt_kind *kind, bool is_delete)
 {
     bool is_execution =
@@ -80,7 +80,7 @@ static int judge_task(const struct machine_judge *judge, yyjson_val *task, struc
     return r;
 }
 
-/* As deep as documents may be. */
+/* The document depth limit bounds the recursion. */
 static int judge_all(const struct machine_judge *judge, yyjson_val *value)
 {
     size_t i, count;
@@ -108,11 +108,11 @@ static int machine_create(struct tt_admission *admission, struct tt_object *mach
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     yyjson_doc *doc = NULL;
     if (tt_str_find_str(text, TT_STR("object:")) < 0 && tt_str_find(text, '\\') < 0) {
-        return TT_OK; /* nearly all */
+        return TT_OK; /* the common case */
     }
     return tt_json_read(scratch, text, &doc, NULL) == TT_OK
                ? judge_all(&judge, yyjson_doc_get_root(doc))
-               : TT_OK; /* the schema's check tells what is wrong */
+               : TT_OK; /* schema validation reports the error */
 }
 
 static int machine_update(struct tt_admission *admission, struct tt_object *machine,

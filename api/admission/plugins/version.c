@@ -1,17 +1,16 @@
-/* A StateMachineVersion is its StateMachine as it is at that moment. Whoever creates one says which
- * StateMachine, and what is new; all else is written here:
+/* A StateMachineVersion is a snapshot of its StateMachine. The user specifies the StateMachine and
+ * a description, and this plugin sets the rest:
  *
- *   spec         what the StateMachine says of itself, its generation and the next number
- *   owner        the StateMachine: its versions end with it
- *   StateMachine status.latestVersion, in the same write: no number is given twice, not even when
- *                the newest version was deleted
+ *   spec          the StateMachine's spec, its generation and the next version number
+ *   owner         the StateMachine, so that its versions are deleted with it
+ *   StateMachine  status.latestVersion, in the same write, so that no number is reused even
+ *                 if the newest version was deleted
  *
- * A version cannot be deleted while an alias leads to it (alias.c). Each copies a definition that
- * may be large, for a request that is small: what has not changed is not published again, and the
- * bytes of all versions have a bound.
+ * A version cannot be deleted while an alias routes to it (alias.c). A small request copies a
+ * definition that may be large, so an unchanged definition is not published again and the total
+ * size of all versions is limited.
  *
- * Failure: TT_ECONFLICT when it is not the next one or not what was to be published: somebody else
- * was faster. */
+ * Failure: TT_ECONFLICT if a concurrent write took the number or changed the StateMachine. */
 #include "api/admission/plugins/version.h"
 
 #include "api/admission/plugin.h"
@@ -20,8 +19,8 @@
 #include "model/kinds/workflow/workflow.h"
 
 enum {
-    VERSIONS_MAX = 1000,            /* of one StateMachine, as Step Functions has it */
-    OF_MACHINE_SIZE_MAX = 64 << 20, /* bytes of all its versions, or aliases, before the next one */
+    VERSIONS_MAX = 1000,            /* per StateMachine, as in Step Functions */
+    OF_MACHINE_SIZE_MAX = 64 << 20, /* total bytes of existing versions, or of aliases */
 };
 
 static int too_large(struct tt_err *err)
@@ -39,7 +38,7 @@ static const struct tt_item *find(const struct tt_admission *admission,
                : NULL;
 }
 
-/* What is left of a StateMachine that had the same name before does not count. */
+/* Ignores objects left over from an earlier StateMachine with the same name. */
 static const struct tt_item *find_owned(const struct tt_admission *admission, struct tt_str machine,
                                         const struct tt_object_ref *ref)
 {
@@ -90,7 +89,7 @@ int admission_rely_on_choice(struct tt_admission *admission, const struct tt_obj
         const struct tt_item *item = key.len > 0 ? tt_version_get(admission->version, key) : NULL;
         r = key.len > 0
                 ? tt_admission_compare(admission, key, item != NULL ? item->mod_revision : 0, err)
-                : TT_OK; /* no name: the schema's check tells */
+                : TT_OK; /* invalid name; schema validation reports it */
     }
     return r;
 }
@@ -120,8 +119,8 @@ int admission_each_of_machine(const struct tt_admission *admission,
 }
 
 struct sum {
-    size_t count; /* objects */
-    size_t size;  /* their bytes */
+    size_t count;
+    size_t size;  /* total bytes */
 };
 
 static int add_one(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -171,9 +170,9 @@ int admission_stay_owned(struct tt_admission *admission, struct tt_object *objec
                : too_large(err);
 }
 
-/* ---- what is published ---- */
+/* ---- publishing ---- */
 
-/* All but its tags, which are about the StateMachine. */
+/* Copies the StateMachine's spec except for its tags, which describe the StateMachine itself. */
 static yyjson_mut_val *copy_of(const struct tt_object *version, yyjson_val *machine, int64_t number)
 {
     yyjson_mut_doc *doc = version->doc;
@@ -196,7 +195,8 @@ static yyjson_mut_val *copy_of(const struct tt_object *version, yyjson_val *mach
     return is_good ? spec : NULL;
 }
 
-/* Nothing else than what is published is said to have been. An empty text says nothing. */
+/* Checks that every field the user specified matches the published spec. An empty string counts as
+ * unspecified. */
 static int check_given(const struct tt_object *version, yyjson_mut_val *spec, struct tt_err *err)
 {
     size_t i, count;
@@ -214,8 +214,9 @@ static int check_given(const struct tt_object *version, yyjson_mut_val *spec, st
     return TT_OK;
 }
 
-/* That changes its revision, but not what it does: the status tells since when that is so, and
- * executions that began with it find it (api/routes/history.c). */
+/* Writes status.latestVersion. This changes the StateMachine's revision but not its spec, so the
+ * status records the revision at which the spec was set, which lets earlier executions find it
+ * (api/routes/history.c). */
 static int note_latest(struct tt_admission *admission, const struct tt_item *item,
                        yyjson_val *machine, int64_t number, struct tt_err *err)
 {
@@ -265,7 +266,8 @@ int admission_machine_read(struct tt_admission *admission, const struct tt_objec
                          TT_STR_ARG(name));
 }
 
-/* Is the newest version this generation's? Then status.specGeneration says so (note_latest). */
+/* Rejects the publication if the newest version already has this generation, according to
+ * status.specGeneration (record_latest). */
 static int check_new(const struct tt_admission *admission, struct tt_str ns, yyjson_val *machine,
                      struct tt_err *err)
 {
@@ -325,12 +327,12 @@ int admission_alias_row_key(const struct tt_admission *admission, struct tt_str 
     return r != TT_OK || copy != NULL ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-/* ---- a version that is deleted ---- */
+/* ---- deleting a version ---- */
 
 struct search {
     struct tt_arena *arena; /* borrowed */
-    uint64_t version;       /* who leads to it? */
-    struct tt_buf names;    /* of those, with commas */
+    uint64_t version;       /* the version being deleted */
+    struct tt_buf names;    /* aliases that route to it, comma-separated */
 };
 
 static int see_alias(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -357,7 +359,7 @@ static int version_check_unused(struct tt_admission *admission, const struct tt_
                                 struct tt_err *err)
 {
     struct tt_str name = ref->name;
-    size_t dot = name.len; /* <machine>.<number>: admission saw to that */
+    size_t dot = name.len; /* admission ensured the form <machine>.<number> */
     while (dot > 0 && name.ptr[dot - 1] != '.') {
         dot--;
     }

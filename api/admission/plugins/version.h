@@ -16,33 +16,36 @@ const struct tt_item *admission_machine(const struct tt_admission *admission, st
                                         struct tt_str machine, int64_t version);
 const struct tt_item *admission_alias(const struct tt_admission *admission, struct tt_str ns,
                                       struct tt_str machine, struct tt_str alias);
-/* What an Execution is to run was looked for in a store that may lag behind: what was found, and
- * what was not there, becomes compares. */
+/* Adds compares for the StateMachine, version and alias that an Execution refers to, whether or not
+ * they exist, because the lookup may have used a stale store version. */
 int admission_rely_on_choice(struct tt_admission *admission, const struct tt_object *execution,
                              struct tt_err *err) TT_MUST_USE;
-/* The StateMachine that a version or alias is of; its row becomes a compare. */
+/* Reads the StateMachine that a version or alias belongs to, and adds a compare for its row. */
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
                            const struct tt_item **ret_item, yyjson_val **ret_machine,
                            struct tt_err *err) TT_MUST_USE;
-/* Calls each for all versions or aliases (prefix->resource) of the StateMachine prefix->name. */
+/* Calls `each` for every version or alias (prefix->resource) of the StateMachine prefix->name. */
 int admission_each_of_machine(const struct tt_admission *admission,
                               const struct tt_object_ref *prefix,
                               int (*each)(void *ctx, const struct tt_item *item,
                                           struct tt_err *err),
                               void *ctx, struct tt_err *err) TT_MUST_USE;
-/* TT_ETOOLARGE when there are so many of them already, or so many bytes. */
+/* Returns TT_ETOOLARGE if the StateMachine already has `max` versions or aliases, or if they have
+ * reached the total size limit. */
 int admission_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                     size_t max, struct tt_err *err) TT_MUST_USE;
-/* It ends with its StateMachine; false: no room. */
+/* Makes the StateMachine the owner of `object`, so that they are deleted together. Returns false if
+ * the arena is full. */
 bool admission_own(const struct tt_object *object, yyjson_val *machine);
-/* Whoever replaces a version or an alias by the manifest that it was made from does not name the
- * StateMachine as its owner: it is that all the same. */
+/* Preserves the owner reference when a user replaces a version or alias with its original manifest,
+ * which does not contain it. */
 int admission_stay_owned(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 /* Returns the key of the row that every change of an alias route writes. */
 int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
                             struct tt_err *err) TT_MUST_USE;
-/* alias.c: an execution that is started by an alias gets its version; false: no room. */
+/* Sets spec.version of an execution that is started through an alias (alias.c). Returns false if
+ * the arena is full. */
 bool admission_alias_choose(const struct tt_admission *admission,
                             const struct tt_object *execution);
 

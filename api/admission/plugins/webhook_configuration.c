@@ -4,8 +4,8 @@
 #include "api/admission/webhooks.h"
 
 struct sum {
-    const struct tt_object *but; /* is left out: it is about to be written */
-    size_t size;                 /* bytes of all others */
+    const struct tt_object *but; /* excluded, because it is being written */
+    size_t size;                 /* total bytes of the other objects */
 };
 
 static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -20,7 +20,8 @@ static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
     return TT_OK;
 }
 
-/* The object itself has its own limit, so that all stay below TT_WEBHOOKS_SIZE_MAX. */
+/* Reserves the maximum object size for the new object, so that the total stays below
+ * TT_WEBHOOKS_SIZE_MAX. */
 static int check_size(struct tt_admission *admission, const struct tt_object *object,
                       struct tt_err *err)
 {

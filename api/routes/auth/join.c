@@ -1,21 +1,22 @@
-/* Joining, tokens, renewal: how identities come to be.
+/* Issues identities: join tokens, joining and certificate renewal.
  *
- * Tokens are rows t/tokens/<id> (only the hash of the secret is stored). Joining is one
- * transaction: delete the token's row, comparing its revision, and put the name on record
- * (names.h), so that a token works once even when two servers see it at a time. The certificate is
- * signed before the commit (a bad request does not cost the token) and handed out after it. A token
- * for any name does not give one that somebody has or had: who found a token could pass for a node
- * and read its Secrets. That nobody has it is compared in the same transaction, so of two who ask
- * for one name at a time one gets it. Renewal signs for exactly who the present certificate says,
- * unless that is revoked; who was revoked joins with a token that was made since. Failure: every
- * reason a token does not count is told the same way; that a name is taken is told to who has a
- * token that counts. Host names are granted to servers only: an agent's certificate must not pass
- * for the API.
+ * A token is a row t/tokens/<id> that stores only the hash of the secret. Joining is one
+ * transaction that deletes this row, comparing its revision, and registers the name (names.h), so a
+ * token works once even if two servers see it concurrently. The certificate is signed before the
+ * commit, so that a bad request does not consume the token, and is returned after it.
  *
- * Who joins with a token that was made for it gets the cluster's own keys with the certificate: the
- * authority's and the one that Secrets are sealed with. They cannot be taken back, so being a
- * server is not enough: an administrator says so for one server by its name, and it counts for that
- * one answer. No request with a certificate gets them (docs/adr/0150). */
+ * A token for any name cannot claim a name that is or was in use; otherwise its finder could
+ * impersonate a node and read its Secrets. The same transaction compares that the name is unused,
+ * so only one of two concurrent requests gets it. Renewal signs exactly the identity of the current
+ * certificate, unless it is revoked. A revoked identity needs a token created after the revocation.
+ * Only servers get host names, so that an agent cannot impersonate the API.
+ *
+ * A server that joins with a withKeys token also receives the CA key and the encryption key. This
+ * cannot be undone, so an administrator grants it to one named server, for that one response. No
+ * request authenticated by a certificate gets the keys (docs/adr/0150).
+ *
+ * Failure: every invalid token gets the same message. A name conflict is reported only to the
+ * holder of a valid token. */
 #include "api/routes/features.h"
 #include "api/serve/names.h"
 #include "api/serve/worker.h"
@@ -36,18 +37,18 @@ enum {
 
 struct join_op {
     struct tt_join_token token; /* wiped at the end */
-    struct tt_str csr;          /* PEM; of the parsed body, in the arena */
+    struct tt_str csr;          /* PEM; from the parsed body, in the arena */
     struct tt_str token_key;    /* of the row t/tokens/<id> */
-    bool is_open;               /* the token is for any name that nobody has */
-    bool with_keys;             /* the token says that the cluster's keys go with it */
-    bool is_repeated;           /* a compare failed once: this attempt says what is wrong */
-    char name[NAME_SIZE];       /* asked for; not empty */
-    char hosts[HOSTS_SIZE];     /* asked for; granted to servers only */
+    bool is_open;               /* the token is valid for any unused name */
+    bool with_keys;             /* the token grants the cluster's keys */
+    bool is_repeated;           /* second attempt, to diagnose a failed compare */
+    char name[NAME_SIZE];       /* requested; not empty */
+    char hosts[HOSTS_SIZE];     /* requested; granted only to servers */
     struct tt_str certificate;  /* PEM, in the arena */
 };
 
-/* Each worker has its own, since a CA is used by one thread at a time. NULL: this server does not
- * sign. */
+/* Returns the worker's own CA instance, because a CA is not thread-safe, or NULL if this server
+ * does not sign certificates. */
 static struct tt_pki_ca *ca_of(const struct api_request *rq)
 {
     return api_state(rq->worker, &api_join_feature);
@@ -88,9 +89,9 @@ static bool copy_text(struct tt_str text, char *out, size_t out_size)
 
 struct token_op {
     char name[NAME_SIZE];         /* "" for any */
-    enum tt_role role;            /* of who may use it */
-    char text[TT_JOIN_TEXT_SIZE]; /* the token itself, a secret; wiped at the end */
-    char id[TT_JOIN_ID_SIZE];     /* names the row; not secret */
+    enum tt_role role;            /* role that the token grants */
+    char text[TT_JOIN_TEXT_SIZE]; /* the secret token; wiped at the end */
+    char id[TT_JOIN_ID_SIZE];     /* row ID; not secret */
     uint64_t expires_ms;          /* Unix time */
 };
 
@@ -173,7 +174,8 @@ static int make_token(struct api_request *rq, yyjson_mut_val *root, struct token
     return r;
 }
 
-/* A name that is given to a token is on record from then on: no token for any name gives it. */
+/* Proposes the token. Its name is registered at the same time, so that a token for any name cannot
+ * claim it. */
 static int propose_token(struct api_request *rq, const struct token_op *op,
                          struct tt_str stored_text, struct tt_err *err)
 {
@@ -231,7 +233,7 @@ static int handle_tokens(struct api_request *rq, struct tt_err *err)
 
 /* ---- signing ---- */
 
-/* As of a version: a revocation behind it cuts off what is signed here. */
+/* Signs the CSR as of `version`, so that any later revocation applies to the certificate. */
 static int sign(struct api_request *rq, struct tt_version *version, struct tt_str csr,
                 const struct tt_pki_subject *subject, struct tt_str *ret_pem, struct tt_err *err)
 {
@@ -275,8 +277,8 @@ static void write_members(struct tt_json_writer *w, const struct tt_cluster_stat
     tt_json_array_end(w);
 }
 
-/* What a new server needs to sign, and to read Secrets, as others do. The second one is missing in
- * a cluster that has a passphrase. */
+/* Writes the CA key and the encryption key for a new server. The encryption key is omitted if the
+ * cluster uses a passphrase. */
 static int write_keys(const struct api_request *rq, struct tt_json_writer *w, struct tt_err *err)
 {
     const struct tt_secret *seal_key = rq->worker->api->config.seal_key;
@@ -292,8 +294,8 @@ static int write_keys(const struct api_request *rq, struct tt_json_writer *w, st
     return r;
 }
 
-/* Who signs here first, then who else counts, as the file says now: while one authority replaces
- * the other, whoever renews learns of both. */
+/* Builds the CA bundle: the signing CA first, then the others currently in the file, so that a
+ * client that renews during a CA rotation trusts both. */
 static int read_authorities(const struct api_request *rq, struct tt_buf *ret_pem,
                             struct tt_err *err)
 {
@@ -306,7 +308,8 @@ static int read_authorities(const struct api_request *rq, struct tt_buf *ret_pem
     return r == TT_OK ? tt_pki_bundle(tt_buf_view(&own), tt_buf_view(&all), ret_pem, err) : r;
 }
 
-/* Certificate, trusted CAs, and whom to talk to; with the cluster's keys when told. */
+/* Responds with the certificate, the trusted CAs and the members, plus the cluster's keys if
+ * `with_keys` is set. */
 static int respond_certificate(struct api_request *rq, struct tt_str certificate, bool with_keys,
                                struct tt_err *err)
 {
@@ -366,7 +369,7 @@ static int joined(struct api_request *rq, const struct api_outcome *outcome, str
     struct join_op *op = rq->op;
     if (outcome->code == TT_ECONFLICT && !op->is_repeated) {
         op->is_repeated = true;
-        api_barrier(rq, join_with); /* the token was used, or the name was taken: look which */
+        api_barrier(rq, join_with); /* find out whether the token or the name was taken */
         return TT_OK;
     }
     if (outcome->code == TT_ECONFLICT) {
@@ -434,7 +437,7 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
         return refuse_token(err);
     }
     if (item->mod_revision <= api_revoked_at(version, op->token.role, op->name)) {
-        return refuse_token(err); /* only a token that was made after the revocation lets it in */
+        return refuse_token(err); /* the token must be newer than the revocation */
     }
     op->is_open = stored.name[0] == '\0';
     op->with_keys = stored.with_keys;
@@ -501,10 +504,10 @@ static void join_groups(const struct tt_peer_identity *peer, char out[GROUPS_SIZ
     }
 }
 
-/* What a renewal asks for. */
+/* A renewal request. */
 struct renew_op {
-    struct tt_str csr;      /* PEM; of the parsed body, in the arena */
-    char hosts[HOSTS_SIZE]; /* granted to servers only; may be "" */
+    struct tt_str csr;      /* PEM; from the parsed body, in the arena */
+    char hosts[HOSTS_SIZE]; /* granted only to servers; may be "" */
 };
 
 static int renew_with(struct api_request *rq, struct tt_version *version, struct tt_err *err)
@@ -563,7 +566,7 @@ static int handle_renew(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- the feature ---- */
+/* ---- feature ---- */
 
 static int load_ca(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {

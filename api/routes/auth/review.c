@@ -1,8 +1,8 @@
-/* Reviews: `kubectl auth can-i`, `auth whoami`, and the same questions about others.
+/* Serves reviews: `kubectl auth can-i`, `kubectl auth whoami`, and access reviews of other users.
  *
- * Happy path: the body's attributes become the very question the authoriser is asked on a request;
- * its answer is the status, with the binding and the role that say so. Nothing is stored. The rules
- * are those of a version that is up to date. Failure: a body without attributes is invalid. */
+ * Happy path: the body's attributes go to the same authorizer as real requests, using the RBAC
+ * index of an up-to-date version. The status holds the decision and the granting binding and role.
+ * Nothing is stored. Failure: a body without attributes is invalid. */
 #include "api/routes/auth/review.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
@@ -24,7 +24,7 @@ static int respond_review(struct api_request *rq, const struct tt_object *object
 
 /* ---- access ---- */
 
-/* "ClusterRole/view", "RoleBinding/ns/name": how an answer names a row. */
+/* Formats a row's kind and name for status.reason, such as `ClusterRole "view"`. */
 static char *title_of(struct tt_arena *arena, const struct tt_item *item)
 {
     static const char *const kinds[][2] = {{"roles", "Role"},
@@ -64,7 +64,8 @@ static const char *reason_of(struct api_request *rq, const struct tt_subject *su
     return text ? text : "";
 }
 
-/* A fixed route is open to more than rules say. */
+/* Authorizes a non-resource path. A built-in route can be open to more subjects than RBAC
+ * grants. */
 static bool may_path(struct api_request *rq, const struct tt_subject *subject,
                      const struct tt_rbac_request *question, const struct tt_auth_basis *basis,
                      struct tt_rbac_grant *rows)
@@ -130,7 +131,7 @@ static int answer(struct api_request *rq, struct tt_object *object,
     return respond_review(rq, object, err);
 }
 
-/* ---- of somebody else ---- */
+/* ---- other users ---- */
 
 static int subject_of(struct api_request *rq, yyjson_mut_val *root, struct tt_subject *ret_subject,
                       struct tt_err *err)
@@ -175,7 +176,7 @@ static int answer_about(struct api_request *rq, struct tt_object *object,
 
 /* ---- rules ---- */
 
-/* What roles do not say: everybody who is known may ask for it. */
+/* Rules that apply to every authenticated user without a role. */
 #define SELF_RULES                                                                                 \
     "{\"verbs\":[\"create\"],\"apiGroups\":[\"authorization.k8s.io\"],"                            \
     "\"resources\":[\"selfsubjectaccessreviews\",\"selfsubjectrulesreviews\"]},"                   \
@@ -191,11 +192,11 @@ static int answer_about(struct api_request *rq, struct tt_object *object,
     "{\"incomplete\":false,\"resourceRules\":[" resources "],\"nonResourceRules\":[" paths "]}"
 
 struct telling {
-    yyjson_mut_doc *doc;       /* of the arrays */
-    yyjson_mut_val *resources; /* rules on objects */
-    yyjson_mut_val *paths;     /* rules on paths */
-    struct tt_arena *arena;    /* of the request */
-    bool full;                 /* the arena is: the answer would not be complete */
+    yyjson_mut_doc *doc;       /* document that holds the arrays */
+    yyjson_mut_val *resources; /* resourceRules */
+    yyjson_mut_val *paths;     /* nonResourceRules */
+    struct tt_arena *arena;    /* the request's arena */
+    bool full;                 /* the arena is full; the result is incomplete */
 };
 
 static bool tell_role(void *ctx, const struct tt_rbac_grant *grant)
@@ -252,7 +253,7 @@ static int answer_rules(struct api_request *rq, struct tt_object *object, struct
 
 /* ---- self ---- */
 
-/* NULL: no memory. */
+/* Returns NULL if the arena is full. */
 static yyjson_mut_val *strings(yyjson_mut_doc *doc, const struct tt_str *texts, uint32_t count)
 {
     yyjson_mut_val *array = yyjson_mut_arr(doc);
@@ -264,7 +265,7 @@ static yyjson_mut_val *strings(yyjson_mut_doc *doc, const struct tt_str *texts, 
     return array;
 }
 
-/* Values of one key may come apart. */
+/* Merges entries that have the same key. */
 static bool set_extra(const struct tt_subject *subject, struct tt_object *object)
 {
     yyjson_mut_val *all = yyjson_mut_obj(object->doc);
@@ -303,7 +304,7 @@ static int answer_self(struct api_request *rq, struct tt_object *object, struct 
     return respond_review(rq, object, err);
 }
 
-/* ---- all ---- */
+/* ---- dispatch ---- */
 
 static int review(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
@@ -333,14 +334,14 @@ static int review(struct api_request *rq, struct tt_version *version, struct tt_
 
 static int handle_review(struct api_request *rq, struct tt_err *err)
 {
-    if (rq->format == API_FORMAT_TABLE) { /* an answer has no metadata to make a row of */
+    if (rq->format == API_FORMAT_TABLE) { /* a review has no metadata for a table row */
         return TT_FAIL(err, TT_ENOTACCEPTABLE,
                        "only the following media types are accepted: application/json");
     }
     if (tt_str_eq_c(rq->path.resource, "selfsubjectreviews")) {
-        return review(rq, NULL, err); /* asks for no rule */
+        return review(rq, NULL, err); /* does not need the RBAC index */
     }
-    rq->by_rules = true; /* whoever asks: the answer needs the rules of the version */
+    rq->by_rules = true; /* every review needs the version's RBAC index */
     api_barrier(rq, review);
     return TT_OK;
 }

@@ -1,12 +1,14 @@
-/* What reviews of tokens and of rights share.
+/* Declarations shared by token reviews and access reviews.
  *
- * Ownership: object lives in the request's arena. Thread: the worker's. Errors: as handlers. */
+ * Ownership: `object` lives in the request's arena.
+ * Thread: the worker's.
+ * Errors: as for request handlers. */
 #ifndef API_ROUTES_AUTH_REVIEW_H
 #define API_ROUTES_AUTH_REVIEW_H
 
 #include "api/serve/request.h"
 
-/* Answers a TokenReview (token_review.c). */
+/* Handles a TokenReview (token_review.c). */
 int api_review_token(struct api_request *rq, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 

@@ -1,4 +1,4 @@
-/* /tutti/v1/certificates/revoked: who is revoked, and revoking (api/serve/revocations.h). */
+/* Serves /tutti/v1/certificates/revoked: lists and adds revocations (api/serve/revocations.h). */
 #include <stdio.h>
 
 #include "api/routes/features.h"
@@ -19,7 +19,7 @@ static void list_identities(struct tt_json_writer *w, struct tt_scan *scan, size
         }
         char text[TT_REVOCATION_ID_SIZE];
         struct tt_str role = TT_STR_NONE;
-        (void)tt_str_cut(&name, '.', &role); /* it has one */
+        (void)tt_str_cut(&name, '.', &role); /* the separator exists */
         (void)snprintf(text, sizeof text, "%.*s/%.*s", TT_STR_ARG(role), TT_STR_ARG(name));
         tt_json_object(w, NULL);
         tt_json_c(w, "identity", text);
@@ -51,7 +51,8 @@ static bool has_newer(struct tt_scan *scan, uint64_t revision)
     return item != NULL;
 }
 
-/* With ?resourceVersion=N the lists only when something is newer than N: agents ask often. */
+/* With ?resourceVersion=N, writes the lists only if an entry is newer than N, because agents poll
+ * frequently. */
 static int write_lists(struct api_request *rq, struct tt_version *version, struct tt_json_writer *w,
                        struct tt_err *err)
 {
@@ -119,7 +120,7 @@ static bool is_serial(struct tt_str text)
     return true;
 }
 
-/* The id of the row that the body asks for. */
+/* Reads the ID of the revocation row from the request body. */
 static int read_id(struct api_request *rq, char out[TT_REVOCATION_ID_SIZE], struct tt_err *err)
 {
     struct tt_str json;

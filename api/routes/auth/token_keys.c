@@ -1,18 +1,17 @@
-/* The keys that sign ServiceAccounts' tokens: how they are changed, and what of them others may
- * see.
+/* Rotates the keys that sign ServiceAccount tokens, and publishes their public parts.
  *
- * The first set is made with the objects every cluster has; a change compares the row it started
- * from. Failure: without the root key there is no first set, so no tokens; a set that does not open
- * here (restored, but with another root key) can only be replaced by `distrust`. */
+ * Bootstrap creates the first set, and a rotation compares the row that it read. Failure: without
+ * the encryption key there is no set and therefore no tokens. A set that cannot be decrypted
+ * (restored with another encryption key) can only be replaced with `distrust`. */
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
 #include "model/kinds/core/pod_account.h"
 
-/* What the operator asks for; an empty body is a rotation. */
+/* The operator's request. An empty body means a plain rotation. */
 struct change {
-    struct tt_str issuer; /* "": as before */
-    bool distrust;        /* the old keys count no more */
+    struct tt_str issuer; /* "" keeps the current issuer */
+    bool distrust;        /* drop the old keys */
 };
 
 static int read_change(struct api_request *rq, struct change *ret_change, struct tt_err *err)
@@ -101,9 +100,9 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
     return r;
 }
 
-/* ---- showing them ---- */
+/* ---- reading ---- */
 
-/* The set of an up to date version, or why there is none. */
+/* Returns the key set of an up-to-date version, or fails if there is none. */
 static int present_keys(struct api_request *rq, struct tt_version *version,
                         const struct tt_token_keys **ret_keys, struct tt_err *err)
 {
@@ -139,7 +138,7 @@ static int list_keys(struct api_request *rq, struct tt_version *version, struct 
         (void)tt_time_format(key->created_ms, time); /* fixed size */
         tt_json_c(&w, "created", time);
         if (key->retired_ms > 0) {
-            (void)tt_time_format(key->retired_ms, time); /* likewise */
+            (void)tt_time_format(key->retired_ms, time); /* fixed size */
             tt_json_c(&w, "retired", time);
         }
         tt_json_object_end(&w);
@@ -165,7 +164,7 @@ static int handle_keys(struct api_request *rq, struct tt_err *err)
     return r;
 }
 
-/* What those who trust our tokens read first (OpenID Connect Discovery, 4). */
+/* Serves the discovery document for relying parties (OpenID Connect Discovery, section 4). */
 static int show_issuer(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     const struct tt_token_keys *keys = NULL;
@@ -188,7 +187,7 @@ static int show_issuer(struct api_request *rq, struct tt_version *version, struc
 
 static int handle_issuer(struct api_request *rq, struct tt_err *err)
 {
-    (void)err; /* it is told when the version is there */
+    (void)err;
     api_barrier(rq, show_issuer);
     return TT_OK;
 }
@@ -209,7 +208,7 @@ static int show_public_keys(struct api_request *rq, struct tt_version *version, 
 
 static int handle_public_keys(struct api_request *rq, struct tt_err *err)
 {
-    (void)err; /* likewise */
+    (void)err;
     api_barrier(rq, show_public_keys);
     return TT_OK;
 }

@@ -1,9 +1,9 @@
-/* POST serviceaccounts/NAME/token: a token for a ServiceAccount (`kubectl create token`, agents).
+/* Serves POST serviceaccounts/NAME/token, used by `kubectl create token` and by agents.
  *
- * Happy path: the body's wishes are checked, the ServiceAccount and the object it is to be bound to
- * are looked up in a version that is up to date, the newest key signs. Nothing is stored. A node
- * gets tokens only for the ServiceAccounts of its pods, bound to these pods, for the audiences that
- * they ask for. Failure: as Kubernetes words it. */
+ * Happy path: the spec is validated, the ServiceAccount and the bound object are looked up in an
+ * up-to-date version, and the newest key signs the token. Nothing is stored. A node gets tokens
+ * only for its pods' ServiceAccounts, bound to those pods, and for the audiences that they request.
+ * Failure: with the messages of Kubernetes. */
 #include "api/auth/jwt.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
@@ -14,11 +14,11 @@
 #define TYPE_NAME "io.k8s.api.authentication.v1.TokenRequest"
 
 struct wish {
-    struct tt_str audiences[TT_TOKEN_AUDIENCES_MAX]; /* as asked for */
-    size_t audience_count;                           /* 0: the API */
+    struct tt_str audiences[TT_TOKEN_AUDIENCES_MAX];
+    size_t audience_count;                           /* 0 means the API server */
     uint64_t life_s;                                 /* at most TT_TOKEN_LIFE_S_MAX */
-    struct tt_str bound_kind;                        /* "Pod", "Secret", "Node"; "": none */
-    struct tt_token_object bound;                    /* uid "": whichever has the name */
+    struct tt_str bound_kind;                        /* "Pod", "Secret" or "Node"; "" if unbound */
+    struct tt_token_object bound;                    /* an empty uid matches any object of that name */
 };
 
 static int invalid(struct tt_err *err, const char *what)
@@ -67,7 +67,7 @@ static int read_spec(yyjson_mut_val *root, struct wish *wish, struct tt_err *err
     return read_audiences(tt_json_mut_get(root, "spec.audiences"), wish, err);
 }
 
-/* ---- the objects ---- */
+/* ---- bound objects ---- */
 
 static bool wants_audience(yyjson_val *pod, struct tt_str audience)
 {
@@ -86,7 +86,7 @@ static bool wants_audience(yyjson_val *pod, struct tt_str audience)
     return false;
 }
 
-/* What a node may ask for: see the head of this file. */
+/* Allows a node only tokens that are bound to its own pods, for the audiences that they request. */
 static int check_node(struct api_request *rq, const struct wish *wish, yyjson_val *bound,
                       struct tt_err *err)
 {
@@ -104,7 +104,7 @@ static int check_node(struct api_request *rq, const struct wish *wish, yyjson_va
                          TT_STR_ARG(rq->path.name), TT_STR_ARG(node));
 }
 
-/* May a token of the account be bound to this object? */
+/* Checks that the ServiceAccount's token may be bound to `object`. */
 static int check_bound(struct api_request *rq, const struct wish *wish, yyjson_val *object,
                        struct tt_err *err)
 {
@@ -130,7 +130,7 @@ static int check_bound(struct api_request *rq, const struct wish *wish, yyjson_v
     return rq->grant.token_node.len > 0 ? check_node(rq, wish, object, err) : TT_OK;
 }
 
-/* Of a pod's token, for whoever wants to know where it is used. */
+/* Records the pod's node in the token, for information only. */
 static int tell_node(const struct tt_token_source *source, yyjson_val *pod,
                      struct tt_account_token *token, struct tt_err *err)
 {
@@ -163,7 +163,7 @@ static int bind_to(struct api_request *rq, const struct tt_token_source *source,
     return is_pod ? tell_node(source, object, token, err) : TT_OK;
 }
 
-/* ---- the answer ---- */
+/* ---- response ---- */
 
 static void write_answer(struct api_request *rq, const struct wish *wish,
                          const struct tt_account_token *token, struct tt_str text)
@@ -199,7 +199,7 @@ static void write_answer(struct api_request *rq, const struct wish *wish,
     tt_json_object_end(&w);
     tt_json_object(&w, "status");
     tt_json_str(&w, "token", text);
-    (void)tt_time_format(token->expires_s * 1000, time); /* likewise */
+    (void)tt_time_format(token->expires_s * 1000, time); /* fixed size */
     tt_json_c(&w, "expirationTimestamp", time);
     tt_json_object_end(&w);
     tt_json_object_end(&w);
@@ -209,7 +209,7 @@ static int sign(struct api_request *rq, const struct tt_token_source *source,
                 const struct wish *wish, struct tt_account_token *token, struct tt_err *err)
 {
     const struct tt_token_keys *keys = NULL;
-    char *id = tt_arena_alloc(rq->arena, TT_UUID_TEXT_SIZE); /* the caller's token names it */
+    char *id = tt_arena_alloc(rq->arena, TT_UUID_TEXT_SIZE); /* in the arena because *token refers to it */
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_JWT_SIZE_MAX);
     if (!id) {
@@ -287,7 +287,7 @@ static int handle_token_request(struct api_request *rq, struct tt_err *err)
     r = read_spec(yyjson_mut_doc_get_root(doc), wish, err);
     if (r == TT_OK) {
         rq->op = wish;
-        api_barrier(rq, make_token); /* it may be for what was made a moment ago, elsewhere */
+        api_barrier(rq, make_token); /* the objects may have just been created on another server */
     }
     return r;
 }

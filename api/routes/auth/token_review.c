@@ -1,18 +1,19 @@
-/* TokenReview: whose is this token? Asked by programs that others show our tokens to.
+/* Serves TokenReviews, with which other services authenticate this cluster's tokens.
  *
- * Happy path: the token is read as if it came with a request, and must be for one of the audiences
- * asked for (none: the API). Failure: a token that does not count is an answer, with the reason,
- * not an error. */
+ * Happy path: the token is verified as if it came with a request, and must have one of the
+ * requested audiences (by default, the API server). Failure: an invalid token yields a successful
+ * response with the reason, not an error. */
 #include "api/routes/auth/review.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
 
 struct review {
     struct tt_object object;       /* the TokenReview, in the request's arena */
-    struct tt_account_token token; /* valid once it was read */
+    struct tt_account_token token; /* valid after verification */
 };
 
-/* Those asked for that the token is for; with none asked for, the API's. Returns how many. */
+/* Writes the requested audiences that the token has, defaulting to the API server's. Returns their
+ * number. */
 static size_t write_audiences(struct tt_json_writer *w, const struct review *review)
 {
     yyjson_mut_val *asked = tt_json_mut_get(review->object.root, "spec.audiences");
@@ -58,7 +59,7 @@ static void write_user(struct tt_json_writer *w, const struct tt_subject *subjec
     tt_json_object_end(w);
 }
 
-/* `status` as text; false: the token is for others. */
+/* Writes the `status` object. Returns false if no audience matches. */
 static bool write_status(struct tt_buf *buf, const struct review *review,
                          const struct tt_subject *subject)
 {
@@ -98,7 +99,7 @@ static int answer(struct api_request *rq, struct review *review, struct tt_err *
     if (!copy || !tt_json_set(object->doc, object->root, "status", copy)) {
         return api_no_memory(err);
     }
-    (void)tt_json_remove_path(object->root, "spec.token"); /* nobody needs it back */
+    (void)tt_json_remove_path(object->root, "spec.token"); /* do not echo the token */
     tt_buf_reset(buf);
     tt_json_mut_write(buf, object->root);
     if (!tt_buf_ok(buf)) {
@@ -126,7 +127,7 @@ static int review_with(struct api_request *rq, struct tt_version *version, struc
         }
     } else if (r == TT_ENOTFOUND || r == TT_EUNAUTHORIZED) {
         char message[512];
-        (void)tt_err_format(&why, message, sizeof message); /* cut is fine */
+        (void)tt_err_format(&why, message, sizeof message); /* truncation is harmless */
         write_refusal(buf, message);
     } else {
         *err = why;
@@ -147,6 +148,6 @@ int api_review_token(struct api_request *rq, const struct tt_object *object, str
     memset(review, 0, sizeof *review);
     review->object = *object;
     rq->op = review;
-    api_barrier(rq, review_with); /* a token may have been made a moment ago, elsewhere */
+    api_barrier(rq, review_with); /* the token may have just been issued by another server */
     return TT_OK;
 }

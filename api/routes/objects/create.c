@@ -1,4 +1,5 @@
-/* POST of a collection (write_new.c), and pods' binding subresource. Failure: see write.h. */
+/* Handles POST to a collection (write_new.c) and to the pods/binding subresource. For failures, see
+ * write.h. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 
@@ -16,11 +17,11 @@ static int handle_create(struct api_request *rq, struct tt_err *err)
     if (r) {
         return r;
     }
-    op->http_status = 201; /* of a retry, too, which finds its object */
+    op->http_status = 201; /* also for a retry that finds its object */
     return api_write_start(rq, op, err);
 }
 
-/* ---- binding: a scheduler puts a pod on a node ---- */
+/* ---- binding: a scheduler assigns a pod to a node ---- */
 
 static int read_binding(struct api_request *rq, struct api_write *op, struct tt_str *ret_node,
                         struct tt_err *err)

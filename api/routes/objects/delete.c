@@ -1,9 +1,9 @@
-/* DELETE of an object and of a collection.
+/* Handles DELETE of an object or a collection.
  *
- * Happy path of one: options from the body (or the query), preconditions, then the row goes, or is
- * marked for those who hold it. A collection is walked in pieces of transactions of up to
- * PIECE_OPS rows, each row compared; a piece whose compare fails is decided again.
- * Failure: a precondition that does not hold is a conflict and nothing changes. */
+ * Happy path for an object: read the options from the body or query, check the preconditions, then
+ * remove the row, or mark it if something still holds it. A collection is deleted in batches, each
+ * a transaction of up to BATCH_OPS compared rows. A batch whose compare fails is admitted again.
+ * Failure: a failed precondition is a conflict and changes nothing. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "api/serve/selection.h"
@@ -12,7 +12,7 @@
 
 enum { PIECE_OPS = 32, COLLECTION_ATTEMPTS = 64, PIECE_SIZE_MAX = 512 << 10 };
 
-/* Query parameters count when the body does not say. */
+/* Query parameters apply to the options that the body does not set. */
 static int merge_query(const struct api_request *rq, struct tt_delete_options *options,
                        struct tt_err *err)
 {
@@ -36,8 +36,8 @@ static int merge_query(const struct api_request *rq, struct tt_delete_options *o
     return TT_OK;
 }
 
-/* A field of the wrong type must not read as one that is absent: a precondition or a dry run would
- * be lost. Unknown fields are passed over, as in Kubernetes. */
+/* Rejects fields of the wrong type, because treating them as absent would drop a precondition or a
+ * dry run. Unknown fields are ignored, as in Kubernetes. */
 static int check_options(struct api_request *rq, yyjson_mut_doc *doc, struct tt_err *err)
 {
     return api_check_body(rq, "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions", doc,
@@ -72,7 +72,7 @@ static struct tt_review review_of(const struct api_request *rq, const struct tt_
                               .old = object->root};
 }
 
-/* object: as it is stored, or with what is said about its end. */
+/* `object` is the stored object, possibly with an eviction condition added. */
 static int delete_object(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          struct tt_err *err)
 {
@@ -120,7 +120,7 @@ static int admit_eviction(struct api_request *rq, struct api_write *op, struct t
     if (r == TT_OK) {
         r = delete_object(rq, op, &pod, err);
     }
-    op->answers_status = true; /* also when the pod only goes later */
+    op->answers_status = true; /* even if the pod is only marked for deletion */
     return r;
 }
 
@@ -157,7 +157,7 @@ static int read_eviction(struct api_request *rq, yyjson_mut_doc *doc,
     return r ? r : tt_delete_options_read(options, ret_options, err);
 }
 
-/* POST of pods/NAME/eviction: a deletion that a PodDisruptionBudget may refuse. */
+/* Handles POST pods/NAME/eviction: a deletion that a PodDisruptionBudget may reject. */
 static int handle_eviction(struct api_request *rq, struct tt_err *err)
 {
     struct api_write *op = NULL;
@@ -180,29 +180,29 @@ static int handle_eviction(struct api_request *rq, struct tt_err *err)
 /* ---- collections ---- */
 
 struct collection_op {
-    struct tt_delete_options options; /* the same for each object */
-    struct api_range left;            /* from moves on */
-    struct tt_str next;               /* where the piece at hand ends */
-    bool last;                        /* nothing is left behind the piece */
-    unsigned conflicts;               /* pieces decided again; bounded by COLLECTION_ATTEMPTS */
+    struct tt_delete_options options; /* apply to every object */
+    struct api_range left;            /* keys still to process */
+    struct tt_str next;               /* end of the current batch */
+    bool last;                        /* the current batch is the last */
+    unsigned conflicts;               /* batch retries; at most COLLECTION_ATTEMPTS */
 };
-enum { RELIED_MAX = 64 /* other rows that a piece relies on */ };
+enum { RELIED_MAX = 64 /* other rows that a batch may depend on */ };
 struct piece {
-    /* What allows it; one per op; what admission relied on. */
+    /* RBAC rows, one row per op, and the rows that admission depends on. */
     struct tt_compare compares[API_RULES_ROWS_MAX + PIECE_OPS + RELIED_MAX];
-    size_t relied_count;             /* of those last ones */
-    size_t compare_count;            /* of compares */
-    struct tt_txn_op ops[PIECE_OPS]; /* deletions, and puts of what is only marked */
-    size_t op_count;                 /* of ops */
+    size_t relied_count;             /* compares added by admission */
+    size_t compare_count;
+    struct tt_txn_op ops[PIECE_OPS]; /* deletes, and puts of marked objects */
+    size_t op_count;
     size_t size;                     /* bytes of the puts */
-    struct tt_version *version;      /* borrowed; that it is decided on */
-    struct tt_reviews *reviews;      /* borrowed; of webhooks; NULL: none is asked */
-    size_t pending_count;            /* objects that webhooks are to be asked about first */
+    struct tt_version *version;      /* borrowed; the version used for admission */
+    struct tt_reviews *reviews;      /* borrowed; NULL if no webhook is registered */
+    size_t pending_count;            /* objects waiting for webhooks */
 };
 
 static int collection_piece(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
-/* The piece at hand is done, or only looked at: goes on behind it. */
+/* Advances past the current batch, after it was committed or needed no write. */
 static void next_piece(struct api_request *rq)
 {
     struct collection_op *op = rq->op;
@@ -228,7 +228,8 @@ static int put_marked(struct api_request *rq, const struct tt_object *object, st
     return tt_value_seal(rq->worker->api->config.sealer, rq->arena, op->key, &op->value, err);
 }
 
-/* Most objects of a collection rely on the same rows, or on none. */
+/* Adds the admission's compares to the batch without duplicates. Most objects depend on the same
+ * rows, or on none. */
 static int rely(struct piece *piece, const struct tt_admission *admission, struct tt_err *err)
 {
     for (size_t i = 0; i < admission->compare_count; i++) {
@@ -238,7 +239,7 @@ static int rely(struct piece *piece, const struct tt_admission *admission, struc
             at++;
         }
         if (at < piece->compare_count) {
-            continue; /* of the same version */
+            continue; /* same version, so the same revision */
         }
         if (piece->relied_count == RELIED_MAX) {
             return TT_FAIL(err, TT_ETOOLARGE,
@@ -319,7 +320,7 @@ static int collection_proposed(struct api_request *rq, const struct api_outcome 
     return TT_OK;
 }
 
-/* The smallest key behind this one. */
+/* Returns the smallest key greater than `key`. */
 static int key_behind(struct api_request *rq, struct tt_str key, struct tt_str *ret_next,
                       struct tt_err *err)
 {
@@ -347,7 +348,7 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
            piece->size < PIECE_SIZE_MAX && (item = tt_scan_next(scan))) {
         r = add_item(rq, op, item, piece, err);
         newest = item;
-        if (r == TT_EPENDING) { /* all questions of the piece are asked at once */
+        if (r == TT_EPENDING) { /* the batch's webhook calls are sent together */
             piece->pending_count++;
             r = TT_OK;
         }
@@ -368,7 +369,7 @@ static int collection_piece(struct api_request *rq, struct tt_version *version, 
         return api_no_memory(err);
     }
     memset(piece, 0, sizeof *piece);
-    int r = api_authorise(rq, version, err); /* each piece relies on the rows that allow it */
+    int r = api_authorise(rq, version, err); /* each batch compares the rows that authorize it */
     piece->compare_count = r ? 0 : api_rules_rows(rq, piece->compares);
     piece->version = version;
     r = r ? r : api_reviews_begin(rq, version, &piece->reviews, err);
@@ -384,7 +385,7 @@ static int collection_piece(struct api_request *rq, struct tt_version *version, 
         return api_reviews_ask(rq, collection_piece, err);
     }
     if (piece->op_count == 0 || op->options.dry_run) {
-        next_piece(rq); /* one without rows is the last */
+        next_piece(rq); /* a batch without rows is the last */
         return TT_OK;
     }
     struct tt_txn txn = {.compares = piece->compares,

@@ -1,4 +1,5 @@
-/* GET of one object: one look-up in the version the client's resourceVersion allows. */
+/* Handles GET of one object: a single lookup in a version that satisfies the client's
+ * resourceVersion. */
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 

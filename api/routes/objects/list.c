@@ -1,17 +1,16 @@
-/* GET of a collection: a range scan of one version, written out in pieces.
+/* Handles GET of a collection: a range scan of one version, written in chunks.
  *
- * Happy path: the first piece (up to PIECE_ITEMS objects) answers short lists at once; longer ones
- * become a stream that goes on whenever the client has taken what was written, so that a list of a
- * million objects never lies in memory. The scan pins its version meanwhile. A page, which clients
- * bound by a number of objects, also ends by size: so it fits where answers are bounded, as on the
- * way from a site (site_link.c). metadata comes last in
- * lists (its continue token is known only then) and first in tables, whose pages are bounded.
- * With newestFirst=true the range is read by when its objects were created (newest.h), always page
- * by page: the next one has those that were created before, whatever has come since, and so never
- * expires.
+ * Happy path: a short list fits in the first chunk (CHUNK_ITEMS objects). A longer one is streamed
+ * at the client's pace, so that a million objects are never held in memory; the scan pins its
+ * version meanwhile. A page is limited by size as well as by the client's count, so that it fits
+ * size-limited transports such as a site's link (site_link.c). metadata comes last in lists,
+ * because the continue token is known only then, and first in tables, whose pages are bounded.
  *
- * Failure: an expired continue token is answered with 410 and a token that goes on from the same
- * key at the present revision. */
+ * With newestFirst=true, objects are ordered by creation (newest.h) and always paginated. The next
+ * page holds older objects regardless of later writes, so its token never expires.
+ *
+ * Failure: an expired continue token gets a 410 with a token that continues from the same key at
+ * the current revision. */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_token.h"
 #include "api/routes/objects/newest.h"
@@ -23,31 +22,31 @@
 enum {
     PIECE_ITEMS = 64,
     PIECE_SIZE = 64 << 10,
-    TABLE_PAGE_MAX = 5000, /* rows of one page: they are held until the head can be written */
+    TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
     PAGE_BYTES_MAX = 48 << 20,
-    PAGE_SIZE_FULL = 896 << 10, /* with the largest object behind it, it has less than 2 MiB */
+    PAGE_SIZE_FULL = 896 << 10, /* below 2 MiB even with one more maximal object */
 };
-#define BY_AGE "/newest" /* stands for a key in tokens of newestFirst; none begins so */
+#define BY_AGE "/newest" /* placeholder key in newestFirst tokens; not a valid key */
 
 struct list_op {
-    struct api_range whole;        /* the collection */
-    struct tt_str from, to;        /* what is left of it; in the arena */
-    uint64_t at_revision;          /* of the scan; 0 = the version's own */
-    uint64_t revision;             /* told to the client */
-    uint64_t limit;                /* 0: none */
+    struct api_range whole;        /* range of the whole collection */
+    struct tt_str from, to;        /* remaining range; in the arena */
+    uint64_t at_revision;          /* of the scan; 0 for the version's own */
+    uint64_t revision;             /* reported to the client */
+    uint64_t limit;                /* 0 if unlimited */
     uint64_t sent;                 /* objects written so far */
     size_t sent_size;              /* their bytes */
-    uint64_t expected;             /* of `whole` from `from` on, by the token; 0: not known */
-    uint64_t remaining;            /* behind this page; 0: not told */
+    uint64_t expected;             /* remaining count from the token; 0 if unknown */
+    uint64_t remaining;            /* objects after this page; 0 if not reported */
     struct tt_str token;           /* of the next page; "" at the end */
-    enum tt_table_include include; /* of tables */
-    struct tt_scan *scan;          /* owned; pins its version; NULL before and after */
+    enum tt_table_include include; /* for tables */
+    struct tt_scan *scan;          /* owned; pins its version; NULL when not scanning */
     struct tt_version *version;    /* borrowed from the scan */
-    struct api_newest *newest;     /* owned; the order of newestFirst; NULL: by key */
-    uint64_t until;                /* of newestFirst: created by this revision; 0: any */
-    struct tt_buf piece;           /* written, not yet taken by the stream */
-    bool begun;                    /* the head is in a piece */
-    bool ended;                    /* the tail is in a piece */
+    struct api_newest *newest;     /* owned; newestFirst order; NULL for key order */
+    uint64_t until;                /* newestFirst: highest create revision; 0 for any */
+    struct tt_buf piece;           /* encoded but not yet accepted by the stream */
+    bool begun;                    /* the head has been encoded */
+    bool ended;                    /* the tail has been encoded */
 };
 
 static void list_cleanup(struct api_request *rq)
@@ -60,7 +59,7 @@ static void list_cleanup(struct api_request *rq)
     tt_buf_fini(&op->piece);
 }
 
-/* fieldSelector=metadata.name=X within one namespace is a look-up. */
+/* Turns fieldSelector=metadata.name=X within one namespace into a single-key range. */
 static int narrow_to_name(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
     struct tt_str name = api_selectors_demand(rq, "metadata.name");
@@ -108,7 +107,7 @@ static int check_match(const struct api_query *query, bool exact, struct tt_err 
     return TT_OK;
 }
 
-/* resourceVersion, resourceVersionMatch and continue together. */
+/* Validates the combination of resourceVersion, resourceVersionMatch and continue. */
 static int check_revision(const struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
     const struct api_query *query = &rq->query;
@@ -128,8 +127,8 @@ static int check_revision(const struct api_request *rq, struct list_op *op, stru
 
 /* ---- writing ---- */
 
-/* Most executions of a namespace may be another machine's: a glance at their text tells.
- * Names of StateMachines need no escapes. */
+/* Skips executions of other state machines with a cheap text search. StateMachine names never
+ * contain escapes. */
 static bool mentions_machine(const struct api_request *rq, struct tt_str text)
 {
     struct tt_str machine = api_selectors_demand(rq, "spec.stateMachine");
@@ -173,7 +172,7 @@ static int write_item(struct api_request *rq, struct list_op *op, const struct t
     return TT_OK;
 }
 
-/* What is behind a page that ends before `next`; 0: not known. */
+/* Returns the number of objects from `next` on, or 0 if it is unknown. */
 static uint64_t count_rest(struct api_request *rq, const struct list_op *op, struct tt_str next)
 {
     if (!api_selectors_all(rq) || op->newest != NULL) {
@@ -185,7 +184,7 @@ static uint64_t count_rest(struct api_request *rq, const struct list_op *op, str
     return op->expected > op->sent ? op->expected - op->sent : 0;
 }
 
-/* The page is full: remember where the next one starts. */
+/* Ends a full page and builds the continue token, which starts at `next`. */
 static int end_page(struct api_request *rq, struct list_op *op, const struct tt_item *next,
                     struct tt_err *err)
 {
@@ -218,7 +217,7 @@ static int fill_piece(struct api_request *rq, struct list_op *op, bool *ret_end,
         }
         if (op->newest != NULL && api_newest_is_over(op->newest)) {
             *ret_end = true;
-            return end_page(rq, op, item, err); /* there may be nothing on it */
+            return end_page(rq, op, item, err); /* the page may be empty */
         }
         struct tt_str text;
         tt_arena_reset(rq->worker->scratch);
@@ -274,7 +273,8 @@ static void write_tail(const struct list_op *op, struct tt_buf *buf)
     tt_buf_c(buf, "}}\n");
 }
 
-/* The rows of the page are in `piece`; the head, which names the next page, goes before them. */
+/* Responds with a table page: the head, which holds the continue token, followed by the rows in
+ * `chunk`. */
 static int wrap_table(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
     struct tt_table_list_meta meta = {op->revision, op->token, op->remaining};
@@ -320,7 +320,7 @@ static int next_piece(struct api_request *rq, struct list_op *op, struct tt_err 
     return TT_OK;
 }
 
-/* Streams until the client's backlog is full or all is written. */
+/* Streams until the client's backlog is full or the list is complete. */
 static void pump(struct api_request *rq)
 {
     struct list_op *op = rq->op;
@@ -331,7 +331,7 @@ static void pump(struct api_request *rq)
             struct tt_http_part part = {.bytes = tt_buf_view(&op->piece)};
             int r = tt_http_stream_write(rq->ex, &part, 1);
             if (r == TT_EBUSY) {
-                return; /* on_drain goes on with this piece */
+                return; /* on_drain retries this chunk */
             }
             if (r) {
                 api_stream_abort(rq);
@@ -343,7 +343,7 @@ static void pump(struct api_request *rq)
             return;
         }
         if (next_piece(rq, op, &err)) {
-            api_stream_abort(rq); /* half a list must not look whole */
+            api_stream_abort(rq); /* a partial list must not appear complete */
             return;
         }
     }
@@ -369,7 +369,7 @@ static int first_piece(struct api_request *rq, struct list_op *op, struct tt_err
     }
     if (op->ended) {
         struct tt_http_part part = {.bytes = tt_buf_view(&op->piece)};
-        struct tt_buf keep = op->piece; /* the end of the request must not free what is sent */
+        struct tt_buf keep = op->piece; /* ending the request must not free the response */
         op->piece = (struct tt_buf){0};
         api_respond_parts(rq, 200, &part, 1);
         tt_buf_fini(&keep);
@@ -444,12 +444,12 @@ static int apply_token(struct api_request *rq, struct list_op *op, struct tt_err
                    ? TT_OK
                    : TT_FAIL(err, TT_EBADREQUEST, "continue key is not valid with newestFirst");
     }
-    if (tt_str_cmp(token.key, op->from) > 0) { /* a token of another selector leads nowhere new */
+    if (tt_str_cmp(token.key, op->from) > 0) { /* a token from another selector cannot widen the range */
         op->from = token.key;
     }
     op->at_revision = token.revision;
     op->expected = token.remaining;
-    /* Any server that has reached the token's revision can go on with the list. */
+    /* Any server that has reached the token's revision can continue the list. */
     char *text = tt_arena_printf(rq->arena, "%llu", (unsigned long long)token.revision);
     if (!text) {
         return api_no_memory(err);

@@ -1,12 +1,12 @@
-/* Form: base64url, without padding, of "2 <revision> <remaining> <rest of the key>". The rest may
- * hold a NUL (the smallest key behind another one), so that lengths, not terminators, bound it. */
+/* Format: unpadded base64url of "2 <revision> <remaining> <key suffix>". The suffix may contain a
+ * NUL (the smallest key after another), so it is delimited by length. */
 #include "api/routes/objects/list_token.h"
 
 #include <stdio.h>
 
 enum {
     TOKEN_SIZE_MAX = 2048,
-    HEAD_SIZE_MAX = 48, /* form and numbers, before the key */
+    HEAD_SIZE_MAX = 48, /* format version and numbers, before the key */
 };
 
 static int bad_token(struct tt_err *err)
@@ -44,7 +44,7 @@ int api_list_token_encode(struct tt_arena *arena, const struct api_list_token *t
     return TT_OK;
 }
 
-/* base64url without padding → bytes in the arena. */
+/* Decodes unpadded base64url into the arena. */
 static bool decode_text(struct tt_arena *arena, struct tt_str text, struct tt_str *ret_plain)
 {
     size_t padded = (text.len + 3) / 4 * 4;

@@ -1,9 +1,12 @@
-/* The continue token of a list: the revision the list is read at, the key it goes on from, and how
- * much is left, which only the first page can count at little cost.
+/* Encodes and decodes a list's continue token: the list's revision, the next key, and the remaining
+ * count, which only the first page can compute cheaply.
  *
- * Opaque to clients, but not trusted: a token that does not lead into the range of its own list is
- * refused. Ownership: in the arena. Thread: any. Errors: TT_EBADREQUEST, worded as Kubernetes does.
- */
+ * The token is opaque to clients but untrusted: one that points outside its list's range is
+ * rejected.
+ *
+ * Ownership: results live in the arena.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST, with the message of Kubernetes. */
 #ifndef API_ROUTES_OBJECTS_LIST_TOKEN_H
 #define API_ROUTES_OBJECTS_LIST_TOKEN_H
 
@@ -11,11 +14,12 @@
 #include "base/str.h"
 
 struct api_list_token {
-    uint64_t revision;  /* 0: whatever is newest (an inconsistent continuation) */
-    uint64_t remaining; /* objects from `key` on; 0: not known */
-    struct tt_str key;  /* the first key of the rest; absolute */
+    uint64_t revision;  /* 0 for the newest (an inconsistent continuation) */
+    uint64_t remaining; /* objects from `key` on; 0 if unknown */
+    struct tt_str key;  /* full key of the next object */
 };
-/* prefix: of the list's range; the token holds only what is behind it. */
+/* Encodes or decodes a token. `prefix` is the key prefix of the list's range, which the token
+ * omits. */
 int api_list_token_encode(struct tt_arena *arena, const struct api_list_token *token,
                           struct tt_str prefix, struct tt_str *ret_text,
                           struct tt_err *err) TT_MUST_USE;

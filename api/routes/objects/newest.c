@@ -1,18 +1,18 @@
-/* A heap with the oldest on top: made of n objects in O(n), of which few take another's place.
- * Taken apart, it leaves them in order. */
+/* Selects the newest objects with a min-heap on the create revision. Building it takes O(n), and
+ * few later objects displace an entry. A heapsort then orders them newest first. */
 #include "api/routes/objects/newest.h"
 
 struct place {
-    uint64_t created;           /* revision; no two are the same */
+    uint64_t created;           /* create revision; unique */
     const struct tt_item *item; /* borrowed from the scan */
 };
 struct api_newest {
-    size_t count;         /* of places */
-    size_t given;         /* of them, so far */
-    struct place *places; /* owned; first a heap: [i] is older than [2i + 1] and [2i + 2] */
+    size_t count;
+    size_t given;         /* entries returned so far */
+    struct place *places; /* owned; a min-heap until it is sorted */
 };
 
-/* Down to where both below it are newer. */
+/* Moves an entry down until both children are newer. */
 static void sink(struct place *heap, size_t count, size_t at)
 {
     struct place moved = heap[at];
@@ -34,7 +34,7 @@ static void pile_up(struct place *heap, size_t count)
     }
 }
 
-/* The oldest goes behind the others, again and again. */
+/* Repeatedly moves the oldest entry to the end. */
 static void put_in_order(struct place *heap, size_t count)
 {
     for (; count > 1; count--) {

@@ -1,11 +1,10 @@
-/* Writes of a plan that was saved: ?plannedAt=REVISION says at which revision the client last found
- * that it holds. The write commits only if nothing that the plan looked at has changed since.
+/* Handles writes from a saved plan. ?plannedAt=REVISION is the revision at which the client last
+ * verified the plan, and the write commits only if no object that the plan read has changed since.
  *
- * What it looked at says the plan itself, which is made once more. From that revision to the
- * version at hand history tells what has changed; from there to the commit the transaction
- * compares, those objects first that the plan changes, as many as it has room for. Failure: 409
- * with the object that has changed; the client looks whether its plan still holds, and tries again.
- */
+ * The plan is recomputed to obtain its read set. Changes between that revision and the current
+ * version are found in the history. Changes between then and the commit are caught by compares, up
+ * to their limit, starting with the objects that the plan modifies. Failure: 409 naming the changed
+ * object; the client verifies the plan again and retries. */
 #include <stdlib.h>
 
 #include "api/routes/objects/write.h"
@@ -16,15 +15,15 @@ enum { ROOM_FIRST = 64, CHANGES_MAX = 100000 };
 
 struct row {
     struct tt_str key;     /* in the scratch arena */
-    uint64_t mod_revision; /* 0: there is none */
-    bool is_changing;      /* by the plan */
+    uint64_t mod_revision; /* 0 if absent */
+    bool is_changing;      /* the plan modifies it */
 };
 struct looked_at {
     struct api_request *rq;     /* borrowed */
     struct tt_version *version; /* borrowed */
     struct row *rows;           /* in the scratch arena */
-    size_t count, room;         /* of rows */
-    bool is_full;               /* the arena, or a key is too long */
+    size_t count, room;
+    bool is_full;               /* the arena is full, or a key is too long */
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
@@ -89,14 +88,14 @@ static int make_plan(struct looked_at *all, const struct api_write *op, struct t
                                           .ns = rq->path.ns,
                                           .objects = r ? NULL : yyjson_doc_get_root(objects),
                                           .text = text_of,
-                                          .admit = NULL, /* was judged with the write itself */
+                                          .admit = NULL, /* already admitted with the write itself */
                                           .see = see,
                                           .ctx = all};
     r = r ? r : tt_plan_make(&source, doc, &plan, err);
     return r == TT_OK && all->is_full ? api_no_memory(err) : r;
 }
 
-/* ---- what has changed ---- */
+/* ---- change detection ---- */
 
 static int by_key(const void *a, const void *b)
 {

@@ -1,8 +1,9 @@
-/* The scale subresource: spec.replicas of a workload behind autoscaling/v1 Scale.
+/* Serves the scale subresource, which exposes a workload's spec.replicas as an autoscaling/v1
+ * Scale.
  *
- * Happy path: GET renders a Scale of the stored object; PUT reads one, PATCH changes a rendered
- * one; both set spec.replicas of the object and answer with its Scale. Failure: as updates; a Scale
- * without a count, or with a negative one, is invalid. */
+ * Happy path: GET renders a Scale from the stored object. PUT reads a Scale and PATCH modifies a
+ * rendered one; both set the object's spec.replicas and respond with its Scale. Failure: as for
+ * updates. A negative or non-integer count is invalid. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "base/json.h"
@@ -39,7 +40,7 @@ static void write_expression(struct tt_buf *buf, yyjson_mut_val *expression)
     }
 }
 
-/* Is it plain labels, as that of a ReplicationController? */
+/* Reports whether the selector is a plain label map, as in a ReplicationController. */
 static bool has_plain_selector(const struct tt_kind *kind)
 {
     const struct tt_field *spec = tt_type_field(kind->type, TT_STR("spec"));
@@ -47,7 +48,7 @@ static bool has_plain_selector(const struct tt_kind *kind)
     return selector && selector->type->kind == TT_TYPE_MAP;
 }
 
-/* The selector in the notation of queries: what autoscalers list pods by. */
+/* Writes the selector in query syntax, which autoscalers use to list pods. */
 static void write_selector(struct tt_buf *buf, yyjson_mut_val *selector, bool is_plain)
 {
     yyjson_mut_val *key;
@@ -73,7 +74,8 @@ static void write_selector(struct tt_buf *buf, yyjson_mut_val *selector, bool is
     }
 }
 
-/* Where an object has its size: as our own kinds, or as the definition of the kind says. */
+/* Returns the dotted field path from a custom resource's definition, or `fallback` if it has
+ * none. */
 static const char *place(struct api_request *rq, struct tt_str path, const char *ours)
 {
     const char *copy =
@@ -81,7 +83,7 @@ static const char *place(struct api_request *rq, struct tt_str path, const char 
     return copy ? copy : ours;
 }
 
-/* A Scale without resourceVersion, in the arena; that belongs behind SCALE_HEAD. */
+/* Renders a Scale into the arena. Its resourceVersion is spliced in later, after SCALE_HEAD. */
 static int render(struct api_request *rq, const struct tt_object *object, struct tt_str *ret_text,
                   struct tt_err *err)
 {
@@ -150,7 +152,7 @@ static int scale_from(struct api_request *rq, struct tt_version *version, struct
 
 /* ---- writing ---- */
 
-/* doc: the patch, then the Scale that comes of it. */
+/* On entry *doc is the patch; on return it is the patched Scale. */
 static int patched_scale(struct api_request *rq, const struct api_write *op, struct tt_str present,
                          yyjson_mut_doc **doc, struct tt_err *err)
 {
@@ -168,7 +170,7 @@ static int patched_scale(struct api_request *rq, const struct api_write *op, str
     return r;
 }
 
-/* The Scale the client wants, as a document. */
+/* Builds the Scale that the client requests. */
 static int wanted_scale(struct api_request *rq, struct api_write *op, struct tt_str present,
                         yyjson_mut_val **ret_root, struct tt_err *err)
 {
@@ -208,7 +210,7 @@ static int check_scale(struct api_request *rq, const struct api_write *op,
         return api_write_conflict(rq, err);
     }
     yyjson_mut_val *replicas = tt_json_mut_get(root, "spec.replicas");
-    *ret_replicas = 0; /* absent is 0, as in the Scale type */
+    *ret_replicas = 0; /* absent means 0, as in the Scale type */
     if (!replicas || (tt_json_mut_to_i64(replicas, ret_replicas) && *ret_replicas >= 0)) {
         return TT_OK;
     }

@@ -1,12 +1,12 @@
-/* PUT and PATCH of an object, of its status (whose name is approval, too, where somebody decides),
- * of a Pod's ephemeral containers, and of a Namespace's finalizers; server-side apply, which is a
- * PATCH that may also find nothing and create it.
+/* Handles PUT and PATCH of an object and of its subresources: status (also named approval), a Pod's
+ * ephemeral containers, and a Namespace's finalizers. Also handles server-side apply, a PATCH that
+ * creates the object if it is absent.
  *
- * Happy path: the stored object is loaded, the new one decoded (PUT) or made by patching a copy;
- * what clients may not change is taken from the old one; an object that comes out the same is not
- * written. The last finalizer of an object that is being deleted takes the object with it.
- * Failure: a resourceVersion that is not the stored one is a conflict; without one the write is
- * admitted again on the newer object. */
+ * Happy path: the stored object is loaded, and the new one is decoded (PUT) or patched from a copy.
+ * Fields that clients may not change are taken from the old object. An unchanged object is not
+ * written. Removing the last finalizer from an object that is being deleted removes the object.
+ * Failure: a stale resourceVersion is a conflict; without one, the write is admitted again against
+ * the newer object. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "model/object/renames.h"
@@ -52,13 +52,13 @@ static int validate(struct api_request *rq, const struct tt_object *object,
     return tt_object_validate_update(object, old, part_of(rq), causes, err);
 }
 
-/* sent: metadata.managedFields as the client wants them. */
+/* Updates the field managers. `sent` is the metadata.managedFields that the client sent. */
 static int settle_owners(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          const struct tt_object *old, yyjson_mut_val *sent, struct tt_err *err)
 {
     struct tt_manager manager;
     if (part_of(rq) == TT_PART_STATUS) {
-        return TT_OK; /* nobody owns it */
+        return TT_OK; /* status has no field managers */
     }
     if (op->patch_type == TT_PATCH_APPLY) {
         return tt_managed_set(object, sent, err);
@@ -67,7 +67,7 @@ static int settle_owners(struct api_request *rq, struct api_write *op, struct tt
     return r ? r : tt_managed_update(object, old, sent, &manager, err);
 }
 
-/* What there is to do for an object that may be written. */
+/* Adds warnings for an admitted object and selects the write action. */
 static void conclude(struct api_request *rq, struct api_write *op, const struct tt_object *object,
                      const struct tt_object *old)
 {
@@ -84,7 +84,7 @@ static void conclude(struct api_request *rq, struct api_write *op, const struct 
                                                      : API_WRITE_PUT;
 }
 
-/* From here PUT and PATCH are the same: object is what the client wants. */
+/* Admits the client's desired `object`. Shared by PUT and PATCH. */
 static int admit_changed(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err)
 {
@@ -132,7 +132,7 @@ static int admit_update(struct api_request *rq, struct api_write *op, struct tt_
     return r ? r : admit_changed(rq, op, &object, &old, err);
 }
 
-/* Only spec.finalizers of the body counts: what the Namespace's deletion still waits for. */
+/* Applies only the body's spec.finalizers, which the Namespace's deletion waits for. */
 static int admit_finalize(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     struct tt_object old;
@@ -180,7 +180,7 @@ static int admit_patch(struct api_request *rq, struct api_write *op, struct tt_e
     if (r) {
         return r;
     }
-    /* A JSON patch may test whatever the object has. */
+    /* A JSON patch may test any field, so it needs the whole object. */
     bool is_report = part_of(rq) == TT_PART_STATUS && op->patch_type != TT_PATCH_JSON;
     r = is_report
             ? tt_object_without_spec(&old, op->old_revision, &object, err)
@@ -230,8 +230,8 @@ static int apply_again(struct api_request *rq, struct api_write *op, struct tt_o
     return r ? r : admit_changed(rq, op, &object, &old, err);
 }
 
-/* The place of the first field that is not known, in the words that Kubernetes has for applied
- * configurations only; clients look for them. */
+/* Appends the path of the first unknown field, in the wording that Kubernetes uses only for apply.
+ * Clients match on it. */
 static void tell_place(struct api_request *rq)
 {
     const struct tt_issues *found = &rq->warnings;
@@ -304,7 +304,7 @@ static int handle_patch(struct api_request *rq, struct tt_err *err)
     }
     op->body = rq->http->body;
     op->admit = op->patch_type == TT_PATCH_APPLY ? admit_apply : admit_patch;
-    /* kubectl and client libraries send JSON, which is YAML, too. */
+    /* kubectl and client libraries send JSON, which is valid YAML. */
     if (op->patch_type == TT_PATCH_APPLY && !tt_str_starts(tt_str_trim(op->body), TT_STR("{"))) {
         r = api_yaml_json(rq, &op->body, err);
     }

@@ -1,10 +1,11 @@
-/* GET …?watch=true: where a watch starts, and its stream.
+/* Handles GET with ?watch=true: determines where the watch starts and sets up its stream.
  *
- * Happy path: resourceVersion says where (absent: everything that is there now, linearizable, then
- * changes; "0": the same from the local version; N: changes behind N, waiting until N is here); the
- * hub does the rest and writes whole lines into the stream.
- * Failure: before the stream begins a Status; afterwards an ERROR event or the end of the stream,
- * both of which clients answer by resuming or listing again. */
+ * Happy path: without a resourceVersion, the watch sends the current objects of a linearizable
+ * version and then changes. With "0", it does the same from the local version. With N, it waits for
+ * revision N and sends the changes after it. The broadcaster then writes whole lines to the stream.
+ *
+ * Failure: a Status before the stream starts; afterwards an ERROR event or the end of the stream,
+ * upon which clients resume or relist. */
 #include "api/watch/broadcaster.h"
 
 #include "api/routes/features.h"
@@ -13,18 +14,18 @@
 #include "base/rng.h"
 
 enum {
-    WATCH_HOLD_MIN_MS = 30 * 60 * 1000, /* default length: 30 to 60 minutes, spread */
+    WATCH_HOLD_MIN_MS = 30 * 60 * 1000, /* default timeout: random, 30 to 60 minutes */
     WATCH_HOLD_MS = 30 * 60 * 1000,
     WATCH_TIMEOUT_MAX_S = 24 * 3600,
 };
 
-/* What a worker keeps. */
+/* Per-worker state. */
 struct watches {
-    struct tt_api_worker *worker; /* whose they are */
-    struct tt_watch_hub *hub;     /* owned; all of them */
-    uv_prepare_t turn;            /* before the loop blocks: is there work? */
+    struct tt_api_worker *worker;
+    struct tt_watch_hub *hub;     /* owned; holds all of the worker's watches */
+    uv_prepare_t turn;            /* checks for work before the loop blocks */
     uv_idle_t work;               /* runs while watches list or catch up */
-    bool working;                 /* `work` is started */
+    bool working;                 /* `work` is active */
 };
 
 static int sink_write(void *ctx, const struct tt_http_part *part, bool last)
@@ -39,7 +40,7 @@ static int sink_write(void *ctx, const struct tt_http_part *part, bool last)
 static void sink_ended(void *ctx)
 {
     struct api_request *rq = ctx;
-    rq->op = NULL; /* the hub frees the watch */
+    rq->op = NULL; /* the broadcaster frees the watch */
     api_stream_end(rq);
 }
 
@@ -74,7 +75,7 @@ static void on_drain(void *ctx, struct tt_http_exchange *ex)
     }
 }
 
-/* A watch ends cleanly with the identity it was opened with, at the latest. */
+/* Returns the time until the caller's credential expires, when the watch must end cleanly. */
 static uint64_t until_expiry_ms(const struct api_request *rq)
 {
     uint64_t wall_ms = tt_clock_wall_ms(rq->worker->api->config.clock);
@@ -159,7 +160,7 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
     return TT_OK;
 }
 
-/* As Kubernetes validates ListOptions of a watch. */
+/* Validates a watch's ListOptions as Kubernetes does. */
 static int check_options(const struct api_request *rq, struct tt_err *err)
 {
     const struct api_query *query = &rq->query;
@@ -188,7 +189,7 @@ static int handle_watch(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- the feature ---- */
+/* ---- feature ---- */
 
 static void on_work(uv_idle_t *handle)
 {
@@ -238,7 +239,7 @@ static void tick_watches(void *state, struct tt_version *version)
 {
     struct watches *watches = state;
     tt_watch_hub_tick(watches->hub, api_now_ms(watches->worker));
-    tt_watch_hub_publish(watches->hub, version); /* also when nobody watches: stays near the end */
+    tt_watch_hub_publish(watches->hub, version); /* even without watches, to keep its position current */
 }
 
 static void drain_watches(void *state)

@@ -1,10 +1,13 @@
-/* Happy path and failures: see write.h. Two details:
- * A refusal that depends on stored state is only told after a read index and a second look; errors
- * of the body itself are told at once.
- * Exactly once: a keyed request that is refused may have been applied before (a retry of a create
- * finds its own object): a transaction that cannot apply, under the same key, asks the store, which
- * repeats the first answer if there was one. A keyed success is answered from history at the
- * revision the store names, so that a retry gets the object of the first try. */
+/* Implements the write path of write.h.
+ *
+ * A rejection that depends on stored state is returned only after a read index and a second
+ * attempt. Errors in the body itself are returned immediately.
+ *
+ * Exactly once: a rejected request with a key may have been applied before (a retried create finds
+ * its own object). The server probes with a transaction that cannot apply, under the same key, and
+ * the store returns the first result if there is one. A successful keyed request gets its response
+ * from history at the revision that the store reports, so that a retry receives the object of the
+ * first attempt. */
 #include "api/routes/objects/write.h"
 
 #include "api/admission/convert.h"
@@ -47,7 +50,7 @@ struct tt_str api_write_keep(struct api_request *rq, struct tt_str text)
     return copy ? tt_str(copy, text.len) : TT_STR("");
 }
 
-/* revision 0: the object comes without resourceVersion. */
+/* With `revision` 0, the object has no resourceVersion. */
 static int load(struct api_request *rq, const struct tt_item *item, uint64_t revision,
                 struct tt_object *ret_object, struct tt_err *err)
 {
@@ -64,7 +67,7 @@ int api_write_load(struct api_request *rq, struct api_write *op, struct tt_objec
     if (!item) {
         return api_not_found(rq, rq->path.name, err);
     }
-    int r = load(rq, item, 0, ret_old, err); /* nobody asks it for its resourceVersion */
+    int r = load(rq, item, 0, ret_old, err); /* its resourceVersion is not needed */
     if (r) {
         return r;
     }
@@ -87,7 +90,7 @@ int api_write_encode(struct api_request *rq, struct api_write *op, const struct 
     struct tt_object whole = *object;
     const struct tt_item *stored =
         version != NULL && op->old_revision > 0 ? tt_version_get(version, op->key) : NULL;
-    /* Without a version it is only marked as ending: it says the same. */
+    /* Without a version, the object is only marked for deletion and needs no conversion. */
     int r = version != NULL ? tt_admit_convert(&op->admission, &whole, stored, err) : TT_OK;
     tt_buf_reset(buf);
     r = r ? r : tt_object_encode(&whole, buf, &op->splice, err);
@@ -102,9 +105,9 @@ int api_write_encode(struct api_request *rq, struct api_write *op, const struct 
     return TT_OK;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* The text is as it is stored: a dialect has other words. */
+/* Responds with the object, converting it from its storage form to the requested kind. */
 static int respond(struct api_request *rq, const struct api_write *op, struct api_view *view,
                    struct tt_err *err)
 {
@@ -128,12 +131,13 @@ static int answer(struct api_request *rq, struct api_write *op, uint64_t revisio
     struct api_view view = {op->text, op->splice, revision, NULL};
     if (op->shown.len > 0) {
         view = (struct api_view){op->shown, op->shown_splice, revision, NULL};
-        return api_respond_object(rq, op->http_status, &view, err); /* no object of the kind */
+        return api_respond_object(rq, op->http_status, &view, err); /* not an object of the route's kind */
     }
     return respond(rq, op, &view, err);
 }
 
-/* The change a keyed request made, from history; what is there now when history is gone. */
+/* Responds with the change that a keyed request made, read from history. Falls back to the current
+ * attempt's result if the history has been compacted. */
 static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
                         struct tt_err *err)
 {
@@ -152,7 +156,7 @@ static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t r
         struct tt_str text;
         r = tt_item_text(change.item, rq->worker->api->config.sealer, rq->arena, &text, err);
         if (r == TT_OK) {
-            bool is_own = change.item->value.codec == TT_CODEC_JSON; /* text is the item's own */
+            bool is_own = change.item->value.codec == TT_CODEC_JSON; /* text points into the item */
             struct api_view view = {text, change.item->value.splice, revision,
                                     is_own ? change.item : NULL};
             r = respond(rq, op, &view, err);
@@ -168,11 +172,12 @@ static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t r
 
 /* ---- proposing ---- */
 
-/* The newest version will do without a read index. An outcome is told once this server has
- * published what it came of (store/proposer.h; a forwarded write too: raft/node/proposals.c), so
- * that version holds the change that the compare met. And it holds all that was committed before
- * the request came, for our proposal took its place in the log behind that: what is refused now is
- * refused on a state that is up to date. Only a store that is being replaced by a snapshot lags. */
+/* Retries after a failed compare, on the newest local version and without a read index. An outcome
+ * is reported only after this server has published the state that caused it (store/proposer.h; for
+ * forwarded writes, raft/node/proposals.c), so that version contains the conflicting change. It
+ * also contains everything committed before the request arrived, because the proposal came later in
+ * the log, so a rejection is based on up-to-date state. The exception is a store that is installing
+ * a snapshot. */
 static int conflict_again(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     rq->worker->metrics.conflicts++;
@@ -184,7 +189,7 @@ static int conflict_again(struct api_request *rq, struct api_write *op, struct t
     uint64_t present = tt_version_revision(version);
     int r = TT_OK;
     if (op->old_revision == 0 && tt_version_get(version, op->key)) {
-        op->has_random = false; /* a generated name is taken: another one */
+        op->has_random = false; /* the generated name is taken; generate another */
     }
     if (present == 0 || present < op->seen_revision) { /* a snapshot is being installed */
         api_barrier(rq, attempt);
@@ -318,7 +323,7 @@ static int probe(struct api_request *rq, struct api_write *op, const struct tt_e
 
 /* ---- attempts ---- */
 
-/* Errors of the request's own bytes do not change with the version. */
+/* Errors in the request itself do not depend on the store version. */
 static bool depends_on_state(int code)
 {
     return code != TT_EBADREQUEST && code != TT_EMEDIATYPE && code != TT_ETOOLARGE &&
@@ -342,7 +347,7 @@ static int refused(struct api_request *rq, struct api_write *op, int code, struc
     return code;
 }
 
-/* What of the object's text the request writes: the status alone, if it is about that. */
+/* Returns the size of the part that the request writes: only the status for a status update. */
 static size_t written_size(struct api_request *rq, struct tt_str text)
 {
     TT_AUTO_BUF struct tt_buf status;
@@ -356,9 +361,9 @@ static size_t written_size(struct api_request *rq, struct tt_str text)
     return tt_buf_ok(&status) ? status.len : text.len;
 }
 
-/* Status and Node are an agent's to write, and there are many of them: what it adds must not fill
- * every server. A pod that others made large can still be reported about. Others leave room for
- * what the control plane writes. */
+/* Limits how much a write may grow an object. There are many agents, and their Nodes and statuses
+ * must not fill every server, but an agent can still report on a pod that others made large. Other
+ * clients must leave space for what the control plane writes. */
 static int check_growth(struct api_request *rq, const struct api_write *op,
                         struct tt_version *version, struct tt_err *err)
 {
@@ -399,13 +404,14 @@ int api_write_authorise(struct api_request *rq, struct api_write *op, enum tt_ve
     return r ? r : rely_on_rules(rq, op, err);
 }
 
-/* May it be written, as far as this version says? TT_EPENDING: webhooks are to be asked first. */
+/* Authorizes and admits the write against `version`. Returns TT_EPENDING if webhooks must be called
+ * first. */
 static int judge(struct api_request *rq, struct api_write *op, struct tt_version *version,
                  struct tt_err *err)
 {
     int r = api_reviews_begin(rq, version, &op->admission.reviews, err);
     if (r == TT_OK && (rq->subject.kind == TT_SUBJECT_AGENT || rq->by_rules)) {
-        r = api_authorise(rq, version, err); /* rights are those of this version */
+        r = api_authorise(rq, version, err); /* use the permissions of this version */
         op->admission.grant = rq->grant;
         r = r ? r : rely_on_rules(rq, op, err);
     }
@@ -455,8 +461,8 @@ static int decide(struct api_request *rq, struct tt_version *version, struct tt_
     return answer(rq, op, op->old_revision, err);
 }
 
-/* Documents of an attempt lie in the worker's scratch, which is warm from the one before; what
- * waits for the commit with the request is small. */
+/* Runs one attempt. Its documents use the worker's scratch arena, which is warm in the cache, so a
+ * request holds little memory while it waits for the commit. */
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     if (api_rules_wait(rq, version, attempt)) {
@@ -464,7 +470,7 @@ static int attempt(struct api_request *rq, struct tt_version *version, struct tt
     }
     tt_arena_reset(rq->worker->scratch);
     if (tt_kind_is_sealed(rq->kind)) {
-        tt_arena_hold_secret(rq->worker->scratch); /* the body, too: overwritten below */
+        tt_arena_hold_secret(rq->worker->scratch); /* it holds the body too; wiped by the reset below */
     }
     int r = decide(rq, version, err);
     tt_arena_reset(rq->worker->scratch);

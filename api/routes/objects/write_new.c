@@ -1,16 +1,17 @@
-/* A new object of a client, by POST or by a server-side apply that finds none; and what is made of
- * subresources.
+/* Creates a client's new object, for a POST or a server-side apply of an absent object. Also runs
+ * webhooks on subresource bodies.
  *
- * Happy path: prepare (names, uid, time stamp, defaults), Namespace, validate, encode; the
- * transaction demands that the row is absent and the Namespace unchanged. Failure: see write.h; a
- * generated name that is taken is generated again by the next attempt. */
+ * Happy path: prepare (name, uid, timestamp, defaults), check the Namespace, validate and encode.
+ * The transaction requires that the row is absent and the Namespace unchanged. Failure: see
+ * write.h. If a generated name is taken, the next attempt generates another. */
 #include "api/routes/objects/write.h"
 #include "model/object/renames.h"
 #include "model/object/warnings.h"
 
 enum { SUFFIX_SIZE = 5 };
 
-/* The alphabet of Kubernetes' generated names: no vowels, nothing that looks like another. */
+/* Uses the alphabet of Kubernetes' generated names, which omits vowels and confusable
+ * characters. */
 static void make_suffix(uint64_t random, char out[SUFFIX_SIZE + 1])
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
@@ -21,7 +22,7 @@ static void make_suffix(uint64_t random, char out[SUFFIX_SIZE + 1])
     out[SUFFIX_SIZE] = '\0';
 }
 
-/* A version 4 UUID (RFC 9562) of the worker's randomness. */
+/* Formats random bytes as a version 4 UUID (RFC 9562). */
 static void make_uid(const uint8_t random[16], char out[TT_UUID_TEXT_SIZE])
 {
     uint8_t bytes[16];
@@ -69,7 +70,7 @@ static int admit(struct api_request *rq, struct api_write *op, struct tt_object 
     }
     int r = tt_admit_create(&op->admission, object, &params, err);
     rq->status_name = api_write_keep(rq, tt_object_name(object));
-    rq->missing_ns = op->admission.missing_ns; /* a refusal because of it is about that */
+    rq->missing_ns = op->admission.missing_ns; /* a 404 then names the Namespace */
     return r;
 }
 
@@ -88,7 +89,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
     }
     rq->key = op->key;
     if (tt_version_get(op->admission.version, op->key)) {
-        op->has_random = false; /* a generated name: the next attempt takes another one */
+        op->has_random = false; /* the next attempt generates another name */
         return TT_FAIL(err, TT_EEXISTS, "%s already exists",
                        api_object_title(rq, tt_object_name(object)));
     }

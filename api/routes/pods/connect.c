@@ -1,13 +1,13 @@
-/* They are told what the client asks for as Kubernetes' options of the subresource: the query, with
- * the types that its members have there. */
+/* Webhooks receive the subresource's Kubernetes options object, built from the query parameters
+ * with the types of its fields. */
 #include "api/routes/pods/connect.h"
 
 #include "lib/http/uri.h"
 
 enum member_type { TEXT, FLAG, TEXTS, NUMBERS };
 static const struct {
-    const char *name;      /* of the query's parameter, and of the member */
-    enum member_type type; /* what the member holds */
+    const char *name;      /* of both the query parameter and the field */
+    enum member_type type;
 } members[] = {{"stdin", FLAG},     {"stdout", FLAG},   {"stderr", FLAG},   {"tty", FLAG},
                {"container", TEXT}, {"command", TEXTS}, {"ports", NUMBERS}, {"path", TEXT}};
 
@@ -71,7 +71,7 @@ int api_connect_review(struct api_request *rq, struct tt_version *version, struc
         !tt_json_put_str(doc, options, TT_STR("apiVersion"), rq->kind->api_version)) {
         return api_no_memory(err);
     }
-    /* The query of what is passed on is for whoever gets it. */
+    /* A proxied request's query belongs to the backend. */
     int r = rq->path.is_passed_on ? TT_OK : read_options(rq, doc, options, err);
     if (r == TT_OK && rq->path.rest.len > 0 &&
         !tt_json_put_str(doc, options, TT_STR("path"), rq->path.rest)) {

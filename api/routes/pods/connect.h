@@ -1,7 +1,9 @@
-/* Webhooks' say in what connects to something (CONNECT): sessions, forwarded ports, the proxy.
+/* Runs admission webhooks for CONNECT requests: sessions, port forwarding and the proxy.
  *
- * Ownership: of the request's arena. Thread: that of the worker. Errors: TT_EPENDING: they have to
- * be asked first (api_reviews_ask); a refusal in their own words. */
+ * Ownership: allocates in the request's arena.
+ * Thread: the worker's.
+ * Errors: TT_EPENDING if webhooks must be called first (api_reviews_send); otherwise a webhook's
+ * rejection. */
 #ifndef API_ROUTES_PODS_CONNECT_H
 #define API_ROUTES_PODS_CONNECT_H
 

@@ -1,12 +1,13 @@
-/* pods/NAME/log: the API server asks the agent of the pod's node and passes its stream on.
+/* Serves pods/NAME/log by relaying the stream from the agent of the pod's node.
  *
- * Happy path: pod → node → address and port of its daemon endpoint → a client of that node, kept
- * for a while → GET /containerLogs/NS/POD/CONTAINER with the query → the agent's bytes, as they
- * come. The agent's certificate must be that of the node, so that no other machine can answer.
- * A client that asks for a WebSocket gets the same bytes as messages (binary.k8s.io).
- * Back-pressure: what the client does not take is held, and the agent waits meanwhile; when all
- * that is held for slow clients is more than HELD_ALL_MAX, who is slow is cut. Failure: an agent
- * that cannot be reached is a 502, its refusal keeps its status. */
+ * Happy path: resolve the pod's node and its daemon endpoint, reuse a cached client for that node,
+ * send GET /containerLogs/NS/POD/CONTAINER with the query, and forward the bytes as they arrive.
+ * The agent must present the node's certificate, so that no other machine can respond. A WebSocket
+ * client receives the same bytes as messages (binary.k8s.io).
+ *
+ * Backpressure: bytes that the client has not accepted are buffered, and the agent is paused. Once
+ * a worker buffers more than WORKER_BUFFER_MAX, slow clients are disconnected. Failure: an
+ * unreachable agent is a 503, and the agent's 400 and 404 are passed on. */
 #include "api/routes/features.h"
 #include "api/routes/pods/log_path.h"
 #include "api/routes/pods/pod_agent.h"
@@ -18,40 +19,40 @@
 enum {
     AGENTS_MAX = 256,
     AGENT_IDLE_MS = 60000,
-    HELD_MAX = 4 << 20,        /* bytes held for a slow client: an agent that waits sends less */
-    HELD_ALL_MAX = 64 << 20,   /* bytes held by a worker */
-    PAUSE_SIZE = 1 << 20,      /* bytes held, from which on the agent waits */
-    PAUSE_ALL_SIZE = 32 << 20, /* by a worker, from which on each agent waits at once */
-    CALL_TIMEOUT_MS = 600000,  /* of logs without follow: a slow client takes its time */
+    HELD_MAX = 4 << 20,        /* bytes per slow client; a paused agent sends less */
+    HELD_ALL_MAX = 64 << 20,   /* bytes per worker */
+    PAUSE_SIZE = 1 << 20,      /* buffered bytes at which the agent is paused */
+    PAUSE_ALL_SIZE = 32 << 20, /* per-worker bytes at which every agent is paused */
+    CALL_TIMEOUT_MS = 600000,  /* without follow; allows for slow clients */
 };
 
-/* What a worker keeps: clients of nodes. */
+/* Per-worker cache of HTTP clients, one per node. */
 struct agents {
-    struct tt_api_worker *worker; /* whose they are */
-    struct tt_list all;           /* struct agent by link */
-    uint32_t count;               /* of all; at most AGENTS_MAX */
-    size_t held;                  /* bytes in all log_call.held */
+    struct tt_api_worker *worker;
+    struct tt_list all;           /* struct agent, by link */
+    uint32_t count;               /* at most AGENTS_MAX */
+    size_t held;                  /* total bytes in all log_call.buffered */
 };
-/* The client of one node. */
+/* The HTTP client for one node. */
 struct agent {
     struct tt_list link;           /* in agents->all */
-    struct agents *agents;         /* whose list it is in */
-    struct tt_http_client *client; /* owned; this struct is freed once it is closed */
-    struct tt_agent_place place;   /* where it is, and whose certificate it must show */
+    struct agents *agents;
+    struct tt_http_client *client; /* owned; closing it frees this struct */
+    struct tt_agent_place place;   /* address and expected identity */
     uint64_t used_ms;              /* monotonic */
-    uint32_t calls;                /* running */
+    uint32_t calls;                /* in progress */
 };
-/* One log stream; outlives a client that goes away until its call is done. */
+/* One log stream. If the client disconnects, it lives until its call completes. */
 struct log_call {
     struct tt_http_call call; /* ctx is this struct */
-    struct agent *agent;      /* kept: outlives the call, which it counts */
-    struct agents *agents;    /* kept: of the worker */
-    struct api_request *rq;   /* NULL once the client went away */
-    struct tt_buf path;       /* call.path lies in it */
-    struct tt_buf held;       /* not yet taken by the client, or the agent's refusal */
-    bool is_socket;           /* as messages of a WebSocket */
-    bool streaming;           /* the response has begun */
-    bool done;                /* the agent's answer is complete */
+    struct agent *agent;      /* borrowed; its call count keeps it alive */
+    struct agents *agents;    /* borrowed from the worker */
+    struct api_request *rq;   /* NULL after the client disconnects */
+    struct tt_buf path;       /* storage for call.path */
+    struct tt_buf held;       /* not yet sent to the client, or the agent's error */
+    bool is_socket;           /* send as WebSocket messages */
+    bool streaming;           /* the response has started */
+    bool done;                /* the agent's response is complete */
 };
 
 /* ---- clients ---- */
@@ -122,7 +123,7 @@ static int agent_get(struct api_request *rq, const struct tt_agent_place *place,
     return TT_OK;
 }
 
-/* ---- the stream ---- */
+/* ---- streaming ---- */
 
 static void forget_held(struct log_call *log)
 {
@@ -147,7 +148,7 @@ static void log_cleanup(struct api_request *rq)
         return;
     }
     rq->op = NULL;
-    if (log->done) { /* only the client was waited for: no call is left that would free it */
+    if (log->done) { /* the call has completed, so nothing else will free it */
         log_free(log);
         return;
     }
@@ -155,7 +156,7 @@ static void log_cleanup(struct api_request *rq)
     tt_http_call_cancel(&log->call);
 }
 
-/* TT_EBUSY: nothing was taken. */
+/* Writes the buffered bytes. On TT_EBUSY, nothing was written. */
 static int log_write(const struct log_call *log)
 {
     struct tt_http_part part = {.bytes = tt_buf_view(&log->held)};
@@ -173,12 +174,12 @@ static void end_socket(struct api_request *rq)
 {
     TT_AUTO_BUF struct tt_buf message;
     tt_buf_init(&message, 16);
-    tt_websocket_put(&message, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* 1000 */
+    tt_websocket_put(&message, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* status 1000 */
     const struct tt_http_part part = {.bytes = tt_buf_view(&message)};
-    TT_IGNORE(tt_http_stream_write(rq->ex, &part, 1)); /* the connection's end says it, too */
+    TT_IGNORE(tt_http_stream_write(rq->ex, &part, 1)); /* closing the connection also signals the end */
 }
 
-/* Gives the client what it takes; ends its stream when all is said. */
+/* Sends as much as the client accepts, and ends the stream once the log is complete. */
 static void log_flush(struct log_call *log)
 {
     struct api_request *rq = log->rq;
@@ -216,7 +217,7 @@ static void log_drained(void *ctx, struct tt_http_exchange *ex)
     }
 }
 
-/* What a reader of logs says means nothing; when it leaves, the connection ends. */
+/* Ignores data from the client. Its disconnect ends the connection. */
 static void ignore_data(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes)
 {
     (void)ctx;
@@ -272,12 +273,12 @@ static void log_data(struct tt_http_call *call, struct tt_str bytes)
     if (log->streaming) {
         rq->op = NULL;
         log->rq = NULL;
-        api_stream_abort(rq); /* the client is too slow: a hole would go unseen */
+        api_stream_abort(rq); /* the client is too slow; a gap would go unnoticed */
     }
     tt_http_call_cancel(call);
 }
 
-/* The agent did not say 200: its reason becomes ours. */
+/* Fails the request with the agent's error, when the agent did not respond with 200. */
 static void log_refused(struct log_call *log, const struct tt_err *cause)
 {
     struct api_request *rq = log->rq;
@@ -286,7 +287,7 @@ static void log_refused(struct log_call *log, const struct tt_err *cause)
     int status = log->call.status;
     if (cause) {
         char text[512];
-        (void)tt_err_format(cause, text, sizeof text); /* cut is fine */
+        (void)tt_err_format(cause, text, sizeof text); /* truncation is harmless */
         (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the agent of node %s cannot be reached: %s",
                       log->agent->place.node, text);
     } else {
@@ -314,7 +315,7 @@ static void log_done(struct tt_http_call *call, const struct tt_err *err)
     }
     log->done = true;
     if (log->rq) {
-        log_flush(log); /* frees it, or the drained client will */
+        log_flush(log); /* frees it now or when the client drains */
     } else {
         log_free(log);
     }
@@ -365,7 +366,7 @@ static int log_from(struct api_request *rq, struct tt_version *version, struct t
     return r ? r : start_call(rq, agent, container, err);
 }
 
-/* As far as we speak it: the bytes as they are. */
+/* Accepts only the WebSocket subprotocol that carries raw bytes. */
 static int check_socket(const struct tt_http_request *http, struct tt_err *err)
 {
     struct tt_str offered = tt_http_handshake(http, "sec-websocket-protocol");
@@ -393,7 +394,7 @@ static int handle_log(struct api_request *rq, struct tt_err *err)
     return TT_FAIL(err, TT_ENOTFOUND, "the server could not find the requested resource");
 }
 
-/* ---- the feature ---- */
+/* ---- feature ---- */
 
 static int open_agents(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {

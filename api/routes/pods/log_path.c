@@ -1,4 +1,4 @@
-/* Every part is escaped: what a client wrote can only ever be one segment or one value. */
+/* Escapes every part, so that client input always stays within one path segment or query value. */
 #include "api/routes/pods/log_path.h"
 
 #include "lib/http/uri.h"

@@ -1,6 +1,8 @@
-/* The request target of a log on the agent's side: /containerLogs/NS/POD/CONTAINER?….
+/* Builds the request target of a log on the agent: /containerLogs/NS/POD/CONTAINER?QUERY.
  *
- * Ownership: appends to the caller's buffer. Thread: any. Errors: the buffer's. */
+ * Ownership: appends to the caller's buffer.
+ * Thread: any.
+ * Errors: recorded in the buffer. */
 #ifndef API_ROUTES_PODS_LOG_PATH_H
 #define API_ROUTES_PODS_LOG_PATH_H
 

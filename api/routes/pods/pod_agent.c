@@ -1,4 +1,4 @@
-/* Everything is looked up in one version: the pod's node is the one that has it now. */
+/* All lookups use one version, so the pod and its node are consistent. */
 #include "api/routes/pods/pod_agent.h"
 
 static bool has_container(yyjson_val *pod, const char *list, struct tt_str name)

@@ -1,12 +1,13 @@
-/* pods/NAME/proxy/… and services/NAME/proxy/…: an HTTP request to a port of a pod, by way of the
- * agent of its node, so that the servers need no way into the pods' network.
+/* Serves pods/NAME/proxy and services/NAME/proxy: forwards an HTTP request to a pod's port through
+ * its node's agent, so that servers need no route into the pod network.
  *
- * Happy path: target → tunnel to the agent, which connects to the pod → the request as HTTP/1.1,
- * over TLS if it has to be → the pod's answer, as it comes, but for links from its root, which get
- * the way here before them. What the client does not take is held, and the pod waits.
- * Who we are stays here: the client's credentials never travel on. Pages of pods come from the
- * API's own address; a browser is told to give them no rights of it (sandbox). Failure: before the
- * answer begins a Status; behind it the stream is cut. */
+ * Happy path: resolve the target, open a tunnel through the agent to the pod, send the request as
+ * HTTP/1.1 (over TLS if requested), and stream the response back, adding the proxy prefix to
+ * root-relative links. Bytes that the client has not accepted are buffered, and the pod is paused.
+ *
+ * The client's credentials are never forwarded. Pages are served from the API's origin, so a
+ * sandbox policy denies them that origin's privileges. Failure: a Status before the response
+ * starts; afterwards the stream is aborted. */
 #include "api/routes/features.h"
 #include "api/routes/pods/connect.h"
 #include "api/routes/pods/proxy_links.h"
@@ -20,23 +21,23 @@ enum {
     HELD_MAX = 1 << 20,
     HEADERS_MAX = 20,
     PIECE_MAX = 64 << 10,
-    TLS_MORE = 128 << 10, /* what TLS adds to a request, and more */
+    TLS_MORE = 128 << 10, /* generous allowance for TLS overhead */
 };
 
-/* Outlives a client that goes away until its tunnel is closed. */
+/* One proxied request. If the client disconnects, it lives until its tunnel is closed. */
 struct passage {
-    struct api_request *rq;            /* NULL: answered, or the client went away */
-    struct tt_http_tunnel *tunnel;     /* frees itself; NULL: closed */
-    struct tt_http_response *response; /* owned; the pod's answer */
-    struct tt_buf head;                /* of the request; with TLS all of it */
-    struct tt_str rest;                /* of the body, in rq: not yet sent; with TLS none */
-    struct tt_tls_pipe *tls;           /* owned; NULL: in the clear */
-    struct tt_buf sealed;              /* what TLS wants to be sent */
-    size_t sealed_sent;                /* of it */
-    struct proxy_links links;          /* of a page in HTML */
-    struct tt_buf held;                /* of the answer, not yet taken by the client */
-    bool is_streaming;                 /* the answer has begun */
-    bool is_complete;                  /* and is whole */
+    struct api_request *rq;            /* NULL after the response or a disconnect */
+    struct tt_http_tunnel *tunnel;     /* frees itself; NULL once closed */
+    struct tt_http_response *response; /* owned; parses the pod's response */
+    struct tt_buf head;                /* request head; with TLS, the whole request */
+    struct tt_str rest;                /* unsent part of rq's body; empty with TLS */
+    struct tt_tls_pipe *tls;           /* owned; NULL for plaintext */
+    struct tt_buf sealed;              /* TLS output to send */
+    size_t sealed_sent;                /* bytes of ciphertext already sent */
+    struct proxy_links links;          /* link rewriter for HTML */
+    struct tt_buf held;                /* response bytes not yet sent to the client */
+    bool is_streaming;                 /* the response has started */
+    bool is_complete;                  /* the response is complete */
 };
 
 static void passage_free(struct passage *passage)
@@ -49,7 +50,7 @@ static void passage_free(struct passage *passage)
     tt_free(passage);
 }
 
-/* The request no longer waits for it. */
+/* Detaches the call from its request, and closes or frees it. */
 static void leave(struct passage *passage)
 {
     passage->rq = NULL;
@@ -67,9 +68,10 @@ static void proxy_cleanup(struct api_request *rq)
     }
 }
 
-/* ---- the answer ---- */
+/* ---- response ---- */
 
-/* Gives the client what it takes; ends its stream when all is said. False: it has to read first. */
+/* Sends the buffered bytes, and ends the stream if the response is complete. Returns false if the
+ * client must drain first. */
 static bool flush(struct passage *passage)
 {
     struct api_request *rq = passage->rq;
@@ -89,13 +91,13 @@ static void client_drained(void *ctx, struct tt_http_exchange *ex)
     (void)ctx;
     const struct api_request *rq = tt_http_user(ex);
     struct passage *passage = rq->op;
-    bool ends = passage && passage->is_complete; /* with this flush, and is gone then */
+    bool ends = passage && passage->is_complete; /* this flush then frees the call */
     if (passage && flush(passage) && !ends && passage->tunnel) {
         tt_http_tunnel_pause(passage->tunnel, false);
     }
 }
 
-/* Headers of one connection, and what is ours to say. */
+/* Excludes hop-by-hop headers and those that the proxy sets itself. */
 static bool goes_on(struct tt_str name)
 {
     static const char *const own[] = {"connection",        "keep-alive", "proxy-connection",
@@ -108,7 +110,7 @@ static bool goes_on(struct tt_str name)
     return !is_own;
 }
 
-/* The way to the root of the pod's server is the path of the request without what is below it. */
+/* Returns the proxy prefix: the request path without the part meant for the pod. */
 static struct tt_str root_of(const struct api_request *rq)
 {
     struct tt_str path = rq->http->path;
@@ -116,7 +118,7 @@ static struct tt_str root_of(const struct api_request *rq)
     return tt_str_ends(path, rest) ? tt_str_head(path, path.len - rest.len) : TT_STR("");
 }
 
-/* Links of other answers are not ours to find. */
+/* Enables link rewriting for HTML responses only. */
 static void look_for_page(struct passage *passage, const struct tt_http_header *header)
 {
     bool is_type = tt_str_eq_c(header->name, "content-type");
@@ -128,7 +130,7 @@ static void look_for_page(struct passage *passage, const struct tt_http_header *
     }
 }
 
-/* A redirection within the pod's server stays there. */
+/* Adds the proxy prefix to a root-relative redirect. */
 static struct tt_http_header redirected(const struct passage *passage, struct tt_http_header header)
 {
     struct proxy_links links;
@@ -171,9 +173,9 @@ static void answer_goes_on(void *ctx, struct tt_str bytes)
     proxy_links_write(&passage->links, bytes, &passage->held);
 }
 
-/* ---- the tunnel ---- */
+/* ---- tunnel ---- */
 
-/* What TLS made, as the tunnel takes it. */
+/* Sends as much TLS output as the tunnel accepts. */
 static int send_sealed(struct passage *passage)
 {
     int r = TT_OK;
@@ -191,7 +193,7 @@ static int send_sealed(struct passage *passage)
     return r;
 }
 
-/* The head, then the body as the tunnel takes it. */
+/* Sends the head, then as much of the body as the tunnel accepts. */
 static void send_more(struct passage *passage)
 {
     int r = passage->tls ? send_sealed(passage) : TT_OK;
@@ -215,7 +217,7 @@ static void take_answer(struct passage *passage, struct tt_str bytes)
     enum tt_http_response_state state = tt_http_response_read(passage->response, &bytes);
     passage->is_complete = state == TT_HTTP_RESPONSE_DONE;
     if ((state != TT_HTTP_RESPONSE_MORE && !passage->is_complete) || !tt_buf_ok(&passage->held)) {
-        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed tells the client */
+        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed reports it to the client */
     } else if (passage->is_streaming && !flush(passage)) {
         tt_http_tunnel_pause(passage->tunnel, true);
     }
@@ -235,7 +237,7 @@ static void tunnel_data(void *ctx, struct tt_str bytes)
     }
     int r = tt_tls_pipe_step(passage->tls, bytes, &passage->sealed, &opened, NULL);
     if (r != TT_OK || !tt_buf_ok(&passage->sealed) || !tt_buf_ok(&opened)) {
-        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed tells the client */
+        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed reports it to the client */
         return;
     }
     send_more(passage);
@@ -247,10 +249,10 @@ static void tunnel_data(void *ctx, struct tt_str bytes)
 static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
 {
     struct passage *passage = ctx;
-    (void)headers; /* there is nothing to agree on */
+    (void)headers; /* nothing is negotiated */
     (void)header_count;
     if (passage->tls) {
-        tunnel_data(passage, TT_STR_NONE); /* TLS begins */
+        tunnel_data(passage, TT_STR_NONE); /* start the TLS handshake */
     } else {
         send_more(passage);
     }
@@ -289,7 +291,7 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
     if (!passage->is_complete || !tt_buf_ok(&passage->held)) {
         tell_failure(passage, err);
     } else if (!was_complete) {
-        (void)flush(passage); /* else the client reads first: drained */
+        (void)flush(passage); /* on false, client_drained continues */
     }
 }
 
@@ -323,8 +325,8 @@ static int write_head(const struct api_request *rq, const struct tt_pod_port *ta
     return tt_buf_ok(head) ? TT_OK : api_no_memory(err);
 }
 
-/* The whole request goes through TLS at once. A certificate is not checked: where the tunnel leads
- * is known, and nobody signs for pods. */
+/* Passes the whole request to TLS at once. The certificate is not verified, because the tunnel's
+ * destination is known and no CA signs for pods. */
 static int begin_tls(struct passage *passage, struct tt_err *err)
 {
     tt_buf_str(&passage->head, passage->rest);
@@ -391,7 +393,7 @@ static int proxy_from(struct api_request *rq, struct tt_version *version, struct
     return TT_OK;
 }
 
-/* Relative links of a page mean what is below it only when its own address ends with a slash. */
+/* Redirects to the path with a trailing slash, which a page's relative links need. */
 static int add_slash(struct api_request *rq, struct tt_err *err)
 {
     const struct tt_http_request *http = rq->http;

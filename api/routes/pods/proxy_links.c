@@ -1,22 +1,24 @@
-/* text → < → tag's name → (attribute's name → = → value)… → > → text, or the raw text of a script
+/* A state machine that consumes one byte per step:
  *
- * Each state takes one byte and says which comes next. The slash that a value begins with is held
- * back until the byte behind it is there: "//host" is another server. */
+ *   text → < → tag name → (attribute name → = → value)... → > → text, or raw script text
+ *
+ * A value's leading slash is held back until the next byte arrives, because "//host" refers to
+ * another server. */
 #include "api/routes/pods/proxy_links.h"
 
 enum link_state {
     TEXT,
-    OPENED,     /* behind "<" */
-    TAG,        /* in its name */
-    BETWEEN,    /* attributes */
-    ATTRIBUTE,  /* in its name */
-    EQUALS,     /* behind it */
-    VALUE,      /* in one that does not matter, or no longer */
-    FIRST,      /* byte of a link's value, behind its quote */
-    SLASH,      /* a link's value began with one, which is not written yet */
-    CLOSING,    /* anything up to ">" */
-    RAW,        /* of scripts and styles */
-    RAW_OPENED, /* behind "<" there */
+    OPENED,     /* after "<" */
+    TAG,        /* in a tag name */
+    BETWEEN,    /* between attributes */
+    ATTRIBUTE,  /* in an attribute name */
+    EQUALS,     /* after "=" */
+    VALUE,      /* in a value that needs no (more) rewriting */
+    FIRST,      /* at the first byte of a quoted link */
+    SLASH,      /* after a link's leading slash, not yet written */
+    CLOSING,    /* skipping to ">" */
+    RAW,        /* in a script or style */
+    RAW_OPENED, /* after "<" in a script or style */
     LINK_STATES,
 };
 

@@ -1,7 +1,9 @@
-/* What a proxied request is for: "NAME", "NAME:PORT" or "SCHEME:NAME:PORT" of a Pod or a Service.
+/* Resolves the target of a proxied request: "NAME", "NAME:PORT" or "SCHEME:NAME:PORT" of a Pod or
+ * Service.
  *
- * Ownership: texts live in the request's arena. Thread: that of the worker. Errors: as of
- * tt_pod_port_find; TT_EBADREQUEST for another form. */
+ * Ownership: strings live in the request's arena.
+ * Thread: the worker's.
+ * Errors: those of tt_pod_port_find; TT_EBADREQUEST for any other form. */
 #ifndef API_ROUTES_PODS_PROXY_TARGET_H
 #define API_ROUTES_PODS_PROXY_TARGET_H
 
@@ -9,7 +11,7 @@
 #include "api/serve/worker.h"
 
 struct api_proxy_target {
-    struct tt_pod_port port; /* of the pod that answers */
+    struct tt_pod_port port; /* the selected pod and port */
     bool is_tls;             /* the scheme is https */
 };
 int api_proxy_find(struct api_request *rq, struct tt_version *version,

@@ -1,10 +1,10 @@
-/* pods/NAME/exec, attach, portforward: the API server authorises, finds the agent of the pod's node
- * and passes the client's protocol on, byte by byte (lib/http/splice.h).
+/* Serves pods/NAME/exec, attach and portforward. The server authorizes the request, finds the agent
+ * of the pod's node and relays the client's protocol byte by byte (lib/http/splice.h).
  *
- * Happy path: pod → node → agent, asked for the same upgrade → 101 → bytes. The connection to the
- * agent serves this session alone and ends with it, so that nothing else can travel on it.
- * The stream is guarded like a watch: when the right ends, it is cut (api/serve/guard.c).
- * Failure: a refusal of the agent keeps its meaning; an agent that cannot be reached is a 503. */
+ * Happy path: the same upgrade is requested from the agent, and bytes flow after its 101. The agent
+ * connection is dedicated to the session and ends with it, so nothing else can use it. Like a
+ * watch, the stream is aborted when its permission is revoked (api/serve/guard.c). Failure: the
+ * agent's error is passed on; an unreachable agent is a 503. */
 #include "api/routes/features.h"
 #include "api/routes/pods/connect.h"
 #include "api/routes/pods/pod_agent.h"
@@ -13,7 +13,7 @@
 
 enum { PATH_MAX_SIZE = 40 << 10 };
 
-/* ---- the stream ---- */
+/* ---- streaming ---- */
 
 static void session_cleanup(struct api_request *rq)
 {
@@ -57,7 +57,8 @@ static void agent_ended(void *ctx, const struct tt_err *err)
 
 /* ---- start ---- */
 
-/* What the agent calls it; the query goes with it as it came, but the container is ours to say. */
+/* Builds the path on the agent. The query is forwarded unchanged, but the server resolves the
+ * container. */
 static int write_path(struct api_request *rq, struct tt_str container, struct tt_buf *path,
                       struct tt_err *err)
 {

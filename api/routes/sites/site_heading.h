@@ -1,20 +1,22 @@
-/* What a site's POST to its link says of itself, in its query: "id=7&status=200", "…&more",
- * "…&warning=text&warning=text", or "id=7&ask".
+/* Parses the query of a site's POST to its link: "id=7&status=200", optionally followed by "&more"
+ * or "&warning=text&warning=text"; or "id=7&ask".
  *
- * Ownership: results borrow from the query. Thread: any. Errors: false. */
+ * Ownership: results borrow from the query.
+ * Thread: any.
+ * Errors: false for a malformed query. */
 #ifndef API_ROUTES_SITES_SITE_HEADING_H
 #define API_ROUTES_SITES_SITE_HEADING_H
 
 #include "base/buf.h"
 
 struct site_heading {
-    uint64_t id, status; /* of the question; HTTP's */
-    bool is_ask;         /* it wants what the client says, and has no status */
-    bool has_more;       /* further pieces follow */
-    struct tt_str rest;  /* warnings */
+    uint64_t id, status; /* request ID and HTTP status */
+    bool is_ask;         /* fetches the client's data; has no status */
+    bool has_more;       /* more chunks follow */
+    struct tt_str rest;  /* the encoded warnings */
 };
 bool site_heading_parse(struct tt_str query, struct site_heading *ret);
-/* A line each. */
+/* Decodes the warnings in `rest` and appends one per line. */
 void site_heading_warnings(struct tt_str rest, struct tt_buf *warnings);
 
 #endif

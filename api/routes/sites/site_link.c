@@ -1,17 +1,20 @@
-/* sites/NAME/proxy/…: a request to another cluster, over a connection that its link opened here.
+/* Serves sites/NAME/proxy: forwards a request to a site over the link that its site agent opened.
  *
- *   client → its worker → message → the worker that has the link → a line of JSON to the link
- *   client ← its worker ← message ← that worker ← POST sites/NAME/link with the answer
+ *   client → its worker → message → the link's worker → a line of JSON on the link
+ *   client ← its worker ← message ← the link's worker ← POST sites/NAME/link (response)
  *
- * GET sites/NAME/link is the link: a stream of questions, which `tuttid site` keeps open at every
- * server it knows. It asks its own cluster in the name of who asks here, and that cluster judges;
- * here only number, size and time are bounded, for all and for each user. The body of a change
- * stays here until the site asks for it: before that a lost link has changed nothing, and behind it
- * nobody knows; so the first may be tried again, and the second is told as it is. What goes on for
- * longer (watches, logs, sessions) begins in the same way, and becomes a stream (site_stream.h)
- * when the site says that more is to come. Failure: no link here, one that is busy, one that says
- * nothing in time, one that goes away: each is told the client. A link that was silent several
- * times in a row is cut, since its connection may be dead: a living one comes back at once. */
+ * The link is GET sites/NAME/link, a stream of requests that `tuttid site` keeps open to every
+ * server it knows. The site agent impersonates the user, and the site authorizes the request. This
+ * server only limits count, size and time, in total and per user.
+ *
+ * A write's body stays here until the site fetches it. If the link is lost before that, nothing has
+ * changed and the client may retry; afterwards, the outcome is reported as unknown. Long-running
+ * requests (watches, logs, sessions) start the same way, and become a stream (site_stream.h) when
+ * the site reports that more follows.
+ *
+ * Failure: a missing, busy, unresponsive or lost link is reported to the client. After several
+ * consecutive timeouts the link is aborted, because its connection may be dead; a live site agent
+ * reconnects immediately. */
 #include "api/client/site_request.h"
 #include "api/routes/features.h"
 #include "api/routes/pods/connect.h"
@@ -21,19 +24,19 @@
 #include "base/rng.h"
 
 enum {
-    ASKED_MAX = 64,      /* questions that a worker waits for, of all sites */
-    ASKED_LINK_MAX = 16, /* of one link */
-    CHANGES_MAX = 48,    /* of all sites: they may take long, and others want to look meanwhile */
+    ASKED_MAX = 64,      /* pending requests per worker, for all sites */
+    ASKED_LINK_MAX = 16, /* per link */
+    CHANGES_MAX = 48,    /* for all sites; slow writes must not starve reads */
     CHANGES_LINK_MAX = 12,
     CHANGES_USER_MAX = 16,
     CHANGES_USER_LINK_MAX = 8,
-    BODIES_SIZE_MAX = 16 << 20, /* of changes that a worker holds until sites take them */
-    STREAMS_MAX = 256,          /* that a worker has links of */
+    BODIES_SIZE_MAX = 16 << 20, /* write bodies per worker, until sites fetch them */
+    STREAMS_MAX = 256,          /* per worker */
     STREAMS_LINK_MAX = 32,
-    USER_PART = 2,          /* one user gets half of what is asked and of the streams, at most */
-    WAIT_MS = 1500,         /* the site gives its own cluster one second */
-    WAIT_STREAM_MS = 10000, /* until it begins: a session needs a node's runtime */
-    WAIT_CHANGE_MS = 45000, /* once the site has it: more than proxy.c takes for all its steps */
+    USER_PART = 2,          /* a user gets at most half of the requests and streams */
+    WAIT_MS = 1500,         /* the site allows its own cluster one second */
+    WAIT_STREAM_MS = 10000, /* until it starts; a session needs a node's runtime */
+    WAIT_CHANGE_MS = 45000, /* after the fetch; exceeds all steps of the site's proxy.c */
     SILENT_MAX = 3,
     LINE_SIZE_MAX = 32 << 10,
     ANSWER_SIZE_MAX = 2 << 20,
@@ -42,50 +45,51 @@ enum {
 };
 #define WAY_BACK UINT32_MAX
 
-/* What one worker has. */
+/* Per-worker state. */
 struct links {
-    struct tt_api_worker *worker; /* kept */
-    struct tt_list open;          /* struct link by node; the newest first */
-    struct tt_list asked;         /* struct question by node: an answer is waited for */
-    uint32_t asked_count;         /* in asked */
-    uint32_t stream_count;        /* of all links */
-    size_t body_size;             /* of the bodies of those in asked */
-    uint64_t id;                  /* of the last question; from a random one on */
+    struct tt_api_worker *worker; /* borrowed */
+    struct tt_list open;          /* struct link, by node; newest first */
+    struct tt_list asked;         /* struct proxy_request, by node; awaiting a response */
+    uint32_t asked_count;
+    uint32_t stream_count;        /* over all links */
+    size_t body_size;             /* total size of the pending bodies */
+    uint64_t id;                  /* last request ID; starts at a random value */
 };
-/* The stream to a site; in the arena of its request. */
+/* The request stream to a site. Lives in the arena of its HTTP request. */
 struct link {
     struct tt_list node;                           /* in links.open */
-    struct links *links;                           /* kept */
+    struct links *links;                           /* borrowed */
     struct api_request *rq;                        /* its subject is the site */
-    uint32_t asked_count;                          /* of its questions in links.asked */
-    uint32_t silent_count;                         /* of the last ones that had no answer in time */
-    bool takes_changes;                            /* it said so: older ones would only read */
-    struct site_stream *streams[STREAMS_LINK_MAX]; /* until their clients left; NULL: free */
+    uint32_t asked_count;                          /* this link's requests in links.pending */
+    uint32_t silent_count;                         /* consecutive timeouts */
+    bool takes_changes;                            /* the site agent supports writes; older ones do not */
+    struct site_stream *streams[STREAMS_LINK_MAX]; /* kept until the client leaves; NULL if free */
 };
-/* Goes to the workers in turn, stays with one that has a link, and ends where it began. */
+/* A proxied request. It visits the workers in turn, stays with one that has the site's link, and
+ * returns to its origin. */
 struct question {
-    struct tt_msg msg;            /* from worker to worker */
-    struct tt_api_worker *origin; /* of rq; answers and frees */
-    struct api_request *rq;       /* NULL once the client went away */
-    char *site, *user, *path;     /* owned; whose link, who asks, what */
+    struct tt_msg msg;            /* passed from worker to worker */
+    struct tt_api_worker *origin; /* the client's worker; responds and frees */
+    struct api_request *rq;       /* NULL after the client disconnects */
+    char *site, *user, *path;     /* owned */
     char *accept;                 /* owned; may be "" */
-    bool is_stream;               /* its answer is passed on as it comes */
-    const char *method;           /* static; without a stream, all but GET is a change */
-    char *sent_type, *key;        /* owned; of a change: its content type, Tutti-Request-Id; "" */
-    struct tt_buf body;           /* owned; of a change, until the site has it */
-    bool is_taken;                /* the site has the change, and may have made it */
-    char *upgrade;                /* owned; the protocol of a session; "": none */
-    struct tt_buf header;         /* owned; of that protocol, from the client */
-    uint32_t next;                /* index of the worker that is visited, or WAY_BACK */
-    struct tt_list node;          /* in links.asked; self otherwise */
-    struct link *link;            /* while in links.asked */
-    uint64_t id, deadline_ms;     /* likewise; the deadline is monotonic */
-    int status;                   /* of the answer, HTTP's */
-    char type[TYPE_SIZE];         /* its content type */
-    struct tt_buf answer;         /* owned; its body */
-    struct tt_buf warnings;       /* owned; a line each */
-    struct site_stream *stream;   /* with a stream's first answer, on its way to the origin */
-    struct tt_err failure;        /* why there is none; code 0: there is one */
+    bool is_stream;               /* the response is streamed */
+    const char *method;           /* static; except for streams, all but GET are writes */
+    char *sent_type, *key;        /* owned; a write's content type and Tutti-Request-Id, or "" */
+    struct tt_buf body;           /* owned; a write's body, until the site fetches it */
+    bool is_taken;                /* the site fetched the write and may have applied it */
+    char *upgrade;                /* owned; a session's protocol, or "" */
+    struct tt_buf header;         /* owned; the client's handshake headers */
+    uint32_t next;                /* worker to visit, or TO_ORIGIN */
+    struct tt_list node;          /* in links.pending; otherwise self-linked */
+    struct link *link;            /* valid while in links.pending */
+    uint64_t id, deadline_ms;     /* valid while pending; the deadline is monotonic */
+    int status;                   /* HTTP status of the response */
+    char type[TYPE_SIZE];         /* content type of the response */
+    struct tt_buf answer;         /* owned; response body */
+    struct tt_buf warnings;       /* owned; one per line */
+    struct site_stream *stream;   /* carried to the origin with the first response */
+    struct tt_err failure;        /* code is 0 if there is a response */
 };
 
 static void question_free(struct question *question)
@@ -104,7 +108,7 @@ static void question_free(struct question *question)
     tt_free(question);
 }
 
-/* ---- from worker to worker ---- */
+/* ---- routing between workers ---- */
 
 static void visit(struct tt_msg *msg);
 
@@ -118,10 +122,10 @@ static void send_back(struct question *question)
 {
     question->next = WAY_BACK;
     int r = post_to(question->origin, question);
-    TT_ASSERT(r == TT_OK); /* it is held until then */
+    TT_ASSERT(r == TT_OK); /* the origin is held until then */
 }
 
-/* To the next worker that runs; back when there is none. */
+/* Sends the request to the next running worker, or back to the origin if none is left. */
 static void send_on(struct question *question)
 {
     struct tt_api *api = question->origin->api;
@@ -138,7 +142,7 @@ static void send_on(struct question *question)
     send_back(question);
 }
 
-/* ---- questions that are out ---- */
+/* ---- pending requests ---- */
 
 static bool is_change(const struct question *question)
 {
@@ -188,7 +192,8 @@ static void write_line(const struct question *question, struct tt_buf *buf)
     tt_buf_char(buf, '\n');
 }
 
-/* Nobody waits for the rest. A link that does not take even this is dead, or will be. */
+/* Notifies the site that the request is cancelled. Aborts a link that cannot accept even this
+ * line. */
 static void write_gone(const struct link *link, uint64_t id)
 {
     TT_AUTO_BUF struct tt_buf line;
@@ -201,9 +206,9 @@ static void write_gone(const struct link *link, uint64_t id)
 }
 
 struct tally {
-    uint32_t count, of_link; /* questions; of them those to this site */
-    uint32_t of_user;        /* that this user asks */
-    uint32_t of_both;        /* and this site */
+    uint32_t count, of_link; /* all requests; those to this site */
+    uint32_t of_user;        /* by this user */
+    uint32_t of_both;        /* by this user to this site */
 };
 
 static struct tally count_asked(const struct link *link, const char *user, bool only_changes)
@@ -223,7 +228,7 @@ static struct tally count_asked(const struct link *link, const char *user, bool 
     return tally;
 }
 
-/* Neither one user nor one site nor all changes together keep others from asking. */
+/* Limits writes, so that no user, no site and not all writes together can starve other requests. */
 static int check_changes(const struct link *link, const struct question *question,
                          struct tt_err *err)
 {
@@ -240,7 +245,7 @@ static int check_changes(const struct link *link, const struct question *questio
                : TT_FAIL(err, TT_EBUSY, "too many changes wait for site %s", question->site);
 }
 
-/* Looks may wait for seconds, too. */
+/* Limits each user's requests, because reads can also wait for seconds. */
 static int check_user(const struct link *link, const struct question *question, struct tt_err *err)
 {
     const struct tally is = count_asked(link, question->user, false);
@@ -267,7 +272,7 @@ static int check_room(const struct link *link, const struct question *question, 
     return r == TT_OK ? check_user(link, question, err) : r;
 }
 
-/* Writes it to the link, and waits; else question->failure says why not. */
+/* Writes the request to the link and marks it pending. On failure, sets req->failure. */
 static void ask(struct link *link, struct question *question)
 {
     struct links *links = link->links;
@@ -305,7 +310,7 @@ static struct link *find_link(const struct links *links, struct tt_str site)
     return NULL;
 }
 
-/* What the site's API wants its client to know goes on to the client. */
+/* Forwards the warnings of the site's API to the client. */
 static void pass_warnings(const struct question *question, struct api_request *rq)
 {
     struct tt_str rest = tt_buf_view(&question->warnings);
@@ -369,8 +374,8 @@ static void client_left(struct api_request *rq)
     question->rq = NULL;
 }
 
-/* Is it passed on as it comes? What goes on until somebody leaves is, and a log, which may be of
- * any size and is read by a node first. A query that cannot be read is the site's to refuse. */
+/* Reports whether the response must be streamed: open-ended requests, and logs, which can have any
+ * size and come from a node. A malformed query is left for the site to reject. */
 static bool is_stream(struct api_request *rq)
 {
     struct api_query query = {.watch = false};
@@ -381,7 +386,7 @@ static bool is_stream(struct api_request *rq)
               (query.watch || query.follow))));
 }
 
-/* NULL: a site is not asked with it. */
+/* Returns NULL for a method that cannot be proxied to a site. */
 static const char *method_of(const struct tt_http_request *http)
 {
     static const char *const names[] = {
@@ -465,7 +470,7 @@ static int handle_proxy(struct api_request *rq, struct tt_err *err)
 
 /* ---- the site ---- */
 
-/* An administrator may everything, but a link is the site itself. */
+/* Only the site itself may use its link, not even an administrator. */
 static int check_site(const struct api_request *rq, struct tt_err *err)
 {
     return rq->subject.kind == TT_SUBJECT_SITE && tt_str_eq(rq->subject.site, rq->path.name)
@@ -474,7 +479,7 @@ static int check_site(const struct api_request *rq, struct tt_err *err)
                          TT_STR_ARG(rq->path.name));
 }
 
-/* Never a code that clients repeat by themselves. */
+/* Reports an unknown outcome, with a code that clients do not retry automatically. */
 static int fail_unknown(struct question *question)
 {
     return TT_FAIL(&question->failure, TT_ETIMEOUT,
@@ -510,7 +515,7 @@ static void link_lost(struct api_request *rq)
 
 static void link_drained(void *ctx, struct tt_http_exchange *ex)
 {
-    (void)ctx; /* questions that find it full are refused, none is kept */
+    (void)ctx; /* requests are rejected, not queued, when it is full */
     (void)ex;
 }
 
@@ -524,18 +529,19 @@ static int handle_link(struct api_request *rq, struct tt_err *err)
     }
     *link = (struct link){
         .links = links, .rq = rq, .takes_changes = tt_str_eq_c(rq->http->query, "changes")};
-    link->node.next = links->open.next; /* first: an older one may be dead */
+    link->node.next = links->open.next; /* insert first: an older link may be dead */
     link->node.prev = &links->open;
     links->open.next->prev = &link->node;
     links->open.next = &link->node;
     rq->op = link;
     rq->cleanup = link_lost;
     api_stream_begin(rq, "application/x-ndjson", link_drained);
-    const struct tt_http_part hello = {.bytes = TT_STR("\n")}; /* the link knows that it is open */
+    const struct tt_http_part hello = {.bytes = TT_STR("\n")}; /* signals to the site agent that the link is open */
     return tt_http_stream_write(rq->ex, &hello, 1);
 }
 
-/* Pages of a site come from this cluster's address: no browser may take them for its own. */
+/* Restricts the content type, because responses are served from this cluster's origin and a browser
+ * must not run them as its pages. */
 static void take_type(struct question *question, struct tt_str type)
 {
     bool is_json = tt_str_starts(type, TT_STR("application/json"));
@@ -589,7 +595,7 @@ static bool may_follow(const struct link *link, const char *user)
            of_both < STREAMS_LINK_MAX / USER_PART;
 }
 
-/* More is to come behind the first answer. question->failure says why not. */
+/* Turns the request into a stream after its first response. On failure, sets req->failure. */
 static void begin_stream(struct link *link, struct question *question)
 {
     const struct site_stream_config config = {.at_link = link->links->worker,
@@ -640,7 +646,7 @@ static int go_on(struct api_request *rq, const struct site_heading *heading, str
                            : site_stream_give(stream, rq, &piece, err);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void take_answer(struct api_request *rq, struct question *question,
                         const struct site_heading *heading)
@@ -660,7 +666,7 @@ static void take_answer(struct api_request *rq, struct question *question,
     send_back(question);
 }
 
-/* The site is about to make the change. */
+/* Sends a write's body to the site, which is about to apply it. */
 static void hand_over(struct api_request *rq, struct question *question)
 {
     question->is_taken = true;
@@ -682,7 +688,7 @@ static int handle_answer(struct api_request *rq, struct tt_err *err)
     }
     struct link *link = find_link(links, rq->subject.site);
     if (link != NULL) {
-        link->silent_count = 0; /* it lives, however late it answers */
+        link->silent_count = 0; /* even a late response shows that the link is alive */
     }
     struct question *question = find_question(links, rq->subject.site, heading.id);
     if (question != NULL && heading.is_ask && is_change(question) && !question->is_taken) {
@@ -700,15 +706,15 @@ static int handle_answer(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- the feature ---- */
+/* ---- feature ---- */
 
 static int open_links(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {
     (void)err;
     struct links *links = TT_NEW(struct links);
     links->worker = worker;
-    /* A late answer may come to another worker, or to a server that began anew: its number must not
-     * be that of somebody else's question. Links read it as a signed one. */
+    /* A late response may reach another worker or a restarted server, so IDs start at a random
+     * value to avoid matching an unrelated request. Site agents parse them as signed. */
     links->id = tt_random_u64() >> 2;
     tt_list_init(&links->open);
     tt_list_init(&links->asked);
@@ -748,7 +754,7 @@ static void tick_links(void *state, struct tt_version *version)
     while ((question = find_late(links, now_ms)) != NULL) {
         struct link *link = question->link;
         uint64_t id = question->is_stream ? question->id : 0;
-        bool is_slow = question->is_stream || question->is_taken; /* which says nothing of it */
+        bool is_slow = question->is_stream || question->is_taken; /* not a sign of a dead link */
         take_off(question);
         (void)fail_late(question);
         send_back(question);

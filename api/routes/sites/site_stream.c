@@ -1,11 +1,14 @@
-/* Both halves lie in one struct; what crosses are the four messages in it. Whoever runs a message
- * has what belongs to it until he posts it on.
+/* Both halves live in one struct and communicate through its four messages. The worker that runs a
+ * message owns the message's data until it posts it again.
  *
- *   down: a piece of the site's →, ← it was taken       up: what the client says ←, → it was taken
- *   cut: the link is lost →                             gone: the client left ←, → nothing follows
- * Mailboxes keep the order, so behind `gone` nothing comes from the client's worker, and behind its
- * answer nothing from the link's: the client's worker frees all then. Both loops are held that
- * long. Failure: of the link, `cut` aborts the client's answer, which brings `gone`. */
+ *   down     link → client: a chunk from the site      client → link: consumed
+ *   up       client → link: data from the client       link → client: consumed
+ *   aborted  link → client: the link was lost
+ *   closed   client → link: the client left            link → client: nothing follows
+ *
+ * Mailboxes preserve order, so `closed` is the last message in each direction, and the client's
+ * worker frees the stream when it returns. Both loops are held until then. Failure: if the link is
+ * lost, `aborted` ends the client's response, which triggers `closed`. */
 #include "api/routes/sites/site_stream.h"
 
 #include "api/client/site_request.h"
@@ -13,33 +16,33 @@
 enum {
     PIECE_SIZE_MAX = 256 << 10,
     SAID_PIECE_MAX = 64 << 10,
-    SAID_PAUSE = 64 << 10, /* beyond it a client is not read */
+    SAID_PAUSE = 64 << 10, /* reading from the client pauses above this */
     SAID_SIZE_MAX = 1 << 20,
 };
 
 struct piece {
-    struct tt_msg msg;   /* there and back */
-    struct tt_buf bytes; /* of whoever has msg */
+    struct tt_msg msg;   /* travels in both directions */
+    struct tt_buf bytes; /* owned by the holder of msg */
 };
 struct site_stream {
-    struct site_stream_config config; /* constant, but for left */
+    struct site_stream_config config; /* constant, except for left */
     char *user;                       /* owned; constant */
-    struct piece down, up;            /* see above */
-    struct site_stream_piece kind;    /* goes with down */
-    struct tt_msg cut, gone;          /* see above */
+    struct piece down, up;
+    struct site_stream_piece kind;    /* travels with down */
+    struct tt_msg cut, gone;
     /* The link's half. */
-    struct api_request *giving; /* waits until down was taken; NULL: none */
-    struct api_request *asking; /* waits for up; NULL: none */
-    bool is_down_away;          /* no further piece can be taken */
-    bool is_up_here;            /* and waits for `asking` */
+    struct api_request *giving; /* waits until down is consumed; may be NULL */
+    struct api_request *asking; /* waits for up; may be NULL */
+    bool is_down_away;          /* down is in flight; no new chunk is accepted */
+    bool is_up_here;            /* up is waiting for `pull` */
     /* The client's half. */
-    struct api_request *rq; /* NULL: gone */
-    struct tt_buf said;     /* by the client; not sent yet */
-    bool is_down_here;      /* and waits until the client reads */
-    bool is_up_away;        /* `said` waits for it */
+    struct api_request *rq; /* NULL after the client leaves */
+    struct tt_buf said;     /* from the client; not yet sent */
+    bool is_down_here;      /* down is waiting for the client to read */
+    bool is_up_away;        /* up is in flight; `input` must wait */
 };
 
-/* Both loops run while there is a stream. */
+/* Posting cannot fail, because both loops are held while the stream exists. */
 static void post(const struct tt_api_worker *worker, struct tt_msg *msg,
                  void (*run)(struct tt_msg *))
 {
@@ -216,7 +219,7 @@ static void client_left(struct api_request *rq)
     post(stream->config.at_link, &stream->gone, client_is_gone);
 }
 
-/* Gives the client the piece that is here, unless he has to read first. */
+/* Writes the pending chunk to the client, unless the client must drain first. */
 static void hand_down(struct site_stream *stream)
 {
     const struct tt_http_part part = {.bytes = tt_buf_view(&stream->down.bytes)};
@@ -282,7 +285,7 @@ static void client_data(void *ctx, struct tt_http_exchange *ex, struct tt_str by
     struct api_request *rq = tt_http_user(ex);
     struct site_stream *stream = rq->op;
     tt_buf_str(&stream->said, bytes);
-    if (!tt_buf_ok(&stream->said)) { /* cannot be: it was paused long before */
+    if (!tt_buf_ok(&stream->said)) { /* unreachable: reading was paused much earlier */
         api_stream_abort(rq);
         return;
     }

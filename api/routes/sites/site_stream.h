@@ -1,13 +1,17 @@
-/* What goes on between a client and a site: an answer without an end (a watch, a log that is
- * followed), or a session in both directions (exec).
+/* Relays a stream between a client and a site: an open-ended response (a watch or a followed log),
+ * or a bidirectional session (exec).
  *
  *   site → POST → the link's worker → message → the client's worker → client
- *   client → its worker → message → the link's worker → answer to another POST → site
- * In each direction one piece is on its way, and the next waits until that one was taken: nobody is
- * sent more than he reads, and nothing piles up here.
- * Ownership: frees itself once the client is gone and both workers know it. Thread: two, each with
- * a half of its own; `attach` is the client's worker's, all else the link's. Errors: a site that
- * breaks the order of pieces is refused, a stream that it ends badly is cut. */
+ *   client → its worker → message → the link's worker → response to another POST → site
+ *
+ * At most one chunk is in flight in each direction, and the next waits until it is consumed. This
+ * provides backpressure without buffering.
+ *
+ * Ownership: a stream frees itself once the client has left and both workers have seen that.
+ * Thread: two, each with its own half. site_stream_attach runs on the client's worker, everything
+ * else on the link's.
+ * Errors: an out-of-order chunk is rejected. If the site ends the stream with an error, the
+ * client's stream is aborted. */
 #ifndef API_ROUTES_SITES_SITE_STREAM_H
 #define API_ROUTES_SITES_SITE_STREAM_H
 
@@ -15,36 +19,37 @@
 
 struct site_stream;
 struct site_stream_config {
-    struct tt_api_worker *at_link, *at_client;           /* keep */
-    uint64_t id;                                         /* by which the site calls it */
-    const char *user;                                    /* the client's; copied */
-    void (*left)(void *ctx, struct site_stream *stream); /* the client is gone; last call */
-    void *ctx;                                           /* of left */
+    struct tt_api_worker *at_link, *at_client;           /* borrowed */
+    uint64_t id;                                         /* the ID that the site uses */
+    const char *user;                                    /* the client's user; copied */
+    void (*left)(void *ctx, struct site_stream *stream); /* final callback: the client has left */
+    void *ctx;                                           /* for left */
 };
-/* To be attached next: at_client is held by whoever brings it there. */
+/* Creates a stream. The caller must hold at_client until it has called site_stream_attach there. */
 struct site_stream *site_stream_new(const struct site_stream_config *config);
 uint64_t site_stream_id(const struct site_stream *stream);
-const char *site_stream_user(const struct site_stream *stream); /* borrowed from it */
-/* How the site's answer begins. */
+const char *site_stream_user(const struct site_stream *stream); /* borrowed from the stream */
+/* The start of the site's response. */
 struct site_stream_start {
-    const char *type;     /* its content type */
-    struct tt_str header; /* of a session: its protocol's, see tt_site_handshake_read */
-    bool is_session;      /* the connection leaves HTTP */
+    const char *type;     /* content type */
+    struct tt_str header; /* a session's headers; see tt_site_handshake_read */
+    bool is_session;      /* the connection is upgraded */
 };
-/* rq NULL: the client has left meanwhile. */
+/* Starts the response to the client. `rq` is NULL if the client has already left. */
 void site_stream_attach(struct site_stream *stream, struct api_request *rq,
                         const struct site_stream_start *start);
-/* A request of the site with the next piece; it is answered when the client has taken that. */
+/* Describes a chunk from the site. site_stream_push responds to the site's request once the client
+ * has accepted the chunk. */
 struct site_stream_piece {
-    bool is_last;   /* nothing comes behind it */
-    bool is_broken; /* and what came is not all */
+    bool is_last;   /* no chunk follows */
+    bool is_broken; /* the stream is incomplete */
 };
 int site_stream_give(struct site_stream *stream, struct api_request *rq,
                      const struct site_stream_piece *piece, struct tt_err *err) TT_MUST_USE;
-/* A request of the site that is answered with what the client says next. */
+/* Holds the site's request `rq` and responds to it with the client's next data. */
 int site_stream_ask(struct site_stream *stream, struct api_request *rq,
                     struct tt_err *err) TT_MUST_USE;
-/* The link is lost: so is the client's answer. `left` is not called any more. */
+/* Aborts the client's response because the link was lost. `left` is no longer called. */
 void site_stream_cut(struct site_stream *stream);
 
 #endif

@@ -1,12 +1,12 @@
-/* Terraform's backend `http`: where a project keeps its state, and locks it while it works.
+/* Implements Terraform's `http` backend, which stores and locks a project's state.
  *
- *   …/terraform/state/[NAMESPACE/]NAME        GET, POST, PUT ─▶ terraformstates/NAME/content
- *                                             DELETE         ─▶ terraformstates/NAME
- *                                             LOCK, UNLOCK   ─▶ terraformstates/NAME/lock
- *   …/terraform/state/[NAMESPACE/]NAME/lock   POST, PUT, DELETE: the same for those who have no
- *                                             LOCK
- * Each request goes on as one about objects: rights, namespaces and quotas are those of all others.
- * Failure: a state that was never written is 404, which Terraform takes for an empty one. */
+ *   .../state/[NAMESPACE/]NAME        GET, POST, PUT ─▶ terraformstates/NAME/content
+ *                                     DELETE         ─▶ terraformstates/NAME
+ *                                     LOCK, UNLOCK   ─▶ terraformstates/NAME/lock
+ *   .../state/[NAMESPACE/]NAME/lock   POST, PUT, DELETE: for clients without LOCK and UNLOCK
+ *
+ * Each request is rewritten as a resource request, so the usual permissions, namespaces and quotas
+ * apply. Failure: a state that was never written is a 404, which Terraform treats as empty. */
 #include "api/routes/terraform/terraform.h"
 
 #include "api/routes/features.h"
@@ -33,7 +33,7 @@ static int no_content(struct api_request *rq, struct tt_err *err)
     return TT_FAIL(err, TT_ENOTFOUND, "%s was never written", api_object_title(rq, rq->path.name));
 }
 
-/* The revision that is the state now; NULL: it was never written. */
+/* Finds the state's current revision. Sets *ret_item to NULL if the state was never written. */
 static int newest_revision(struct api_request *rq, struct tt_version *version,
                            const struct tt_item *state, const struct tt_item **ret_item,
                            struct tt_err *err)
@@ -47,7 +47,7 @@ static int newest_revision(struct api_request *rq, struct tt_version *version,
         r = terraform_revision_key(rq, rq->arena, name, &key, err);
     }
     *ret_item = key.len > 0 ? tt_version_get(version, key) : NULL;
-    if (r == TT_OK && key.len > 0 && !*ret_item) { /* 404 would have Terraform make all anew */
+    if (r == TT_OK && key.len > 0 && !*ret_item) { /* a 404 would make Terraform recreate everything */
         return TT_FAIL(err, TT_ECORRUPT,
                        "terraformstaterevisions \"%.*s\", the newest one, is gone",
                        TT_STR_ARG(name));
@@ -88,17 +88,17 @@ static int content_from(struct api_request *rq, struct tt_version *version, stru
 
 static int handle_read(struct api_request *rq, struct tt_err *err)
 {
-    (void)err; /* it is told when the version is there */
+    (void)err;
     api_read_version(rq, content_from);
     return TT_OK;
 }
 
-/* ---- finding the way ---- */
+/* ---- routing ---- */
 
-/* The method and the subresource as which a request goes on. */
+/* The method and subresource that a request is rewritten to. */
 struct way {
-    enum tt_http_method method; /* OTHER: there is none */
-    const char *subresource;    /* with its '/'; "": the object */
+    enum tt_http_method method; /* TT_HTTP_OTHER if unsupported */
+    const char *subresource;    /* with its leading '/'; "" for the object */
 };
 
 static struct way find_way(enum tt_http_method method, bool is_lock)
@@ -138,7 +138,7 @@ static int handle_backend(struct api_request *rq, struct tt_err *err)
     struct way way = find_way(rq->http->method, is_lock);
     name = tt_str_head(name, name.len - (is_lock ? strlen("/lock") : 0));
     if (tt_str_find(name, '/') >= 0) {
-        (void)tt_str_cut(&name, '/', &ns); /* there is one */
+        (void)tt_str_cut(&name, '/', &ns); /* the separator exists */
     }
     if (name.len == 0 || ns.len == 0 || tt_str_find(name, '/') >= 0) {
         return TT_FAIL(err, TT_ENOTFOUND,

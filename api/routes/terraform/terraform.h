@@ -1,7 +1,9 @@
-/* What the two halves of Terraform's backend share: terraform.c reads and finds the way,
- * terraform_write.c changes states and locks.
+/* Declarations shared by the Terraform backend: terraform.c routes requests and reads states, and
+ * terraform_write.c writes states and locks.
  *
- * Ownership, thread, errors: as of requests (api/serve/request.h). */
+ * Ownership: as for requests (api/serve/request.h).
+ * Thread: the worker's.
+ * Errors: as for request handlers. */
 #ifndef API_ROUTES_TERRAFORM_TERRAFORM_H
 #define API_ROUTES_TERRAFORM_TERRAFORM_H
 
@@ -12,12 +14,13 @@
 #define TERRAFORM_STATE    "terraformstates"
 #define TERRAFORM_REVISION "terraformstaterevisions"
 
-/* The whole state becomes the body; the lock, if there is one, is the client's. */
+/* Handle a state write, a lock and an unlock. A write replaces the whole state with the body, and
+ * requires the client to hold the lock if there is one. */
 int terraform_handle_write(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 int terraform_handle_lock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 int terraform_handle_unlock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
-/* The key of a revision of the request's state, in the arena. */
+/* Builds, in the arena, the key of the revision `name` in the request's namespace. */
 int terraform_revision_key(const struct api_request *rq, struct tt_arena *arena, struct tt_str name,
                            struct tt_str *ret_key, struct tt_err *err) TT_MUST_USE;
 

@@ -1,5 +1,5 @@
-/* One look goes over the rows of all states; there are some thousand at most. Failure: two who ask
- * at the same moment may both get the last room; the bounds leave some for that. */
+/* Scans the rows of all states, which number a few thousand at most. Failure: two concurrent
+ * requests may both get the last free space; the limits leave headroom for that. */
 #include "api/routes/terraform/terraform_quota.h"
 
 #include "api/admission/context.h"
@@ -9,16 +9,17 @@
 static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct terraform_room *room = ctx;
-    (void)err; /* nothing can fail */
+    (void)err;
     room->stored += item->value.bytes.len;
     return TT_OK;
 }
 
-/* Nothing else in a TerraformState is an object of this name, and quotes in texts are escaped. */
+/* A text search suffices: no other object in a TerraformState has this name, and quotes in strings
+ * are escaped. */
 static int add_promise(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct terraform_room *room = ctx;
-    (void)err; /* nothing can fail */
+    (void)err;
     if (tt_str_find_str(item->value.bytes, TT_STR("\"lock\":{")) >= 0) {
         room->promised += TERRAFORM_PACKED_SIZE_MAX;
     }

@@ -1,6 +1,6 @@
-/* A state of 16 MiB takes some 50 ms to read and pack: rare enough for the thread it comes in on.
- * States repeat themselves a lot and become ten times smaller, so one that is too large even so is
- * an odd one. */
+/* Parsing and packing a 16 MiB state takes about 50 ms, which is rare enough to run on the
+ * request's thread. States are repetitive and compress about tenfold, so few exceed the packed
+ * limit. */
 #include "api/routes/terraform/terraform_text.h"
 
 #include <zstd.h>
@@ -11,8 +11,8 @@
 enum {
     LEVEL = 3,
     ARENA_CHUNK = 1 << 20,
-    ARENA_MAX = 128 << 20, /* a state without spaces, parsed */
-    TEXT_MAX = 200,        /* of a lineage or a version: longer ones are cut */
+    ARENA_MAX = 128 << 20, /* fits a parsed state without whitespace */
+    TEXT_MAX = 200,        /* a longer lineage or version is truncated */
 };
 
 static int64_t count_instances(yyjson_val *resources)
@@ -48,7 +48,7 @@ int terraform_head_read(struct tt_arena *arena, struct tt_str state,
         return TT_WRAP(err, r, "this is no Terraform state");
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
-    /* OpenTofu's encrypted states show little more than serial and lineage. */
+    /* OpenTofu's encrypted states expose little more than serial and lineage. */
     bool is_encrypted = yyjson_obj_get(root, "encrypted_data") != NULL;
     if (!yyjson_is_obj(root) || (!yyjson_obj_get(root, "version") && !is_encrypted)) {
         return TT_FAIL(err, TT_EBADREQUEST, "this is no Terraform state: it has no version");
@@ -105,7 +105,7 @@ int terraform_unpack(struct tt_arena *arena, struct tt_str packed, struct tt_str
     ptrdiff_t size = bytes ? tt_base64_decode(packed, bytes, packed.len) : -1;
     unsigned long long state_size =
         size < 0 ? ZSTD_CONTENTSIZE_ERROR : ZSTD_getFrameContentSize(bytes, (size_t)size);
-    if (state_size > TT_API_TERRAFORM_SIZE_MAX) { /* unknown and wrong ones are larger still */
+    if (state_size > TT_API_TERRAFORM_SIZE_MAX) { /* the unknown and error values are larger still */
         return broken(err);
     }
     char *state = tt_arena_alloc(arena, (size_t)state_size + 1);

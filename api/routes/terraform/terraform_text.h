@@ -1,9 +1,13 @@
-/* The text of a Terraform state: what it says of itself, and the packed form it is stored in.
+/* Reads the header fields of a Terraform state, and converts a state to and from its packed storage
+ * form.
  *
- * Nothing else of it is understood, so that states of later versions and encrypted ones are kept
- * just the same. Ownership: results live in the arena. Thread: any.
- * Errors: TT_EBADREQUEST for what is no state, TT_ETOOLARGE, TT_ECORRUPT for what does not unpack.
- */
+ * The rest of a state is opaque, so that states from later versions and encrypted states are stored
+ * unchanged.
+ *
+ * Ownership: results live in the arena.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST if the text is not a state; TT_ETOOLARGE; TT_ECORRUPT if it cannot be
+ * unpacked. */
 #ifndef API_ROUTES_TERRAFORM_TERRAFORM_TEXT_H
 #define API_ROUTES_TERRAFORM_TERRAFORM_TEXT_H
 
@@ -11,19 +15,19 @@
 #include "base/str.h"
 
 enum {
-    TERRAFORM_PACKED_SIZE_MAX = 1000000, /* likewise, of text; the object around it has to fit */
+    TERRAFORM_PACKED_SIZE_MAX = 1000000, /* bytes of packed text; its object must fit too */
 };
 
 struct terraform_head {
-    int64_t serial;         /* 0 when absent */
-    struct tt_str lineage;  /* "" likewise */
-    struct tt_str version;  /* of Terraform; "" likewise */
-    int64_t resource_count; /* instances that are managed; -1: it is encrypted */
+    int64_t serial;         /* 0 if absent */
+    struct tt_str lineage;  /* "" if absent */
+    struct tt_str version;  /* of Terraform; "" if absent */
+    int64_t resource_count; /* managed instances; -1 if encrypted */
 };
 int terraform_head_read(struct tt_arena *arena, struct tt_str state,
                         struct terraform_head *ret_head, struct tt_err *err) TT_MUST_USE;
 
-/* zstd, then base64. */
+/* Packs a state with zstd and then base64. terraform_unpack reverses it. */
 int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *ret_packed,
                    struct tt_err *err) TT_MUST_USE;
 int terraform_unpack(struct tt_arena *arena, struct tt_str packed, struct tt_str *ret_state,

@@ -1,11 +1,11 @@
-/* What becomes of a Terraform state, its history and its lock.
+/* Writes a Terraform state, its history and its lock.
  *
- * Happy path of a write: the text is read and packed once; each attempt makes a revision of it,
- * names that in the state, and drops the oldest one, all in one transaction. Failure: who writes or
- * unlocks without the ID of the lock that is there is answered 423 with what is known of its
- * holder, as Terraform wants it; a write that comes twice is written once. Terraform asks
- * for the lock before it makes anything: what there would be no room for afterwards is refused then
- * (terraform_room.h). */
+ * Happy path of a write: the text is parsed and packed once. Each attempt creates a revision, lists
+ * it in the state and drops the oldest, all in one transaction. A repeated write is stored once.
+ *
+ * Failure: a write or unlock without the current lock's ID gets a 423 with the holder's details, as
+ * Terraform expects. Terraform locks before it creates anything, so a state that would not fit
+ * afterwards is rejected at that point (terraform_quota.h). */
 #include <openssl/evp.h>
 
 #include "api/admission/context.h"
@@ -18,14 +18,14 @@
 #include "lib/json/build.h"
 
 enum {
-    DROPPED_MAX = 3,          /* revisions, with one write */
-    LOCK_SIZE_MAX = 16 << 10, /* bytes that describe a lock */
-    NAME_SIZE_MAX = 230,      /* of a state: its revisions have a number behind it */
+    DROPPED_MAX = 3,          /* revisions dropped per write */
+    LOCK_SIZE_MAX = 16 << 10, /* bytes of lock information */
+    NAME_SIZE_MAX = 230,      /* leaves space for the revisions' number suffix */
     DIGEST_SIZE = 32,
     LOCKED = 423, /* RFC 4918, 11.3 */
 };
 
-/* ---- the state ---- */
+/* ---- state ---- */
 
 static int make_state(struct api_request *rq, struct api_write *op, struct tt_object *ret_state,
                       struct tt_err *err)
@@ -56,7 +56,7 @@ static int make_state(struct api_request *rq, struct api_write *op, struct tt_ob
     return r;
 }
 
-/* Forgets what an attempt before decided. */
+/* Resets the previous attempt's results, then loads the state or creates a new one. */
 static int load_state(struct api_request *rq, struct api_write *op, struct tt_object *ret_state,
                       struct tt_err *err)
 {
@@ -83,9 +83,9 @@ static int save_state(struct api_request *rq, struct api_write *op, struct tt_ob
     return r;
 }
 
-/* ---- room ---- */
+/* ---- quota ---- */
 
-/* Bytes of the state's own revisions, which make room for the next one. */
+/* Sums the size of the state's own revisions, which can be dropped for the next one. */
 static int own_size(struct api_request *rq, const struct api_write *op,
                     const struct tt_object *state, uint64_t *ret_size, struct tt_err *err)
 {
@@ -107,7 +107,7 @@ static int own_size(struct api_request *rq, const struct api_write *op,
     return TT_OK;
 }
 
-/* May it become so large? Who has a lock was told before. */
+/* Checks that the state may grow to `size`. A lock holder was already checked when locking. */
 static int check_room(struct api_request *rq, const struct api_write *op,
                       const struct tt_object *state, uint64_t size, struct terraform_room *ret_room,
                       struct tt_err *err)
@@ -121,17 +121,17 @@ static int check_room(struct api_request *rq, const struct api_write *op,
     return r ? r : terraform_room_check(ret_room, own == 0, size - tt_u64_min(size, own), err);
 }
 
-/* ---- the lock ---- */
+/* ---- lock ---- */
 
-/* As Terraform names the members (statemgr.LockInfo), and as we do. */
+/* Maps the field names of Terraform's statemgr.LockInfo to those of status.lock. */
 static const struct {
-    const char *theirs, *ours; /* names of the same member */
+    const char *theirs, *ours;
 } lock_members[] = {
     {"ID", "id"},           {"Operation", "operation"}, {"Info", "info"}, {"Who", "who"},
     {"Version", "version"}, {"Created", "created"},     {"Path", "path"},
 };
 
-/* 423 with the holder. */
+/* Sets up a 423 response that describes the lock holder. */
 static int tell_holder(struct api_request *rq, struct api_write *op, const struct tt_object *state,
                        struct tt_err *err)
 {
@@ -147,14 +147,14 @@ static int tell_holder(struct api_request *rq, struct api_write *op, const struc
     tt_json_object_end(&w);
     op->shown = tt_buf_ok(&text) ? api_write_keep(rq, tt_buf_view(&text)) : TT_STR("");
     op->shown_splice = 1;
-    op->old_revision = 0; /* none is shown */
+    op->old_revision = 0; /* omit resourceVersion */
     op->answers_status = false;
     op->http_status = LOCKED;
     rq->format = API_FORMAT_JSON;
     return op->shown.len > 0 ? TT_OK : api_no_memory(err);
 }
 
-/* Nobody has locked it, or whoever knows this ID. */
+/* Reports whether the state is unlocked, or locked with this ID. */
 static bool is_open_to(const struct tt_object *state, struct tt_str id)
 {
     struct tt_str held = tt_json_mut_get_str(state->root, "status.lock.id");
@@ -178,7 +178,8 @@ static int read_lock(struct api_request *rq, const struct api_write *op, yyjson_
     return r;
 }
 
-/* By our clock: theirs may be anything, and Terraform reads no lock without a time. */
+/* Uses the server's clock, because the client's is unreliable and Terraform cannot read a lock
+ * without a time. */
 static bool set_lock(const struct api_write *op, const struct tt_object *state,
                      yyjson_mut_val *wanted, struct tt_str holder)
 {
@@ -207,7 +208,7 @@ static int admit_lock(struct api_request *rq, struct api_write *op, struct tt_er
         return r;
     }
     struct tt_str held = tt_json_mut_get_str(state.root, "status.lock.id");
-    if (held.len > 0) { /* its own: the answer to a first try was lost */
+    if (held.len > 0) { /* the same ID means a retry after a lost response */
         return is_open_to(&state, tt_json_mut_get_str(wanted, "ID"))
                    ? TT_OK
                    : tell_holder(rq, op, &state, err);
@@ -231,7 +232,7 @@ static int admit_unlock(struct api_request *rq, struct api_write *op, struct tt_
 {
     yyjson_mut_val *named = NULL;
     struct tt_object state = {.root = NULL};
-    /* `terraform force-unlock` does not say which lock it means. */
+    /* `terraform force-unlock` does not send the lock ID. */
     bool is_forced = op->body.len == 0;
     int r = is_forced ? TT_OK : read_lock(rq, op, &named, err);
     if (r == TT_OK && !tt_version_get(op->admission.version, rq->key)) {
@@ -245,7 +246,7 @@ static int admit_unlock(struct api_request *rq, struct api_write *op, struct tt_
         return tell_holder(rq, op, &state, err);
     }
     return tt_json_remove_path(state.root, "status.lock") ? save_state(rq, op, &state, err)
-                                                          : TT_OK; /* it was given back before */
+                                                          : TT_OK; /* already unlocked */
 }
 
 int terraform_handle_unlock(struct api_request *rq, struct tt_err *err)
@@ -255,9 +256,9 @@ int terraform_handle_unlock(struct api_request *rq, struct tt_err *err)
     return r ? r : api_write_start(rq, op, err);
 }
 
-/* ---- what is written ---- */
+/* ---- writing ---- */
 
-/* The revision without its metadata, as text: each attempt begins with it. */
+/* Encodes the revision without its metadata, once for all attempts. */
 static int write_body(struct api_request *rq, struct tt_str state, struct tt_str *ret_body,
                       struct tt_err *err)
 {
@@ -293,7 +294,7 @@ static int write_body(struct api_request *rq, struct tt_str state, struct tt_str
     return ret_body->len > 0 ? TT_OK : api_no_memory(err);
 }
 
-/* The name joins the list, and the oldest leave it with their rows. */
+/* Appends the revision's name to status.revisions, and deletes the oldest revisions. */
 static int turn_over(struct api_request *rq, struct api_write *op, const struct tt_object *state,
                      struct tt_str name, struct tt_err *err)
 {
@@ -334,14 +335,14 @@ static int describe(struct api_write *op, const struct tt_object *state,
     bool ok = tt_json_put_str(state->doc, status, TT_STR("written"), tt_str(now, size));
     for (size_t i = 0; ok && i < sizeof same / sizeof same[0]; i++) {
         yyjson_mut_val *value = tt_json_mut_get(revision->root, same[i]);
-        (void)tt_json_remove(status, tt_str_c(same[i])); /* absent is fine */
+        (void)tt_json_remove(status, tt_str_c(same[i])); /* may be absent */
         ok = !value ||
              tt_json_put(state->doc, status, tt_str_c(same[i]), tt_json_copy(state->doc, value));
     }
     return ok ? TT_OK : api_no_memory(err);
 }
 
-/* The revision is written with the state, which owns it. */
+/* Adds the revision, owned by the state, to the same transaction. */
 static int add_revision(struct api_request *rq, struct api_write *op, const struct tt_object *state,
                         struct tt_object *revision, struct tt_str name, struct tt_err *err)
 {
@@ -357,7 +358,7 @@ static int add_revision(struct api_request *rq, struct api_write *op, const stru
         return api_no_memory(err);
     }
     api_write_new_uid(rq, uid);
-    op->admission.reviews = NULL; /* no webhook hears of states: they are full of secrets */
+    op->admission.reviews = NULL; /* skip webhooks: states contain secrets */
     const struct tt_object_create params = {
         .ns = rq->path.ns, .now_ms = op->admission.now_ms, .uid = uid, .name_suffix = ""};
     op->admission.causes = api_request_causes(rq);
@@ -402,9 +403,9 @@ static int admit_write(struct api_request *rq, struct api_write *op, struct tt_e
     }
     if (tt_str_eq(tt_json_mut_get_str(state.root, "status.digest"),
                   tt_json_mut_get_str(revision.root, "digest"))) {
-        return TT_OK; /* the answer to a first try was lost */
+        return TT_OK; /* a retry after a lost response */
     }
-    /* Names go up, also behind a restore and when the state is made anew. */
+    /* Names keep increasing, even after a restore or when the state is recreated. */
     const char *name = tt_arena_printf(rq->worker->scratch, "%.*s-%llu", TT_STR_ARG(rq->path.name),
                                        (unsigned long long)op->seen_revision);
     if (!name) {

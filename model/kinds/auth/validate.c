@@ -1,4 +1,4 @@
-/* Rules of roles and bindings, as Kubernetes checks them. */
+/* Validation of roles and bindings, following Kubernetes. */
 #include "model/schema/validation.h"
 
 #include "model/kinds/auth/hooks.h"
@@ -56,7 +56,7 @@ static void check_policy_rules(struct rule_check *ctx, yyjson_mut_val *role, boo
 static void role_check(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
-    (void)path; /* the root */
+    (void)path; /* always the root */
     check_policy_rules(ctx, val, true);
 }
 
@@ -166,18 +166,19 @@ static void check_binding(struct rule_check *ctx, yyjson_mut_val *val, bool is_n
 static void role_binding_check(struct rule_check *ctx, yyjson_mut_val *val,
                                const struct tt_field_path *path)
 {
-    (void)path; /* the root */
+    (void)path; /* always the root */
     check_binding(ctx, val, true);
 }
 
 static void cluster_role_binding_check(struct rule_check *ctx, yyjson_mut_val *val,
                                        const struct tt_field_path *path)
 {
-    (void)path; /* the root */
+    (void)path; /* always the root */
     check_binding(ctx, val, false);
 }
 
-/* Who may change the subjects of a binding was checked against its role. */
+/* Rejects a change of roleRef, because permission to change the subjects was checked against that
+ * role. */
 static void binding_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     yyjson_mut_val *ref = yyjson_mut_obj_get(val, "roleRef");

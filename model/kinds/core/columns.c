@@ -19,7 +19,7 @@ static void secrets_count(struct cell *cell)
     tt_buf_u64(cell->buf, yyjson_arr_size(yyjson_obj_get(cell->root, "secrets")));
 }
 
-/* Sidecars count among the containers. */
+/* Writes ready/total containers, including sidecars. */
 static void pod_ready(struct cell *cell)
 {
     yyjson_val *statuses = tt_json_get(cell->root, "status.containerStatuses"), *status;
@@ -39,7 +39,7 @@ static void pod_ready(struct cell *cell)
     tt_buf_printf(cell->buf, "%zu/%zu", ready, total);
 }
 
-/* How a terminated container is told: its reason, else the signal, else the exit code. */
+/* Writes the status of a terminated container: its reason, else the signal, else the exit code. */
 static void terminated_text(struct tt_buf *buf, yyjson_val *state)
 {
     struct tt_str reason = tt_json_get_str(state, "reason");
@@ -53,7 +53,8 @@ static void terminated_text(struct tt_buf *buf, yyjson_val *state)
     }
 }
 
-/* The first init container that is not done, or does not serve yet; false when there is none. */
+/* Writes the status of the first init container that has neither succeeded nor started as a
+ * sidecar. Returns false if there is none. */
 static bool init_reason(struct cell *cell, struct tt_buf *reason)
 {
     yyjson_val *list = tt_json_get(cell->root, "status.initContainerStatuses"), *status;
@@ -86,7 +87,8 @@ static bool init_reason(struct cell *cell, struct tt_buf *reason)
     return false;
 }
 
-/* The containers' word; the first container's wins, as the walk goes backwards. */
+/* Writes the reason of a waiting or terminated container. Iterates backwards so that the first
+ * container wins. */
 static void container_reason(struct cell *cell, struct tt_buf *reason)
 {
     yyjson_val *list = tt_json_get(cell->root, "status.containerStatuses");
@@ -365,7 +367,7 @@ static int by_name(const void *left, const void *right)
     return tt_str_cmp(*(const struct tt_str *)left, *(const struct tt_str *)right);
 }
 
-/* "cpu: 1/2, pods: 3/5" of a ResourceQuota, by name. */
+/* Writes the usage of a ResourceQuota sorted by name, such as "cpu: 1/2, pods: 3/5". */
 static void quota(struct cell *cell, bool of_limits)
 {
     struct tt_str names[NAMES_MAX] = {{0}};

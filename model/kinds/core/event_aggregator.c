@@ -1,8 +1,7 @@
-/* Two maps: Events by all that makes them equal, and allowances by object.
- *
- * Events lie in a list by age, so that the quiet one that was noted longest ago makes room; those
- * that wait or are taken stay. A note of an Event that is taken makes it wait again once it is
- * settled. Each object may cause BURST writes at once and then one per REFILL_MS. */
+/* Two maps: Events by their deduplication key, and token buckets by object.
+ * Events are kept in LRU order. The least recently recorded idle Event is evicted first; queued and
+ * taken Events are never evicted. An occurrence of a taken Event requeues it on completion. Each
+ * object may cause a burst of BURST writes, then one per REFILL_MS. */
 #include "model/kinds/core/event_aggregator.h"
 
 #include <stdio.h>
@@ -23,47 +22,47 @@ enum {
     TRIES_MAX = 5,
     LOOK_FOR_ROOM = 64,
     KEY_SIZE_MAX = 8192,
-    NAME_PREFIX_MAX = 236, /* of the Event's name: a dot and 16 digits follow */
+    NAME_PREFIX_MAX = 236, /* followed by a dot and 16 digits */
 };
 
 struct entry {
-    struct tt_event event; /* given out by take */
-    struct tt_list age;    /* in book->by_age */
-    struct tt_list wait;   /* in book->waiting, or by itself */
-    bool is_waiting;       /* in book->waiting; never while taken */
-    bool is_taken;         /* by the recorder, until it is settled */
-    bool is_noted;         /* while it was taken */
-    unsigned tries;        /* LATER and GONE in a row; < TRIES_MAX between calls */
-    size_t key_size;       /* bytes of key without its NUL */
-    char key[];            /* NUL-terminated; the event's parts lie in it */
+    struct tt_event event; /* returned by tt_event_aggregator_take */
+    struct tt_list age;    /* in by_age */
+    struct tt_list wait;   /* in waiting, or unlinked */
+    bool is_waiting;       /* queued; never while taken */
+    bool is_taken;         /* held by the recorder until completed */
+    bool is_noted;         /* occurred again while taken */
+    unsigned tries;        /* consecutive failures; < TRIES_MAX between calls */
+    size_t key_size;       /* excluding the NUL */
+    char key[];            /* NUL-terminated; backs the event's strings */
 };
 struct allowance {
-    struct tt_list age;   /* in book->objects_by_age */
-    uint64_t refilled_ms; /* wall clock: whole refills are counted up to here */
-    unsigned left;        /* writes; <= BURST */
-    size_t key_size;      /* bytes of key without its NUL */
-    char key[];           /* the object: that part of an entry's key */
+    struct tt_list age;   /* in objects_by_age */
+    uint64_t refilled_ms; /* wall clock time of the last whole refill */
+    unsigned left;        /* remaining writes; <= BURST */
+    size_t key_size;      /* excluding the NUL */
+    char key[];           /* the object part of an entry's key */
 };
 struct tt_event_book {
-    char *host;                    /* owned; "" when it does not matter */
-    uint64_t seed;                 /* mixed into the names of Events */
-    struct tt_map *events;         /* key → entry, owned */
-    struct tt_map *objects;        /* key → allowance, owned */
-    struct tt_list by_age;         /* entries, the one noted longest ago first */
-    struct tt_list waiting;        /* entries, the one to take next first */
-    struct tt_list objects_by_age; /* allowances, the one asked longest ago first */
-    size_t waiting_count;          /* of waiting */
-    struct tt_event_stats stats;   /* since new */
+    char *host;                    /* owned; "" for none */
+    uint64_t seed;                 /* mixed into Event names */
+    struct tt_map *events;         /* key -> entry, owned */
+    struct tt_map *objects;        /* key -> token_bucket, owned */
+    struct tt_list by_age;         /* entries, least recently recorded first */
+    struct tt_list waiting;        /* queue of entries */
+    struct tt_list objects_by_age; /* token buckets, least recently used first */
+    size_t waiting_count;
+    struct tt_event_stats stats;
 };
 
-/* ---- allowances ---- */
+/* ---- rate limiting ---- */
 
 static struct allowance *allowance_new(struct tt_event_book *book, struct tt_str key,
                                        uint64_t now_ms)
 {
     if (tt_map_count(book->objects) == OBJECTS_MAX) {
         struct tt_list *oldest = tt_list_pop_front(&book->objects_by_age);
-        TT_ASSERT(oldest != NULL); /* each counted one is in it */
+        TT_ASSERT(oldest != NULL); /* the list holds every bucket */
         struct allowance *gone = TT_CONTAINER_OF(oldest, struct allowance, age);
         (void)tt_map_remove(book->objects, tt_str(gone->key, gone->key_size));
     }
@@ -74,11 +73,11 @@ static struct allowance *allowance_new(struct tt_event_book *book, struct tt_str
     allowance->refilled_ms = now_ms;
     tt_list_push_back(&book->objects_by_age, &allowance->age);
     int r = tt_map_set(book->objects, key, allowance, NULL);
-    TT_ASSERT(r == TT_OK); /* room was made */
+    TT_ASSERT(r == TT_OK); /* the map is below its limit */
     return allowance;
 }
 
-/* Takes one write of the object's, if it has one left. */
+/* Takes one token from the object's bucket. Returns false if the bucket is empty. */
 static bool allow(struct tt_event_book *book, struct tt_str object, uint64_t now_ms)
 {
     struct allowance *allowance = tt_map_get(book->objects, object);
@@ -102,14 +101,14 @@ static bool allow(struct tt_event_book *book, struct tt_str object, uint64_t now
 
 /* ---- entries ---- */
 
-/* What makes two notes equal; the part before *ret_object_size is the object. */
+/* Writes the deduplication key. Its first *ret_object_size bytes identify the object. */
 static void write_key(struct tt_buf *buf, const struct tt_event_note *note, size_t *ret_object_size)
 {
     struct tt_str message = note->message;
     if (message.len > TT_EVENT_MESSAGE_MAX) {
         message.len = TT_EVENT_MESSAGE_MAX;
         while (message.len > 0 && ((uint8_t)note->message.ptr[message.len] & 0xc0u) == 0x80u) {
-            message.len--; /* not within a character */
+            message.len--; /* do not split a UTF-8 character */
         }
     }
     tt_buf_printf(buf, "%.*s\n%.*s\n%.*s\n%.*s\n%.*s\n", TT_STR_ARG(note->api_version),
@@ -135,7 +134,7 @@ static void cut_parts(struct entry *entry)
     event->message = rest;
 }
 
-/* A first time: a name of its own. */
+/* Starts a new Event with a unique name and a count of 0. */
 static void begin(struct tt_event_book *book, struct entry *entry, uint64_t now_ms)
 {
     struct tt_event *event = &entry->event;
@@ -160,7 +159,7 @@ static struct entry *entry_new(struct tt_event_book *book, struct tt_str key)
     tt_list_init(&entry->wait);
     tt_list_push_back(&book->by_age, &entry->age);
     int r = tt_map_set(book->events, key, entry, NULL);
-    TT_ASSERT(r == TT_OK); /* room was made */
+    TT_ASSERT(r == TT_OK); /* the map is below its limit */
     return entry;
 }
 
@@ -195,7 +194,7 @@ static struct entry *entry_of(struct tt_event_book *book, struct tt_str key, uin
         begin(book, entry, now_ms);
     } else if (entry != NULL && !entry->is_taken && now_ms > entry->event.last_ms &&
                now_ms - entry->event.last_ms >= TT_EVENT_TTL_MS) {
-        begin(book, entry, now_ms); /* the written one is removed about now */
+        begin(book, entry, now_ms); /* the stored Event has expired */
     }
     return entry;
 }
@@ -267,7 +266,7 @@ void tt_event_book_settle(struct tt_event_book *book, const struct tt_event *eve
         break;
     case TT_EVENT_GONE:
         entry->event.exists = false;
-        again = ++entry->tries < TRIES_MAX || again; /* a note since is a reason of its own */
+        again = ++entry->tries < TRIES_MAX || again; /* a new occurrence always requeues */
         break;
     case TT_EVENT_LATER:
         again = ++entry->tries < TRIES_MAX || again;
@@ -356,7 +355,7 @@ void tt_event_write_patch(const struct tt_event *event, struct tt_buf *buf)
     tt_json_object_end(&json);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct tt_event_book *tt_event_book_new(struct tt_str host, uint64_t seed)
 {

@@ -49,13 +49,14 @@ static const struct tt_home event_alias = {
 
 enum { DEFAULT_POD_GRACE_SECONDS = 30, GRACE_SECONDS_MAX = 10 * 365 * 86400 };
 
-/* Bounded, as the time it ends at is written down. */
+/* Returns the grace period for deleting a pod. It is capped because it becomes a stored
+ * timestamp. */
 static int64_t pod_grace_seconds(const struct tt_object *pod, int64_t asked)
 {
     struct tt_str phase = tt_json_mut_get_str(pod->root, "status.phase");
     if (tt_json_mut_get_str(pod->root, "spec.nodeName").len == 0 ||
         tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
-        return 0; /* no node runs it */
+        return 0; /* not running on any node */
     }
     int64_t grace = asked >= 0
                         ? asked
@@ -64,7 +65,8 @@ static int64_t pod_grace_seconds(const struct tt_object *pod, int64_t asked)
     return grace < GRACE_SECONDS_MAX ? grace : GRACE_SECONDS_MAX;
 }
 
-/* Until its content is gone. */
+/* Reports whether the namespace still has spec.finalizers, which remain until its content is
+ * deleted. */
 static bool namespace_is_held(const struct tt_object *ns)
 {
     return yyjson_mut_arr_size(tt_json_mut_get(ns->root, "spec.finalizers")) > 0;

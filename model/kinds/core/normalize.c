@@ -16,7 +16,7 @@ static bool all_text(yyjson_mut_val *map)
     return yyjson_mut_is_obj(map);
 }
 
-/* Entries of stringData win over those of data, as writers expect. */
+/* Entries of stringData override those of data, as clients expect. */
 bool kinds_fold_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret)
 {
     yyjson_mut_val *text = yyjson_mut_obj_get(secret, "stringData");
@@ -43,11 +43,11 @@ bool kinds_fold_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret)
             return false;
         }
     }
-    return tt_json_merge_patch(doc, data, added, &data, NULL) == TT_OK && /* whatever their count */
+    return tt_json_merge_patch(doc, data, added, &data, NULL) == TT_OK && /* scales to many entries */
            tt_json_remove(secret, TT_STR("stringData"));
 }
 
-/* The older name of the field; the newer one wins. */
+/* Moves the deprecated serviceAccount to serviceAccountName, unless that is already set. */
 static bool fold_pod_spec(yyjson_mut_doc *doc, yyjson_mut_val *spec)
 {
     yyjson_mut_val *older = yyjson_mut_obj_get(spec, "serviceAccount");
@@ -68,7 +68,7 @@ bool tt_object_fold(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_
 {
     const struct tt_behaviour *behaviour = tt_kind_behaviour(kind);
     if (root == NULL || !kind->has_strategic) {
-        return true; /* what users define has no older names */
+        return true; /* custom resources have no deprecated fields */
     }
     return behaviour->fold != NULL
                ? behaviour->fold(doc, root)

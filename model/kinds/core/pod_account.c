@@ -1,6 +1,6 @@
-/* Happy path: name → account → does the pod want a token? → the volume, mounted in each container
- * that has nothing at that path. A pod that was exported and is created again has the volume of its
- * first life: that one is used. */
+/* Sets the account name and pull secrets. If the pod needs a token, adds the volume and mounts it
+ * in each container that has no mount at that path. A pod that was exported and recreated already
+ * has such a volume, which is reused. */
 #include "model/kinds/core/pod_account.h"
 
 #include <stdio.h>
@@ -27,7 +27,8 @@ struct tt_str tt_pod_account_name(yyjson_mut_val *pod)
     return name.len > 0 ? name : TT_STR(TT_ACCOUNT_DEFAULT);
 }
 
-/* The pod decides, then the account; unless one of them says no, it gets one. */
+/* Reports whether to mount a token. The pod's setting overrides the account's, and the default is
+ * true. */
 static bool wants_token(yyjson_mut_val *pod, yyjson_val *account)
 {
     yyjson_mut_val *own = tt_json_mut_get(pod, "spec.automountServiceAccountToken");
@@ -50,7 +51,8 @@ static bool has_mount(yyjson_mut_val *container)
     return false;
 }
 
-/* The list of this name, made when it is missing. NULL: no room, or it is no list. */
+/* Returns the named list, creating it if it is missing. Returns NULL if the arena is full or the
+ * value is not a list. */
 static yyjson_mut_val *list_of(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *name)
 {
     yyjson_mut_val *list = yyjson_mut_obj_get(object, name);
@@ -59,7 +61,7 @@ static yyjson_mut_val *list_of(yyjson_mut_doc *doc, yyjson_mut_val *object, cons
         if (!list || !tt_json_put(doc, object, tt_str_c(name), list)) {
             return NULL;
         }
-        list = yyjson_mut_obj_get(object, name); /* a null was overwritten in its place */
+        list = yyjson_mut_obj_get(object, name); /* an existing null was overwritten in place */
     }
     return yyjson_mut_is_arr(list) ? list : NULL;
 }
@@ -87,7 +89,8 @@ static int mount_in(yyjson_mut_doc *doc, yyjson_mut_val *containers, const char 
     return TT_OK;
 }
 
-/* That of an earlier life, else a new name. True: the volume is there. */
+/* Writes the name of the pod's existing token volume and returns true, or generates a name and
+ * returns false. */
 static bool name_volume(yyjson_mut_val *spec, uint64_t random, char out[VOLUME_NAME_SIZE])
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
@@ -98,11 +101,11 @@ static bool name_volume(yyjson_mut_val *spec, uint64_t random, char out[VOLUME_N
         struct tt_str name = tt_json_mut_get_str(volume, "name");
         if (tt_str_starts(name, TT_STR(VOLUME_PREFIX)) && name.len < VOLUME_NAME_SIZE &&
             yyjson_mut_obj_get(volume, "projected")) {
-            (void)snprintf(out, VOLUME_NAME_SIZE, "%.*s", TT_STR_ARG(name)); /* it fits */
+            (void)snprintf(out, VOLUME_NAME_SIZE, "%.*s", TT_STR_ARG(name)); /* cannot truncate */
             return true;
         }
     }
-    (void)snprintf(out, VOLUME_NAME_SIZE, VOLUME_PREFIX); /* likewise */
+    (void)snprintf(out, VOLUME_NAME_SIZE, VOLUME_PREFIX); /* cannot truncate */
     for (size_t i = sizeof VOLUME_PREFIX - 1; i < VOLUME_NAME_SIZE - 1; i++) {
         out[i] = alphabet[random % (sizeof alphabet - 1)];
         random /= sizeof alphabet - 1;
@@ -170,7 +173,7 @@ int tt_pod_take_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
                        TT_STR_ARG(account->ns), TT_STR_ARG(name), TT_STR_ARG(name));
     }
     if (!yyjson_mut_is_obj(spec)) {
-        return TT_OK; /* validation says what is wrong with it */
+        return TT_OK; /* validation reports this */
     }
     if (!tt_json_put_str(doc, spec, TT_STR("serviceAccountName"), name) ||
         !tt_json_put_str(doc, spec, TT_STR("serviceAccount"), name)) {

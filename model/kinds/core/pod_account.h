@@ -1,10 +1,11 @@
-/* What a pod gets of its ServiceAccount before it is stored, whoever creates it: the account's
- * name, its image pull secrets, and a volume with a token, the authority's certificate and the
- * namespace at /var/run/secrets/kubernetes.io/serviceaccount. Source: Kubernetes' admission of
- * ServiceAccounts.
+/* Applies a ServiceAccount to a pod before the pod is stored, regardless of its creator. Adds the
+ * account name, its image pull secrets, and a volume with a token, the CA certificate and the
+ * namespace at /var/run/secrets/kubernetes.io/serviceaccount. Source: Kubernetes' ServiceAccount
+ * admission plugin.
  *
- * Ownership: adds to the pod's document; the account is borrowed. Thread: any. Errors:
- * TT_EFORBIDDEN as Kubernetes words it, TT_ETOOLARGE without room. */
+ * Ownership: adds to the pod's document; borrows the account.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN in Kubernetes' wording; TT_ETOOLARGE if the arena is full. */
 #ifndef MODEL_KINDS_CORE_POD_ACCOUNT_H
 #define MODEL_KINDS_CORE_POD_ACCOUNT_H
 
@@ -12,18 +13,18 @@
 
 #define TT_ACCOUNT_DEFAULT "default"
 #define TT_ROOT_CA_CONFIG  "kube-root-ca.crt"
-/* The row of the keys that sign tokens (api/auth/token_keys.h): without it there are none, and no
- * pod is made to wait for one. */
+/* The row that holds the token signing keys (api/auth/token_keys.h). Without it no tokens can be
+ * issued, so pods get no token volume to wait for. */
 #define TT_TOKEN_KEYS_ROW "t/token-keys/serviceaccounts"
 
-/* The name of the ServiceAccount that a pod is to have; borrowed. */
+/* Returns the name of the pod's ServiceAccount, or "default". The string is borrowed. */
 struct tt_str tt_pod_account_name(yyjson_mut_val *pod);
 
 struct tt_pod_account {
-    yyjson_val *object; /* as stored; NULL: there is none (yet: it is fine for the default one) */
-    bool has_tokens;    /* TT_TOKEN_KEYS_ROW is there */
-    struct tt_str ns;   /* of both; for messages */
-    uint64_t volume_random; /* makes the volume's name unique in the pod */
+    yyjson_val *object; /* as stored; NULL: not found (allowed for "default") */
+    bool has_tokens;    /* TT_TOKEN_KEYS_ROW exists */
+    struct tt_str ns;   /* for error messages */
+    uint64_t volume_random; /* random suffix of the volume name */
 };
 int tt_pod_take_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
                         const struct tt_pod_account *account, struct tt_err *err) TT_MUST_USE;

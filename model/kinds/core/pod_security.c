@@ -1,5 +1,5 @@
-/* The pod first, then each container of its three lists. What a container does not say, the pod may
- * have said for all. */
+/* Checks the pod, then each container in its three lists. A container inherits unset settings from
+ * the pod's securityContext. */
 #include "model/kinds/core/pod_security.h"
 
 #include <stdio.h>
@@ -8,10 +8,10 @@ enum { WHERE_SIZE = 96, VALUE_SIZE_MAX = 253 };
 #define APPARMOR "container.apparmor.security.beta.kubernetes.io/"
 
 struct judge {
-    bool is_restricted;      /* else the level is baseline */
+    bool is_restricted;      /* false: baseline */
     yyjson_mut_val *context; /* the pod's securityContext; may be NULL */
-    char where[WHERE_SIZE];  /* "pod", or the container that is looked at */
-    struct tt_buf *out;      /* borrowed; the findings */
+    char where[WHERE_SIZE];  /* "pod", or the current container */
+    struct tt_buf *out;      /* borrowed; receives the violations */
 };
 
 static const char *const names[] = {"privileged", "baseline", "restricted"};
@@ -55,8 +55,8 @@ bool tt_sysctl_is_safe(struct tt_str name)
     return is_one_of(name, safe);
 }
 
-/* `what (pod must …value)`. Whoever writes the pod chooses the value: a long one must not leave the
- * findings without room, for a pod without findings is allowed. */
+/* Appends a violation in the form `what (pod must ...value)`. A long value is elided: the pod's
+ * author controls it, and overflowing the buffer could hide the violations and admit the pod. */
 static void say(const struct judge *judge, const char *what, const char *must, struct tt_str value)
 {
     value = value.len > VALUE_SIZE_MAX ? TT_STR("...") : value;
@@ -76,7 +76,7 @@ static bool is_true(yyjson_mut_val *object, const char *dotted)
     return yyjson_mut_is_true(tt_json_mut_get(object, dotted));
 }
 
-/* ---- of the pod and of its containers ---- */
+/* ---- checks for both pods and containers ---- */
 
 static void check_context(const struct judge *judge, yyjson_mut_val *context)
 {
@@ -130,7 +130,7 @@ static void check_capabilities(const struct judge *judge, yyjson_mut_val *contex
            "must set securityContext.capabilities.drop=[\"ALL\"]");
 }
 
-/* What has to be said, by the container or by the pod. */
+/* Checks the settings that `restricted` requires on the container or the pod. */
 static void check_promises(const struct judge *judge, yyjson_mut_val *context)
 {
     yyjson_mut_val *escalates = yyjson_mut_obj_get(context, "allowPrivilegeEscalation");
@@ -168,7 +168,7 @@ static void check_container(const struct judge *judge, yyjson_mut_val *container
     }
 }
 
-/* ---- the pod ---- */
+/* ---- pods ---- */
 
 static void check_volumes(const struct judge *judge, yyjson_mut_val *volumes)
 {
@@ -243,7 +243,7 @@ void tt_pod_security_check(enum tt_pod_security level, yyjson_mut_val *metadata,
         {
             struct tt_str name = tt_str_head(tt_json_mut_get_str(container, "name"), 63);
             (void)snprintf(judge.where, sizeof judge.where, "container \"%.*s\"",
-                           TT_STR_ARG(name)); /* it fits */
+                           TT_STR_ARG(name)); /* cannot truncate */
             check_container(&judge, container);
         }
     }

@@ -1,9 +1,11 @@
-/* What pods of a namespace may ask of their node: the Pod Security Standards of Kubernetes, as of
- * 1.33. `baseline` lets nobody take over a node, `restricted` asks for what is good practice, too.
+/* The Pod Security Standards of Kubernetes 1.33. `baseline` prevents a pod from taking control of
+ * its node, and `restricted` also enforces hardening best practices. A namespace label selects the
+ * level (api/admission/plugins/pod_security.c).
+ * Source: kubernetes.io, "Pod Security Standards"; messages follow its admission plugin.
  *
- * A label of the namespace names the level (api/admission/plugins/pod_security.c).
- * Ownership: borrows. Thread: any. Errors: none; a level that nobody knows is the strictest.
- * Source: kubernetes.io, "Pod Security Standards"; the words are those of its admission. */
+ * Ownership: borrows.
+ * Thread: any.
+ * Errors: none; an unknown level is treated as restricted. */
 #ifndef MODEL_KINDS_CORE_POD_SECURITY_H
 #define MODEL_KINDS_CORE_POD_SECURITY_H
 
@@ -11,14 +13,14 @@
 
 enum tt_pod_security { TT_POD_PRIVILEGED, TT_POD_BASELINE, TT_POD_RESTRICTED };
 
-/* "": privileged. */
+/* Parses a level name. "" means privileged. */
 enum tt_pod_security tt_pod_security_level(struct tt_str name);
 const char *tt_pod_security_name(enum tt_pod_security level);
-/* Appends what the level forbids of a pod, with ", " between; nothing: it is allowed. metadata: for
- * older ways to name an AppArmor profile; may be NULL. */
+/* Appends the pod's violations of the level to out, separated by ", ". Appends nothing if the pod
+ * is allowed. metadata is checked for legacy AppArmor annotations and may be NULL. */
 void tt_pod_security_check(enum tt_pod_security level, yyjson_mut_val *metadata,
                            yyjson_mut_val *spec, struct tt_buf *out);
-/* A kernel parameter that concerns nobody but the pod. */
+/* Reports whether a sysctl affects only the pod that sets it. */
 bool tt_sysctl_is_safe(struct tt_str name);
 
 #endif

@@ -1,6 +1,5 @@
-/* Names in spec.hard are of four sorts: those that count objects, those of a pod's resources, those
- * of a Service's ports, and those of the room that claims ask for. A quota with scopes is about
- * pods only. */
+/* spec.hard has four sorts of names: object counts, pod resources, Service ports, and storage
+ * requested by claims. A quota with scopes applies only to pods. */
 #include "model/kinds/core/quota_usage.h"
 
 static bool is_of(const struct tt_quota_object *object, const char *resource)
@@ -62,7 +61,7 @@ static bool reaches_others(yyjson_val *pod)
     return false;
 }
 
-/* The value of a scope for this pod: it is in it when there is one. */
+/* Returns the pod's value for a scope, or "" if the pod is not in the scope. */
 static struct tt_str scope_value(struct tt_str scope, yyjson_val *pod)
 {
     bool is_effortless = tt_str_eq_c(tt_json_get_str(pod, "status.qosClass"), "BestEffort");
@@ -124,7 +123,7 @@ static bool stated(yyjson_val *resources, struct tt_str name, struct tt_quantity
 void tt_quota_add(struct tt_quantity *a, const struct tt_quantity *b)
 {
     a->format = a->nano == 0 ? b->format : a->format;
-    (void)tt_quantity_add(a, b); /* too large: no quota has that much */
+    (void)tt_quantity_add(a, b); /* an overflowing sum exceeds every quota */
 }
 
 bool tt_pod_goes_on(yyjson_val *init_container)
@@ -136,8 +135,8 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
                    struct tt_quantity *ret_amount)
 {
     struct tt_quantity one;
-    struct tt_quantity beside = {.nano = 0}; /* of the sidecars so far */
-    struct tt_quantity peak = {.nano = 0};   /* while the pod is initialised */
+    struct tt_quantity beside = {.nano = 0}; /* sum of the sidecars so far */
+    struct tt_quantity peak = {.nano = 0};   /* maximum during initialization */
     yyjson_val *container;
     size_t i, n;
     bool any = false;
@@ -169,7 +168,7 @@ static void amount_of_pod(struct tt_str name, yyjson_val *pod, struct tt_quantit
 {
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
     if (tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
-        return; /* it has given back what it had */
+        return; /* a terminated pod uses no quota */
     }
     if (tt_str_eq_c(name, "pods")) {
         ret->nano = TT_QUANTITY_ONE;
@@ -179,7 +178,7 @@ static void amount_of_pod(struct tt_str name, yyjson_val *pod, struct tt_quantit
     bool is_request = tt_str_starts(name, TT_STR("requests."));
     struct tt_str resource = tt_str_skip(name, is_limit ? 7 : is_request ? 9 : 0);
     (void)tt_pod_amount(yyjson_obj_get(pod, "spec"), is_limit ? "limits" : "requests", resource,
-                        ret); /* zero when nobody says */
+                        ret); /* zero if unspecified */
 }
 
 static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt_quantity *ret)
@@ -195,8 +194,9 @@ static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt
     }
 }
 
-/* "requests.storage" of all claims, or of one class: "fast.storageclass.storage.k8s.io/" before it,
- * or before "persistentvolumeclaims". */
+/* Computes a claim's usage of "requests.storage". With a class prefix such as
+ * "fast.storageclass.storage.k8s.io/", that name and "persistentvolumeclaims" apply only to claims
+ * of the class. */
 static void amount_of_claim(struct tt_str name, yyjson_val *claim, struct tt_quantity *ret)
 {
     static const struct tt_str of_class = {".storageclass.storage.k8s.io/", 29};

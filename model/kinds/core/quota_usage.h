@@ -1,7 +1,9 @@
-/* What an object takes of a ResourceQuota: asked when it is written (api/admission/quota.c), and by
- * the reconciler that sums up what is there.
+/* Computes the ResourceQuota usage of an object, for quota admission and for the controller that
+ * sums up existing objects. All functions are pure.
  *
- * Pure. Ownership: borrows. Thread: any. Errors: none; what cannot be read counts as nothing. */
+ * Ownership: borrows.
+ * Thread: any.
+ * Errors: none; an unparsable amount counts as zero. */
 #ifndef MODEL_KINDS_CORE_QUOTA_USAGE_H
 #define MODEL_KINDS_CORE_QUOTA_USAGE_H
 
@@ -13,23 +15,25 @@ struct tt_quota_object {
     struct tt_str group, resource; /* "" for the core group; plural */
     yyjson_val *root;              /* the whole object; NULL: only its kind is known */
 };
-/* A name that only counts objects ("secrets", "count/deployments.apps"): of which kind. */
+/* Reports whether a quota name is an object count ("secrets", "count/deployments.apps"), and sets
+ * *ret_kind to the counted resource. */
 bool tt_quota_counts(struct tt_str name, struct tt_object_ref *ret_kind);
-/* Do the scopes of the quota take the object in? */
+/* Reports whether the object matches the quota's scopes. */
 bool tt_quota_covers(yyjson_val *quota, const struct tt_quota_object *object);
-/* The plurals of the core group whose objects take more or less by what they say; NULL behind the
- * last. All others only count. */
+/* Returns the i-th core resource whose usage depends on the object's content, or NULL after the
+ * last one. All other resources are only counted. */
 const char *tt_quota_weighed(size_t i);
-/* Of one name in spec.hard. */
+/* Computes the object's usage of one name in spec.hard. */
 void tt_quota_amount(struct tt_str name, const struct tt_quota_object *object,
                      struct tt_quantity *ret_amount);
-/* a + b, written as whichever of them is not zero. Beyond all amounts it stays as it is. */
+/* Adds b to a. The sum keeps a's format unless a is zero. On overflow, a's value is unchanged. */
 void tt_quota_add(struct tt_quantity *a, const struct tt_quantity *b);
-/* An init container that goes on beside those behind it: a sidecar. */
+/* Reports whether an init container is a sidecar (restartPolicy: Always). */
 bool tt_pod_goes_on(yyjson_val *init_container);
-/* Of all containers of a pod: resources.<list>.<name> ("limits" or "requests"), or of the init
- * container that takes the most, each with its sidecars, and the pod's overhead. False: none says.
- */
+/* Computes a pod's effective resources.<list>.<name>, where list is "limits" or "requests". This is
+ * the sum over its containers or the largest init container, whichever is greater, each with the
+ * sidecars that run beside it, plus the pod overhead. Returns false if no container specifies the
+ * resource. */
 bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
                    struct tt_quantity *ret_amount);
 

@@ -1,6 +1,8 @@
-/* Where the addresses of services, and their ports on nodes, come from.
+/* The ranges from which Service cluster IPs and node ports are allocated.
  *
- * Ownership: constants. Thread: any. Errors: none. */
+ * Ownership: constants.
+ * Thread: any.
+ * Errors: none. */
 #ifndef MODEL_KINDS_CORE_SERVICE_RANGE_H
 #define MODEL_KINDS_CORE_SERVICE_RANGE_H
 
@@ -12,8 +14,8 @@
 enum {
     TT_SERVICE_RANGE_FIRST = 0x0a600000, /* 10.96.0.0 */
     TT_SERVICE_RANGE_BITS = 16,
-    TT_SERVICE_API = TT_SERVICE_RANGE_FIRST + 1,    /* of the service "kubernetes": the servers */
-    TT_SERVICE_NAMES = TT_SERVICE_RANGE_FIRST + 10, /* where pods ask for names */
+    TT_SERVICE_API = TT_SERVICE_RANGE_FIRST + 1,    /* the "kubernetes" Service */
+    TT_SERVICE_NAMES = TT_SERVICE_RANGE_FIRST + 10, /* cluster DNS */
     TT_NODE_PORT_FIRST = 30000,
     TT_NODE_PORT_LAST = 32767,
 };

@@ -1,4 +1,4 @@
-/* Rules of the small kinds: ConfigMap, Secret, Namespace, Service, Event, Node. */
+/* Defaulting and validation of ConfigMap, Secret, Namespace, Service, Event and Node. */
 #include "base/cidr.h"
 #include "base/intmath.h"
 #include "model/kinds/core/hooks.h"
@@ -50,7 +50,7 @@ static void config_map_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Once immutable is true, it stays so and nothing of `fields` may change. */
+/* Rejects changes to `fields`, and to `immutable` itself, once `immutable` is true. */
 static void check_immutable(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old,
                             const char *const *fields, size_t count)
 {
@@ -82,7 +82,7 @@ static bool secret_fill(struct rule_default *ctx, yyjson_mut_val *val)
 }
 
 static const struct {
-    const char *type, *key; /* Secrets of this type need this member of data */
+    const char *type, *key; /* a Secret type and a key that it requires */
 } secret_keys[] = {
     {"kubernetes.io/tls", "tls.crt"},
     {"kubernetes.io/tls", "tls.key"},
@@ -118,7 +118,7 @@ static void secret_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mu
     check_immutable(ctx, val, old, fields, 1);
 }
 
-/* Selectors of namespaces by name rest on this label. */
+/* Sets the label that selectors use to match a namespace by name. */
 static bool namespace_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     struct tt_str name = tt_json_mut_get_str(val, "metadata.name");
@@ -201,7 +201,7 @@ static void service_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_m
     }
 }
 
-/* Client libraries write 0 or "" where nothing is said. */
+/* Defaults targetPort to port. Client libraries send 0 or "" for an unset targetPort. */
 static bool service_port_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *port = yyjson_mut_obj_get(val, "port");
@@ -213,7 +213,8 @@ static bool service_port_fill(struct rule_default *ctx, yyjson_mut_val *val)
            tt_json_put(ctx->doc, val, TT_STR("targetPort"), tt_json_copy(ctx->doc, port));
 }
 
-/* Whoever may write endpoints must not lead others to what a node keeps for itself. */
+/* Rejects node-local addresses, so that a user who can write endpoints cannot route traffic to
+ * them. */
 static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, const char *name,
                                    const struct tt_field_path *path)
 {
@@ -249,7 +250,7 @@ static void endpoint_check(struct rule_check *ctx, yyjson_mut_val *val,
     size_t count;
     yyjson_mut_val *address;
     if (tt_str_eq_c(tt_json_mut_get_str(ctx->root, "addressType"), "FQDN")) {
-        return; /* names: no packet goes there */
+        return; /* no traffic is routed to FQDN endpoints */
     }
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "addresses"), index, count, address)
     {

@@ -1,8 +1,7 @@
-/* Rules of containers: image, ports, mounts, environment, probes, hooks, rights. What they may use
- * is in rules_resources.c, what they mount in rules_volume.c.
- *
- * The list a container stands in (containers, initContainers) is read from its path. Lists are gone
- * through once, whatever their length. Source of the rules and their wording: Kubernetes 1.32. */
+/* Defaulting and validation of containers: image, ports, mounts, environment, probes, hooks and
+ * security context. See also validate_resources.c and validate_volume.c.
+ * The field path shows which list a container is in (containers, initContainers). Each list is
+ * traversed once. Source of the checks and their wording: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/name_set.h"
@@ -15,7 +14,8 @@ static bool is_true(yyjson_mut_val *obj, const char *name)
     return yyjson_mut_is_true(yyjson_mut_obj_get(obj, name));
 }
 
-/* "Always" for :latest and for images without tag or digest. */
+/* Defaults imagePullPolicy: Always for :latest and for images without a tag or digest, else
+ * IfNotPresent. */
 static bool container_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     struct tt_str image = tt_json_mut_get_str(val, "image"), last = image;
@@ -31,7 +31,8 @@ static bool container_fill(struct rule_default *ctx, yyjson_mut_val *val)
                            latest ? TT_STR("Always") : TT_STR("IfNotPresent"));
 }
 
-/* Templates may carry spaces around an image (some tools mark it that way), pods may not. */
+/* Rejects whitespace around a Pod's image. Templates may have it, because some tools use it as a
+ * marker. */
 static void check_image(struct rule_check *ctx, yyjson_mut_val *container,
                         const struct tt_field_path *path)
 {
@@ -112,8 +113,8 @@ static void check_mounts(struct rule_check *ctx, yyjson_mut_val *container,
     }
 }
 
-/* An init container ends before the others start: it is not probed, and nothing is run beside it.
- */
+/* Checks the fields that depend on the container's list. An ordinary init container exits before
+ * the others start, so it cannot have probes or hooks. */
 static void check_place(struct rule_check *ctx, yyjson_mut_val *container,
                         const struct tt_field_path *path)
 {
@@ -143,7 +144,7 @@ static void container_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- probes and hooks ---- */
 
-/* Exactly one of the handlers, and that one complete. */
+/* Requires exactly one handler, and a command if it is exec. */
 static void check_handlers(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
@@ -220,7 +221,7 @@ static void env_var_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* The object a variable is taken from must have a name that an object can have. */
+/* Requires a valid name in a reference to a ConfigMap or Secret. */
 static void reference_check(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
@@ -247,7 +248,7 @@ static void env_from_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* ---- rights ---- */
+/* ---- security context ---- */
 
 static void security_check(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
@@ -276,7 +277,8 @@ static void security_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Of seccomp and AppArmor: a profile of the node is named if, and only if, one is asked for. */
+/* Validates a seccomp or AppArmor profile: localhostProfile is set if and only if the type is
+ * Localhost. */
 static void profile_check(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {

@@ -1,10 +1,10 @@
-/* Ephemeral containers (`kubectl debug`): a pod gets them while it runs, and keeps them. They are
- * no part of what the pod is for, so that what serves others (ports, probes, hooks, resources) has
- * no place in them. */
+/* Validation of ephemeral containers (`kubectl debug`), which are added to a running pod and never
+ * removed. They are not part of the workload, so they cannot have ports, probes, hooks or
+ * resources. */
 #include "lib/json/json.h"
 #include "model/schema/validation.h"
 
-enum { CONTAINERS_MAX = 64 }; /* of a pod, of all kinds: what agents run */
+enum { CONTAINERS_MAX = 64 }; /* the agent's limit per pod, all types */
 
 static yyjson_mut_val *find(yyjson_mut_val *pod, const char *list, struct tt_str name)
 {
@@ -57,7 +57,7 @@ static void check_new(struct rule_check *ctx, yyjson_mut_val *container,
     check_fields(ctx, container, path);
 }
 
-/* A node leaves out what is beyond its maximum, and nobody would hear of it. */
+/* Enforces CONTAINERS_MAX, because the agent would silently ignore further containers. */
 static void check_count(struct rule_check *ctx, yyjson_mut_val *old,
                         const struct tt_field_path *spec)
 {

@@ -1,6 +1,6 @@
-/* Rules of pods and their templates as a whole: how their parts fit together, and what of a pod may
- * change after it was created. Of the parts: rules_container.c, rules_volume.c, rules_resources.c,
- * rules_scheduling.c. Source: Kubernetes 1.32. */
+/* Defaulting and validation of pods and pod templates as a whole: references between their parts,
+ * and which fields may change after creation. The parts are validated in validate_container.c,
+ * validate_volume.c, validate_resources.c and validate_scheduling.c. Source: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
@@ -17,7 +17,8 @@ static bool put_default(struct rule_default *ctx, yyjson_mut_val *obj, const cha
            tt_json_put_str(ctx->doc, obj, tt_str_c(name), tt_str_c(value));
 }
 
-/* The older name of the same field follows the newer one, as clients of either expect. */
+/* Keeps the deprecated serviceAccount equal to serviceAccountName, because clients may read
+ * either. */
 static bool pod_spec_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     struct tt_str name = tt_json_mut_get_str(val, "serviceAccountName");
@@ -28,11 +29,11 @@ static bool pod_spec_fill(struct rule_default *ctx, yyjson_mut_val *val)
     return older.len == 0 || tt_json_put_str(ctx->doc, val, TT_STR("serviceAccountName"), older);
 }
 
-/* The names of a pod's parts, for references between them. */
+/* The names declared in a pod, for checking references and duplicates. */
 struct parts {
-    struct name_set containers; /* those of init containers, too */
-    struct name_set volumes;    /* what may be mounted */
-    struct name_set ports;      /* "TCP/10.0.0.1/80" of the node, of containers that run together */
+    struct name_set containers; /* including init containers */
+    struct name_set volumes;    /* mountable volumes */
+    struct name_set ports;      /* concurrent host ports: "TCP/10.0.0.1/80" */
 };
 
 static size_t size_of(yyjson_mut_val *spec, const char *list)
@@ -40,7 +41,8 @@ static size_t size_of(yyjson_mut_val *spec, const char *list)
     return yyjson_mut_arr_size(yyjson_mut_obj_get(spec, list));
 }
 
-/* Names must be unique; set may hold those of another list already. */
+/* Adds the names in a list to set and rejects duplicates. set may already hold names from another
+ * list. */
 static void check_names(struct rule_check *ctx, yyjson_mut_val *spec, const char *list,
                         struct name_set *set, const struct tt_field_path *path)
 {
@@ -58,7 +60,7 @@ static void check_names(struct rule_check *ctx, yyjson_mut_val *spec, const char
     }
 }
 
-/* Pods of a StatefulSet have a volume for each of its claims, instead of one of that name. */
+/* Adds a StatefulSet's claim templates as volumes. Each replaces a volume with the same name. */
 static void add_claims(struct rule_check *ctx, struct parts *parts, yyjson_mut_val *claims)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
@@ -71,7 +73,7 @@ static void add_claims(struct rule_check *ctx, struct parts *parts, yyjson_mut_v
     yyjson_mut_arr_foreach(claims, here.index, n, claim)
     {
         struct tt_str name = tt_json_mut_get_str(claim, "metadata.name");
-        (void)name_set_add(&parts->volumes, name); /* there may be a volume of that name */
+        (void)name_set_add(&parts->volumes, name); /* a volume may have the same name */
         if (name.len > 0 && !name_set_add(&own, name)) {
             rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "metadata.name", "Duplicate value: \"%.*s\"",
                        TT_STR_ARG(name));
@@ -96,7 +98,7 @@ static void check_mounts(struct rule_check *ctx, const struct parts *parts,
     }
 }
 
-/* The same port of the node twice, or one that the node's network would not map. */
+/* Rejects duplicate host ports, and with hostNetwork a hostPort that differs from containerPort. */
 static void check_host_ports(struct rule_check *ctx, struct parts *parts, bool is_host_network,
                              yyjson_mut_val *container, const struct tt_field_path *path)
 {
@@ -125,7 +127,7 @@ static void check_host_ports(struct rule_check *ctx, struct parts *parts, bool i
     }
 }
 
-/* A hook may not sleep longer than the pod is given to stop. */
+/* Rejects a sleep hook that is longer than the termination grace period. */
 static void check_sleep(struct rule_check *ctx, yyjson_mut_val *container, int64_t grace_s,
                         const struct tt_field_path *path)
 {
@@ -169,7 +171,7 @@ static void check_containers(struct rule_check *ctx, struct parts *parts, yyjson
     }
 }
 
-/* Users of its own and the node's namespaces exclude each other. */
+/* Rejects host namespaces in a pod that has its own user namespace. */
 static void check_namespaces(struct rule_check *ctx, yyjson_mut_val *spec,
                              const struct tt_field_path *path)
 {
@@ -190,7 +192,7 @@ static void check_namespaces(struct rule_check *ctx, yyjson_mut_val *spec,
 static void check_dns(struct rule_check *ctx, yyjson_mut_val *spec,
                       const struct tt_field_path *path)
 {
-    enum { SERVERS_MAX = 3, SEARCHES_MAX = 32 }; /* what resolvers read */
+    enum { SERVERS_MAX = 3, SEARCHES_MAX = 32 }; /* resolver limits */
     struct tt_field_path here = {.parent = path, .name = TT_STR("dnsConfig")};
     yyjson_mut_val *config = yyjson_mut_obj_get(spec, "dnsConfig");
     size_t servers = size_of(config, "nameservers"), searches = size_of(config, "searches");
@@ -207,7 +209,8 @@ static void check_dns(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
-/* A setting of a namespace that the pod shares with the node would be the node's. */
+/* Rejects duplicate sysctls, and sysctls in a namespace shared with the host, where they would
+ * affect the node. */
 static void check_sysctls(struct rule_check *ctx, yyjson_mut_val *spec,
                           const struct tt_field_path *path)
 {
@@ -237,7 +240,7 @@ static void check_sysctls(struct rule_check *ctx, yyjson_mut_val *spec,
 static void check_life(struct rule_check *ctx, yyjson_mut_val *spec,
                        const struct tt_field_path *path)
 {
-    /* A pod gets them by way of its subresource, which makes it another generation. */
+    /* Ephemeral containers are added through the subresource, which increments the generation. */
     if (size_of(spec, "ephemeralContainers") > 0 &&
         (!tt_str_eq_c(tt_json_mut_get_str(ctx->root, "kind"), "Pod") ||
          tt_json_mut_get_i64(ctx->root, "metadata.generation", 0) <= 1)) {
@@ -284,7 +287,7 @@ static void pod_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
     check_life(ctx, val, path);
 }
 
-/* Makes the fields of a running pod's spec that may change equal to the old ones, in a copy. */
+/* Resets the mutable fields of spec, which must be a copy, to their old values. */
 static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_val *old)
 {
     static const char *const fields[] = {"activeDeadlineSeconds", "terminationGracePeriodSeconds",
@@ -293,11 +296,11 @@ static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_v
     bool ok = true;
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         yyjson_mut_val *was = yyjson_mut_obj_get(old, fields[i]);
-        (void)tt_json_remove(spec, tt_str_c(fields[i])); /* absent is fine */
+        (void)tt_json_remove(spec, tt_str_c(fields[i])); /* may be absent */
         ok = ok &&
              (was == NULL || tt_json_put(doc, spec, tt_str_c(fields[i]), tt_json_copy(doc, was)));
     }
-    if (tt_json_mut_get_str(old, "nodeName").len == 0) { /* binding */
+    if (tt_json_mut_get_str(old, "nodeName").len == 0) { /* binding may set nodeName */
         (void)tt_json_remove(spec, TT_STR("nodeName"));
     }
     for (size_t l = 0; l < 2; l++) {
@@ -336,7 +339,7 @@ static void pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_v
     }
 }
 
-/* On the node's network a port is the node's. */
+/* Defaults hostPort to containerPort in a pod with hostNetwork. */
 static bool fill_host_ports(struct rule_default *ctx, yyjson_mut_val *spec)
 {
     size_t i, n, k, m;
@@ -358,7 +361,7 @@ static bool fill_host_ports(struct rule_default *ctx, yyjson_mut_val *spec)
     return true;
 }
 
-/* Does one of the tolerations cover a NoExecute taint of this key? */
+/* Reports whether any toleration matches a NoExecute taint with this key. */
 static bool tolerates(yyjson_mut_val *tolerations, const char *key)
 {
     size_t i, n;
@@ -375,7 +378,7 @@ static bool tolerates(yyjson_mut_val *tolerations, const char *key)
     return false;
 }
 
-/* A node in trouble keeps its pods for five minutes, unless they say themselves for how long. */
+/* Adds five-minute tolerations for not-ready and unreachable nodes, unless the pod has its own. */
 static bool fill_tolerations(struct rule_default *ctx, yyjson_mut_val *spec)
 {
     static const char *const keys[] = {"node.kubernetes.io/not-ready",
@@ -400,7 +403,8 @@ static bool fill_tolerations(struct rule_default *ctx, yyjson_mut_val *spec)
     return ok;
 }
 
-/* Best effort, guaranteed (cpu and memory limits equal requests everywhere) or burstable. */
+/* Defaults host ports, tolerations and the QoS class: BestEffort, Guaranteed (cpu and memory limits
+ * equal requests in every container) or Burstable. */
 static bool pod_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     static const char *const names[] = {"cpu", "memory"};

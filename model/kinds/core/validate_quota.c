@@ -1,11 +1,11 @@
-/* Rules of LimitRanges and ResourceQuotas. Source: Kubernetes 1.32. */
+/* Defaulting and validation of LimitRanges and ResourceQuotas. Source: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
 #include "model/schema/quantity.h"
 #include "model/schema/validation.h"
 
 /* ---- LimitRange ---- */
 
-/* What `to` lacks it takes from `from`. */
+/* Copies the entries of the map `from` that are missing in the map `to`. */
 static bool inherit(struct rule_default *ctx, yyjson_mut_val *item, const char *to,
                     const char *from)
 {
@@ -87,7 +87,7 @@ static bool is_one_of(struct tt_str text, const char *const *words, size_t count
     return false;
 }
 
-/* Of a pod: what quotas with scopes may bound. */
+/* Reports whether name is a pod resource, which a scoped quota may limit. */
 static bool is_of_pods(struct tt_str name)
 {
     static const char *const names[] = {"pods", "cpu", "memory", "ephemeral-storage"};

@@ -1,22 +1,21 @@
-/* Rules of resources: which names there are, how much may be asked for, and what of it a container
- * may be told. A name that no node can ever have is a typing mistake, not a wish. Source:
- * Kubernetes 1.32. */
+/* Defaulting and validation of container resources: names, amounts and downward API references. A
+ * name that no node can ever provide is rejected as a typo. Source: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
 #include "model/schema/quantity.h"
 #include "model/schema/validation.h"
 
 #define HUGE_PAGES "hugepages-"
 
-enum { NAMES_MAX = 64 }; /* of a list; each is looked up in the other one */
+enum { NAMES_MAX = 64 }; /* per list; bounds the quadratic lookup */
 
-/* Requests default to limits. */
+/* Defaults requests to limits. */
 static bool resources_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *limits = yyjson_mut_obj_get(val, "limits"), *key, *item;
     yyjson_mut_val *requests = yyjson_mut_obj_get(val, "requests");
     if (yyjson_mut_obj_size(limits) == 0 || yyjson_mut_obj_size(limits) > NAMES_MAX ||
         yyjson_mut_obj_size(requests) > NAMES_MAX) {
-        return true; /* nothing to copy, or too many: that is refused */
+        return true; /* nothing to copy, or rejected as too many */
     }
     if (requests == NULL) {
         requests = yyjson_mut_obj(ctx->doc);
@@ -36,7 +35,7 @@ static bool resources_fill(struct rule_default *ctx, yyjson_mut_val *val)
     return true;
 }
 
-/* Names without a domain, and those of the kubernetes.io domains, are the system's own. */
+/* Reports whether name is a native resource: it has no domain, or a kubernetes.io domain. */
 static bool is_native(struct tt_str name)
 {
     return tt_str_find(name, '/') < 0 || tt_str_find_str(name, TT_STR("kubernetes.io/")) >= 0;
@@ -47,7 +46,8 @@ static bool is_huge(struct tt_str name)
     return tt_str_starts(name, TT_STR(HUGE_PAGES));
 }
 
-/* Whole devices and pages: nobody gets half of one, and none are promised twice. */
+/* Reports whether name is an extended resource or huge pages, which are integers and cannot be
+ * overcommitted. */
 static bool is_countable(struct tt_str name)
 {
     return !is_native(name) || is_huge(name);
@@ -75,7 +75,7 @@ static bool is_whole(const struct tt_quantity *amount)
     return amount->nano % 1000000000 == 0;
 }
 
-/* False when there is nothing to compare with. */
+/* Parses and validates an amount. Returns false if it is invalid. */
 static bool check_amount(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path, struct tt_quantity *ret)
 {
@@ -121,7 +121,8 @@ static void check_request(struct rule_check *ctx, yyjson_mut_val *limits, yyjson
     }
 }
 
-/* Kubernetes has no such bound; no container has so many kinds of devices. */
+/* Enforces NAMES_MAX. Kubernetes has no such limit, but no real container has that many
+ * resources. */
 static bool has_too_many(struct rule_check *ctx, yyjson_mut_val *val, const char *list,
                          const struct tt_field_path *path)
 {
@@ -150,7 +151,7 @@ static void resources_check(struct rule_check *ctx, yyjson_mut_val *val,
     {
         here.name = tt_json_mut_str_of(key);
         check_name(ctx, here.name, &here);
-        (void)check_amount(ctx, item, &here, &limit); /* the cause is all that counts */
+        (void)check_amount(ctx, item, &here, &limit); /* only the cause matters */
     }
     list.name = TT_STR("requests");
     yyjson_mut_obj_foreach(requests, i, n, key, item)
@@ -168,7 +169,7 @@ static void resources_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* ---- what a container is told ---- */
+/* ---- downward API ---- */
 
 static bool is_one_of(struct tt_str text, const char *const *words, size_t count)
 {
@@ -189,7 +190,7 @@ static void check_divisor(struct rule_check *ctx, yyjson_mut_val *val, bool is_c
     char text[TT_QUANTITY_TEXT_SIZE];
     struct tt_quantity divisor;
     if (!tt_quantity_parse(tt_json_mut_str_of(val), &divisor)) {
-        return; /* absent: 1 */
+        return; /* unset means 1 */
     }
     struct tt_str canonical = tt_str(text, tt_quantity_format(&divisor, text));
     if (is_cpu ? !is_one_of(canonical, of_cpu, sizeof of_cpu / sizeof of_cpu[0])
@@ -201,7 +202,8 @@ static void check_divisor(struct rule_check *ctx, yyjson_mut_val *val, bool is_c
     }
 }
 
-/* A variable is about its own container; a file of a volume must say which one it is about. */
+/* Validates a resourceFieldRef. An environment variable defaults to its own container, but a volume
+ * file must name one. */
 static void resource_field_check(struct rule_check *ctx, yyjson_mut_val *val,
                                  const struct tt_field_path *path)
 {
@@ -226,7 +228,7 @@ static void resource_field_check(struct rule_check *ctx, yyjson_mut_val *val,
                   path);
 }
 
-/* ---- what is allowed and hardly meant ---- */
+/* ---- warnings ---- */
 
 void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
                           const struct tt_field_path *path)

@@ -1,5 +1,5 @@
-/* Rules of what decides where a pod runs: tolerations, labels of nodes, spreading. Source:
- * Kubernetes 1.32. */
+/* Validation of tolerations, node selectors, topology spread constraints and PriorityClasses.
+ * Source: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
@@ -34,7 +34,7 @@ static void toleration_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Of a node's fields only its name can be asked for, one at a time. */
+/* Validates a matchFields requirement, which supports only metadata.name with a single value. */
 static void check_node_field(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
@@ -92,14 +92,14 @@ static void spread_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Those of the system have their names and numbers to themselves. */
+/* Rejects the names and values that are reserved for system priority classes. */
 static void priority_class_check(struct rule_check *ctx, yyjson_mut_val *val,
                                  const struct tt_field_path *path)
 {
     enum { USER_MAX = 1000000000 };
     static const struct {
-        const char *name; /* of the class */
-        int64_t value;    /* of its pods */
+        const char *name;
+        int64_t value;
     } own[] = {{"system-cluster-critical", 2000000000}, {"system-node-critical", 2000001000}};
     struct tt_str name = tt_json_mut_get_str(val, "metadata.name");
     int64_t value = tt_json_mut_get_i64(val, "value", 0);

@@ -1,11 +1,11 @@
-/* Rules of volumes: one source each, complete, and no path that leads out of it. Source: Kubernetes
- * 1.32. */
+/* Defaulting and validation of volumes. Each has exactly one complete source and no path that
+ * escapes it. Source: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
-/* A volume without a source is an emptyDir. */
+/* Defaults a volume without a source to emptyDir. */
 static bool volume_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     if (yyjson_mut_obj_size(val) != 1 || tt_json_mut_get_str(val, "name").len == 0) {
@@ -68,11 +68,11 @@ static void volume_check(struct rule_check *ctx, yyjson_mut_val *val,
     check_empty_dir(ctx, yyjson_mut_obj_get(val, "emptyDir"), path);
 }
 
-/* ---- several sources in one directory ---- */
+/* ---- projected volumes ---- */
 
 struct projecting {
     struct rule_check *ctx; /* borrowed */
-    struct name_set paths;  /* of files so far */
+    struct name_set paths;  /* file paths seen so far */
 };
 
 static void check_path(struct projecting *all, struct tt_str file, const struct tt_field_path *path)
@@ -112,7 +112,7 @@ static void check_source(struct projecting *all, yyjson_mut_val *source,
     }
 }
 
-/* Every file of every source, at most. */
+/* Returns an upper bound on the number of files in all sources. */
 static size_t count_files(yyjson_mut_val *sources)
 {
     size_t i, n, k, m, count = 0;
@@ -142,7 +142,7 @@ static void projected_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* ---- facts about the pod, as files and variables ---- */
+/* ---- downward API ---- */
 
 static void downward_file_check(struct rule_check *ctx, yyjson_mut_val *val,
                                 const struct tt_field_path *path)
@@ -162,7 +162,8 @@ static void downward_file_check(struct rule_check *ctx, yyjson_mut_val *val,
 #define LABELS_AND_ANNOTATIONS "metadata.annotations", "metadata.labels"
 #define NAMES                  "metadata.name", "metadata.namespace", "metadata.uid"
 
-/* metadata.labels['app'] → the key in *ret_key. */
+/* Splits a path such as metadata.labels['app'] into *ret_path and *ret_key. Returns false if there
+ * is no subscript. */
 static bool has_subscript(struct tt_str text, struct tt_str *ret_path, struct tt_str *ret_key)
 {
     ptrdiff_t at = tt_str_find_str(text, TT_STR("['"));
@@ -191,7 +192,8 @@ static void check_subscript(struct rule_check *ctx, struct tt_str field, struct 
     }
 }
 
-/* Variables are set once, so labels and annotations as a whole are for files only. */
+/* Validates a fieldRef. Environment variables are set only once, so whole label and annotation maps
+ * are available only as files. */
 static void field_check(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
@@ -203,7 +205,7 @@ static void field_check(struct rule_check *ctx, yyjson_mut_val *val,
     bool is_variable = path->parent != NULL && tt_str_eq_c(path->parent->name, "valueFrom");
     struct tt_str text = tt_json_mut_get_str(val, "fieldPath"), field, key;
     if (text.len == 0) {
-        return; /* required: reported by the schema */
+        return; /* the schema reports the missing field */
     }
     if (!tt_str_eq_c(tt_json_mut_get_str(val, "apiVersion"), "v1")) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "apiVersion", "Invalid value: \"%.*s\": must be v1",

@@ -1,24 +1,25 @@
-/* Expressions about requests: conditions of webhooks, and what ValidatingAdmissionPolicies say. One
- * list of variables for whoever checks an expression when it is written and whoever works it out.
+/* Compiles CEL expressions over admission requests: webhook matchConditions and the expressions of
+ * ValidatingAdmissionPolicies. Validation and evaluation share this one list of variables.
  *
- * Ownership: what is compiled lives in the arena. Thread: any. Errors: TT_EINVALID in the words of
- * Kubernetes, "compilation failed: …". */
+ * Ownership: the compiled expression lives in the arena.
+ * Thread: any.
+ * Errors: TT_EINVALID in Kubernetes' wording, "compilation failed: ...". */
 #ifndef MODEL_KINDS_EXTENSIONS_EXPRESSION_H
 #define MODEL_KINDS_EXTENSIONS_EXPRESSION_H
 
 #include "lib/cel/cel.h"
 
-/* An expression knows the variables before the one that its place is named by. */
+/* Variables and scopes. An expression can use the variables that are listed before its scope. */
 enum tt_expression_variable {
-    TT_EXPRESSION_OBJECT,                              /* null for deletions */
-    TT_EXPRESSION_OLD_OBJECT,                          /* null for creations */
-    TT_EXPRESSION_REQUEST,                             /* as webhooks get it, without the objects */
-    TT_EXPRESSION_OF_WEBHOOK,                          /* place: matchConditions of a webhook */
-    TT_EXPRESSION_PARAMS = TT_EXPRESSION_OF_WEBHOOK,   /* what the binding names; null */
-    TT_EXPRESSION_OF_POLICY,                           /* place: matchConditions of a policy */
-    TT_EXPRESSION_NAMESPACE = TT_EXPRESSION_OF_POLICY, /* "namespaceObject"; null */
-    TT_EXPRESSION_VARIABLES,                           /* those of the policy, by name */
-    TT_EXPRESSION_ALL,                                 /* place: everything else in a policy */
+    TT_EXPRESSION_OBJECT,                              /* null on delete */
+    TT_EXPRESSION_OLD_OBJECT,                          /* null on create */
+    TT_EXPRESSION_REQUEST,                             /* as sent to webhooks, without the objects */
+    TT_EXPRESSION_OF_WEBHOOK,                          /* scope: matchConditions of a webhook */
+    TT_EXPRESSION_PARAMS = TT_EXPRESSION_OF_WEBHOOK,   /* the binding's parameters, or null */
+    TT_EXPRESSION_OF_POLICY,                           /* scope: matchConditions of a policy */
+    TT_EXPRESSION_NAMESPACE = TT_EXPRESSION_OF_POLICY, /* "namespaceObject", or null */
+    TT_EXPRESSION_VARIABLES,                           /* the policy's variables, by name */
+    TT_EXPRESSION_ALL,                                 /* scope: everything else in a policy */
 };
 int tt_expression_compile(struct tt_arena *arena, struct tt_str text,
                           enum tt_expression_variable place, enum tt_cel_type wanted,

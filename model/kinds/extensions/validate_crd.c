@@ -1,5 +1,6 @@
-/* Rules of CustomResourceDefinitions: names that clients can use, one stored version, schemas that
- * can be served (schema_check.h). What passes here can be turned into kinds (definition.h). */
+/* Defaulting and validation of CustomResourceDefinitions: valid names, exactly one storage version,
+ * and structural schemas (model/crd/structural.h). A CRD that passes can be turned into kinds
+ * (model/crd/crd.h). */
 #include <stdio.h>
 
 #include "lib/json/path.h"
@@ -12,7 +13,7 @@
 
 enum { NAME_SIZE_MAX = 253, COLUMNS_MAX = 64, VERSIONS_MAX = 32 };
 
-/* The kind in lower case, as its other names are made of it. */
+/* Writes kind in lower case, from which other names are derived, and returns the length. */
 static size_t lower(struct tt_str kind, char out[NAME_SIZE_MAX + 1])
 {
     size_t size = kind.len < NAME_SIZE_MAX ? kind.len : NAME_SIZE_MAX;
@@ -30,7 +31,7 @@ static bool definition_fill(struct rule_default *ctx, yyjson_mut_val *val)
     struct tt_str kind = tt_json_mut_get_text(names, "kind");
     char text[NAME_SIZE_MAX + 8];
     if (kind.len == 0) {
-        return true; /* required: reported by the schema */
+        return true; /* the schema reports the missing field */
     }
     size_t size = lower(kind, text);
     if (tt_json_mut_get_text(names, "singular").len == 0 &&
@@ -217,7 +218,7 @@ static void definition_check(struct rule_check *ctx, yyjson_mut_val *val,
     const struct tt_field_path here = {.parent = path, .name = TT_STR("spec")};
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
     if (spec == NULL) {
-        return; /* required: reported by the schema */
+        return; /* the schema reports the missing field */
     }
     check_names(ctx, val, spec, &here);
     check_versions(ctx, spec, &here);
@@ -228,7 +229,8 @@ static void definition_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Is there such a member anywhere? Bounded by the depth of parsed documents. */
+/* Reports whether a member with this name exists at any depth. Recursion is bounded by the depth
+ * limit of parsed documents. */
 static bool has_word(yyjson_mut_val *val, const char *name)
 {
     size_t i, n;
@@ -245,7 +247,8 @@ static bool has_word(yyjson_mut_val *val, const char *name)
     return found;
 }
 
-/* A format that nothing checks; "" for none. Bounded likewise. */
+/* Returns the first unknown string format at any depth, or "". Recursion is bounded by the depth
+ * limit of parsed documents. */
 static struct tt_str find_unchecked_format(yyjson_mut_val *val)
 {
     size_t i, n;

@@ -1,10 +1,10 @@
-/* Rules of the configurations that register webhooks, and of policies. Source: Kubernetes 1.32. */
+/* Validation of webhook configurations and admission policies. Source: Kubernetes 1.32. */
 #include "model/kinds/extensions/expression.h"
 #include "model/kinds/extensions/hooks.h"
 #include "model/schema/validation.h"
 
 enum {
-    SEGMENTS_MIN = 3, /* of a webhook's name */
+    SEGMENTS_MIN = 3, /* in a webhook's name */
     CONDITIONS_MAX = 64,
 };
 
@@ -19,7 +19,7 @@ static size_t count_of(yyjson_mut_val *list, const char *word)
     return count;
 }
 
-/* ---- where it is called ---- */
+/* ---- clientConfig ---- */
 
 static void check_url(struct rule_check *ctx, struct tt_str url, const struct tt_field_path *path)
 {
@@ -60,7 +60,7 @@ void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
 
 /* ---- expressions ---- */
 
-/* wanted: TT_CEL_FAILED for any type. */
+/* Compiles the CEL expression in a member. An expected type of TT_CEL_FAILED accepts any type. */
 static void check_expression(struct rule_check *ctx, yyjson_mut_val *val, const char *member,
                              enum tt_expression_variable place, enum tt_cel_type wanted,
                              const struct tt_field_path *path)
@@ -198,7 +198,7 @@ static void webhook_check(struct rule_check *ctx, yyjson_mut_val *val,
     check_conditions(ctx, val, path);
 }
 
-/* ---- their rules ---- */
+/* ---- webhook rules ---- */
 
 static void stands_alone(struct rule_check *ctx, yyjson_mut_val *rule, const char *member,
                          const char *all, const struct tt_field_path *path)

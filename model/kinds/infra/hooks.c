@@ -1,7 +1,8 @@
 /* The hooks of the infra kinds; see model/kinds/area.h. */
 #include "model/kinds/infra/hooks.h"
 
-/* Who deletes it forgets what there is: nobody would find it again to take it down. */
+/* Rejects deleting a state that is locked or may still manage resources, because those resources
+ * would be orphaned. */
 static int check_terraform_state(const struct tt_object *state, struct tt_err *err)
 {
     struct tt_str name = tt_object_name(state);

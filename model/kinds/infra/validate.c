@@ -1,4 +1,4 @@
-/* Rules of what may be in more than one place. */
+/* Validation of Servers and LoadBalancers, which have more than one kind of provider. */
 #include "model/schema/validation.h"
 
 #include "model/kinds/infra/hooks.h"
@@ -9,7 +9,7 @@ static bool has(yyjson_mut_val *val, const char *name)
     return yyjson_mut_is_obj(member) || tt_json_mut_str_of(member).len > 0;
 }
 
-/* Whoever makes the machine must be certain, and hear all that is said. */
+/* Requires exactly one of provider and aws, and rejects settings that aws would ignore. */
 static void server_check(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {

@@ -1,12 +1,12 @@
-/* Rules of record sets: names that a zone can have, and values that fit their type. The name server
- * has the last word; this catches what is certainly wrong where it was written. */
+/* Validation of DNS record sets: names that are valid in the zone, and values that match the record
+ * type. The name server is the final authority; this rejects definite errors early. */
 #include <arpa/inet.h>
 
 #include "model/kinds/infra/hooks.h"
 #include "model/schema/validation.h"
 
 enum { NAME_MAX_SIZE = 254, LABEL_MAX_SIZE = 63, VALUE_MAX_SIZE = 4096, IP_TEXT_MAX = 46 };
-/* An update holds the old values and the new ones, in a message of 64 KiB at most. */
+/* A dynamic update holds both the old and the new values in one message of at most 64 KiB. */
 enum { VALUES_MAX = 256, VALUES_MAX_SIZE = 16 << 10 };
 
 static bool is_label(struct tt_str label)
@@ -22,7 +22,7 @@ static bool is_label(struct tt_str label)
     return label.len > 0 && label.len <= LABEL_MAX_SIZE;
 }
 
-/* Labels with dots between them; one more dot may end it. */
+/* Reports whether name consists of dot-separated labels, with an optional trailing dot. */
 static bool is_dns_name(struct tt_str name)
 {
     struct tt_str rest = tt_str_ends(name, TT_STR(".")) ? tt_str_head(name, name.len - 1) : name;
@@ -42,12 +42,12 @@ static struct tt_str without_dot(struct tt_str name)
     return tt_str_ends(name, TT_STR(".")) ? tt_str_head(name, name.len - 1) : name;
 }
 
-/* A whole name must lie in the zone. */
+/* Reports whether name is relative, or is fully qualified and inside zone. */
 static bool is_in_zone(struct tt_str name, struct tt_str zone)
 {
     struct tt_str inner = without_dot(name), outer = without_dot(zone);
     if (!tt_str_ends(name, TT_STR("."))) {
-        return true; /* it is completed with the zone */
+        return true; /* a relative name gets the zone appended */
     }
     if (inner.len < outer.len) {
         return false;
@@ -74,7 +74,7 @@ static bool is_port(struct tt_str text)
     return tt_str_to_u64(text, &port) && port > 0 && port <= UINT16_MAX;
 }
 
-/* HOST, HOST:PORT, [V6], [V6]:PORT, or a bare IPv6 address. */
+/* Reports whether server is HOST, HOST:PORT, [V6], [V6]:PORT or a bare IPv6 address. */
 static bool is_server(struct tt_str server)
 {
     if (is_address(AF_INET6, server)) {
@@ -91,7 +91,8 @@ static bool is_server(struct tt_str server)
            (rest.len == 0 || (rest.ptr[0] == ':' && is_port(tt_str_skip(rest, 1))));
 }
 
-/* So many numbers up to `max`, and something behind them. Larger ones would be cut silently. */
+/* Reports whether value starts with count numbers of at most max, followed by more text. Larger
+ * numbers would be truncated silently. */
 static bool has_numbers(struct tt_str value, int count, uint64_t max)
 {
     for (int i = 0; i < count; i++) {
@@ -166,7 +167,7 @@ static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Who keeps the zone. */
+/* Validates the DNS provider: exactly one of server and aws. */
 static void check_keeper(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
@@ -197,7 +198,7 @@ static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
     struct tt_str zone = tt_json_mut_get_str(val, "zone"), name = tt_json_mut_get_str(val, "name");
     if (yyjson_mut_equals(yyjson_mut_obj_get(ctx->old, "spec"),
                           yyjson_mut_obj_get(ctx->root, "spec"))) {
-        return; /* what milder rules let in must still be able to lose its finalizer */
+        return; /* an object stored under laxer validation must be able to drop its finalizer */
     }
     check_keeper(ctx, val, path);
     if (zone.len > 0 && !is_dns_name(zone)) {
@@ -215,7 +216,7 @@ static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
                    "end it would",
                    TT_STR_ARG(tt_str_head(name, 128)), TT_STR_ARG(tt_str_head(zone, 128)));
     }
-    /* Servers pass over the removal of that set without a word (RFC 2136, 3.4.2.3). */
+    /* Name servers silently ignore deletion of the apex NS set (RFC 2136, 3.4.2.3). */
     if (tt_str_eq_c(tt_json_mut_get_str(val, "type"), "NS") &&
         tt_json_mut_get_str(val, "server").len > 0 && is_apex(name, zone)) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "name",

@@ -1,4 +1,5 @@
-/* Rules of NetworkPolicies: each peer and each port says one thing. Source: Kubernetes 1.32. */
+/* Defaulting and validation of NetworkPolicies, their peers and their ports. Source: Kubernetes
+ * 1.32. */
 #include <arpa/inet.h>
 
 #include "base/cidr.h"
@@ -92,11 +93,11 @@ static void peer_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* A network of either family; only those of IPv4 ever meet a packet of pods. */
+/* An IPv4 or IPv6 network. Only IPv4 networks ever match pod traffic. */
 struct network {
-    uint8_t address[ADDRESS_SIZE]; /* the first bytes of it, for IPv4 */
-    uint64_t bits;                 /* that all of its addresses share */
-    bool is_v6;                    /* which family */
+    uint8_t address[ADDRESS_SIZE]; /* IPv4 uses the first four bytes */
+    uint64_t bits;                 /* prefix length */
+    bool is_v6;
 };
 
 static bool read_network(struct tt_str text, struct network *ret_network)
@@ -143,7 +144,7 @@ static void block_check(struct rule_check *ctx, yyjson_mut_val *val,
     struct network whole;
     struct network part;
     if (tt_json_mut_str_of(cidr).len == 0) {
-        return; /* it is required, which was told */
+        return; /* the schema reports the missing field */
     }
     if (!read_network(tt_json_mut_str_of(cidr), &whole)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "cidr",

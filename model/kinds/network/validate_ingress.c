@@ -1,4 +1,4 @@
-/* Rules of Ingresses: each request that one is about leads somewhere. Source: Kubernetes 1.32. */
+/* Validation of Ingresses: every matching request must have a backend. Source: Kubernetes 1.32. */
 #include "model/schema/validation.h"
 
 #include "model/kinds/network/hooks.h"

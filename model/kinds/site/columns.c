@@ -1,7 +1,7 @@
 /* Computed table cells of the site kinds. */
 #include "model/kinds/site/hooks.h"
 
-/* Of a Placement. */
+/* Writes the age of the last heartbeat from a Placement's sites. */
 static void sites_heard(struct cell *cell)
 {
     struct tt_str heard = tt_json_get_str(cell->root, "status.lastHeartbeatTime");

@@ -1,4 +1,4 @@
-/* Rules of the kinds that connect clusters. */
+/* Validation of Sites and Placements. */
 #include "model/kinds/site/hooks.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
@@ -6,7 +6,7 @@
 
 enum { NAMESPACE_SIZE_MAX = 63 };
 
-/* There is a namespace for each site. */
+/* Limits the name so that the site's namespace name is valid. */
 static void site_check(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
@@ -18,13 +18,13 @@ static void site_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* What is accepted and does nothing is worse than a refusal. */
+/* Rejects replica settings for kinds without replicas, where they would be silently ignored. */
 static void replicas_check(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     yyjson_mut_val *kinds = tt_json_mut_get(val, "kinds"), *kind;
     size_t index, count;
-    bool have_pods = yyjson_mut_arr_size(kinds) == 0; /* Deployments */
+    bool have_pods = yyjson_mut_arr_size(kinds) == 0; /* the default kind is Deployment */
     yyjson_mut_arr_foreach(kinds, index, count, kind)
     {
         have_pods |= tt_str_eq_c(tt_json_mut_str_of(kind), "Deployment") ||
@@ -43,13 +43,14 @@ static void replicas_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Sites that have the say in replicas would not take more for one that is lost. Placements that are
- * older than this rule may say so; all but their spec can still be changed. */
+/* Validates spec.local. Sites that control spec.replicas themselves would not scale up for a lost
+ * site, so that conflicts with failover. Placements stored before this check may have both, and
+ * everything but their spec can still be updated. */
 static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     bool is_stored = ctx->old != NULL && tt_json_equal(val, tt_json_mut_get(ctx->old, "spec"));
-    /* With a count another site begins anew, with as many replicas as it is told. */
+    /* With a count, a replacement site starts from scratch with the replicas assigned to it. */
     bool is_shared = tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided") &&
                      tt_json_mut_get(val, "count") == NULL;
     yyjson_mut_val *field;
@@ -69,7 +70,7 @@ static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Where every site has all replicas, nobody could do more for one that is lost. */
+/* Validates a Placement's spec. Failover is meaningless if every site already runs all replicas. */
 static void placement_check(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {

@@ -1,4 +1,4 @@
-/* Cells of PersistentVolumes, their claims and StorageClasses. */
+/* Computed table cells of PersistentVolumes, PersistentVolumeClaims and StorageClasses. */
 #include "model/kinds/storage/hooks.h"
 
 static void text(struct cell *cell, const char *path, const char *without)

@@ -1,5 +1,5 @@
-/* Rules of PersistentVolumes and their claims. Source: Kubernetes 1.32; that a volume is on one
- * node, or on any, is our own. */
+/* Validation of PersistentVolumes and their claims. Source: Kubernetes 1.32, plus tutti's
+ * restriction that a volume is on either one node or any node. */
 #include "model/kinds/storage/hooks.h"
 #include "model/kinds/storage/volume.h"
 #include "model/schema/validation.h"
@@ -25,7 +25,7 @@ static void claim_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Without a default class nothing else makes one. */
+/* Requires a spec. Without a default StorageClass, nothing else creates one. */
 static void claim_check(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
@@ -34,7 +34,7 @@ static void claim_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* The volume of a claim is chosen once. */
+/* Rejects a change of spec.volumeName once it is set. */
 static void claim_check_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     struct tt_str was = tt_json_mut_get_str(old, "spec.volumeName");

@@ -1,5 +1,5 @@
-/* One form of spec.nodeAffinity is understood: one term, kubernetes.io/hostname In [NODE]; the
- * rules of PersistentVolumes refuse the others where it counts. */
+/* Only one form of spec.nodeAffinity is supported: a single term, kubernetes.io/hostname In [NODE].
+ * Validation rejects other forms for local and hostPath volumes. */
 #include "model/kinds/storage/volume.h"
 
 static yyjson_val *only_one(yyjson_val *list)

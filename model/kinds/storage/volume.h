@@ -1,30 +1,34 @@
-/* What is read off a PersistentVolume by more than one part: where it is, and whose its directory
- * is.
+/* Shared accessors for PersistentVolumes: which node a volume is on, and whether tutti manages its
+ * directory.
  *
- * Ownership: texts borrow from the object. Thread: any. Errors: none. */
+ * Ownership: strings are borrowed from the object.
+ * Thread: any.
+ * Errors: none. */
 #ifndef MODEL_KINDS_STORAGE_VOLUME_H
 #define MODEL_KINDS_STORAGE_VOLUME_H
 
 #include "lib/json/json.h"
 
-#define TT_VOLUME_PROVISIONER "tutti.dev/local" /* of a StorageClass: directories of the nodes */
-#define TT_VOLUME_DIRECTORY   "volumes/"        /* below an agent's data directory; then its name */
-/* Finalizers of claims that pods use, and of volumes that a claim has. */
+#define TT_VOLUME_PROVISIONER "tutti.dev/local" /* provisions node-local directories */
+#define TT_VOLUME_DIRECTORY   "volumes/"        /* under the agent's data directory */
+/* Finalizers that protect a claim in use by pods, and a volume bound to a claim. */
 #define TT_CLAIM_FINALIZER  "kubernetes.io/pvc-protection"
 #define TT_VOLUME_FINALIZER "kubernetes.io/pv-protection"
-/* Of a claim: where its volume is, or has to be. */
+/* Claim annotation: the node that has, or will provision, the volume. */
 #define TT_VOLUME_NODE_MARK "volume.kubernetes.io/selected-node"
-/* What its node says of a volume's directory, as status.reason: it was made, so that nobody begins
- * with an empty one when it is missing later; it was removed. */
+/* Values of status.reason that the node reports for a volume's directory. Creation is recorded so
+ * that a directory that goes missing is not silently replaced with an empty one. */
 #define TT_VOLUME_MADE    "DirectoryMade"
 #define TT_VOLUME_REMOVED "DirectoryRemoved"
 
-/* The node that spec.nodeAffinity names; "": any, or it says something else. */
+/* Returns the node that spec.nodeAffinity selects, or "" if there is no affinity or it has an
+ * unsupported form. */
 struct tt_str tt_volume_node(yyjson_val *spec);
-/* Its directory is made and removed by tutti: spec.local.path is volumes/NAME with its own name. */
+/* Reports whether tutti creates and removes the volume's directory: spec.local.path is volumes/NAME
+ * with the volume's own name. */
 bool tt_volume_is_made(yyjson_val *spec, struct tt_str name);
-/* The claim is gone, the volume is marked as deleted and its policy is Delete: only then may its
- * node remove the directory. */
+/* Reports whether the node may remove the directory: the volume is Released, is being deleted, and
+ * has the reclaim policy Delete. */
 bool tt_volume_is_over(yyjson_val *root);
 
 #endif

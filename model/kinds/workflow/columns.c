@@ -1,7 +1,7 @@
 /* Computed table cells of the workflow kinds. */
 #include "model/kinds/workflow/hooks.h"
 
-/* Of an alias: 3=90,4=10 */
+/* Writes the routes of an alias as version=weight, such as "3=90,4=10". */
 static void routes(struct cell *cell)
 {
     size_t i, count;

@@ -1,10 +1,10 @@
-/* The rules of state machines: a definition with faults is never stored, and each fault is told
- * with its line; what is logged has limits. */
+/* Validation of state machines. An invalid definition is never stored, and each diagnostic is
+ * reported with its line. The logging configuration is size-limited. */
 #include "lib/asl/asl.h"
 #include "model/kinds/workflow/hooks.h"
 #include "model/schema/validation.h"
 
-enum { DESTINATION_MAX = 256 /* bytes, as Step Functions has it */ };
+enum { DESTINATION_MAX = 256 /* bytes; same limit as Step Functions */ };
 
 static void state_machine_check(struct rule_check *ctx, yyjson_mut_val *val,
                                 const struct tt_field_path *path)
@@ -13,9 +13,9 @@ static void state_machine_check(struct rule_check *ctx, yyjson_mut_val *val,
     TT_AUTO(tt_asl_machine) machine = NULL;
     struct tt_str definition = tt_json_mut_get_str(val, "definition");
     if (definition.len == 0) {
-        return; /* its absence is told by the schema */
+        return; /* the schema reports the missing field */
     }
-    /* One that stays as it is must not keep the rest of its object from changing. */
+    /* An unchanged definition must not block updates to the rest of the object. */
     bool is_kept = tt_str_eq(definition, tt_json_mut_get_str(ctx->old, "spec.definition"));
     int r = is_kept ? tt_asl_machine_kept(definition, &faults, &machine, NULL)
                     : tt_asl_machine_new(definition, &faults, &machine, NULL);
@@ -29,7 +29,8 @@ static void state_machine_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* A copy of it goes into each execution, and its destination into each line. */
+/* Limits the logging configuration, which is copied into every execution, and its destination,
+ * which appears in every log line. */
 static void logging_check(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {

@@ -1,5 +1,5 @@
-/* Clients name things as Step Functions allows it, objects have names that fit into DNS. What does
- * not fit gets a name made of a digest, and keeps its own as spec.title. */
+/* Clients use Step Functions names, but object names must be DNS labels. Any other name is mapped
+ * to one with a hash suffix, and the original is kept in spec.title. */
 #include "model/kinds/workflow/workflow.h"
 
 #include "lib/json/find.h"
@@ -64,7 +64,7 @@ struct tt_str tt_execution_arn(struct tt_arena *arena, struct tt_str machine, st
 struct tt_str tt_workflow_execution_name(struct tt_str title)
 {
     struct tt_str name = title;
-    (void)tt_str_cut(&title, ':', &name); /* all of it without one */
+    (void)tt_str_cut(&title, ':', &name); /* the whole title if there is no colon */
     return name;
 }
 
@@ -102,7 +102,7 @@ struct tt_str tt_workflow_object_name(struct tt_arena *arena, struct tt_str titl
     for (size_t i = 0; i < title.len && used < KEPT_SIZE; i++) {
         char c = title.ptr[i];
         c = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-        if (is_label_char(c) || used > 0) { /* it begins with a letter or digit */
+        if (is_label_char(c) || used > 0) { /* must start with a letter or digit */
             head[used++] = is_label_char(c) ? c : '-';
         }
     }
@@ -117,7 +117,7 @@ struct tt_workflow_choice tt_workflow_choice(struct tt_str text)
     ptrdiff_t colon = tt_str_find(text, ':');
     uint64_t number = 0;
     if (colon < 0 || (size_t)colon + 1 == text.len) {
-        return choice; /* no StateMachine has a colon in its name */
+        return choice; /* StateMachine names contain no colon */
     }
     struct tt_str rest = tt_str_skip(text, (size_t)colon + 1);
     choice.title = tt_str_head(text, (size_t)colon);
@@ -134,7 +134,7 @@ bool tt_workflow_is_alias(struct tt_str text)
     bool is_good = text.len > 0 && text.len <= ALIAS_SIZE_MAX, has_more = false;
     for (size_t i = 0; is_good && i < text.len; i++) {
         unsigned char c = (unsigned char)text.ptr[i];
-        has_more = has_more || c < '0' || c > '9'; /* than digits: those are versions */
+        has_more = has_more || c < '0' || c > '9'; /* an all-digit name is a version */
         is_good = (c < 0x80 && isalnum(c)) || c == '-' || c == '_' || c == '.';
     }
     return is_good && has_more;
@@ -178,7 +178,7 @@ struct tt_object_ref tt_workflow_machine(struct tt_arena *arena, struct tt_str n
         .name = version > 0 ? tt_workflow_version_name(arena, machine, version) : machine};
 }
 
-/* Quotes within other values are escaped, so the uid is found in a reference to an owner only. */
+/* Quotes inside other values are escaped, so the uid can match only in an owner reference. */
 bool tt_workflow_is_of(struct tt_str stored, struct tt_str machine)
 {
     char mark[100];

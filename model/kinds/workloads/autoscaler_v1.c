@@ -5,7 +5,7 @@
 #define ANNOTATION "autoscaling.alpha.kubernetes.io/"
 
 static const struct {
-    const char *path, *annotation; /* where it is in v2, and meanwhile in v1 */
+    const char *path, *annotation; /* the v2 field and its v1 annotation */
 } set_aside[] = {{"spec.metrics", ANNOTATION "metrics"},
                  {"spec.behavior", ANNOTATION "behavior"},
                  {"status.currentMetrics", ANNOTATION "current-metrics"},
@@ -19,7 +19,7 @@ static bool is_processors(yyjson_mut_val *metric, const char *part)
            tt_json_mut_get(metric, part) != NULL;
 }
 
-/* The first figure about processors leaves its list and becomes a member. */
+/* Moves the first CPU utilization metric from its list to the v1 member. */
 static bool take_processors(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *list,
                             const char *part, const char *member)
 {
@@ -75,7 +75,8 @@ static bool leave_scaler(yyjson_mut_doc *doc, yyjson_mut_val *root)
     return ok;
 }
 
-/* What an annotation says that somebody else wrote may be anything: then it stays what it is. */
+/* Restores a v2 field from its annotation. Any client can write annotations, so a malformed one is
+ * left as it is. */
 static bool take_back(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t index)
 {
     yyjson_mut_val *notes = tt_json_mut_get(root, "metadata.annotations");
@@ -86,7 +87,7 @@ static bool take_back(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t index)
     yyjson_mut_val *value = yyjson_val_mut_copy(doc, yyjson_doc_get_root(parsed));
     bool is_list = yyjson_mut_is_arr(value);
     yyjson_doc_free(parsed);
-    if (value == NULL || is_list != (index != 1)) { /* behavior is no list */
+    if (value == NULL || is_list != (index != 1)) { /* behavior is not a list */
         return true;
     }
     (void)tt_json_remove(notes, name);

@@ -1,4 +1,4 @@
-/* Cells of what makes pods, whatever depth their template lies at, and of what bounds them. */
+/* Computed table cells of the kinds that have a pod template, and of PodDisruptionBudgets. */
 #include "model/kinds/workloads/hooks.h"
 
 #include "base/clock.h"
@@ -52,7 +52,7 @@ static void replicas_ready(struct cell *cell)
                   (long long)tt_json_get_i64(cell->root, "spec.replicas", 0));
 }
 
-/* Of what others own: "daemonset.apps/web". */
+/* Writes the object's controller, such as "daemonset.apps/web". */
 static void controller(struct cell *cell)
 {
     yyjson_val *owner;
@@ -142,7 +142,7 @@ static void template_nodes(struct cell *cell)
     }
 }
 
-/* A number or a percentage. */
+/* Writes a number or a percentage, or "N/A". */
 static void amount(struct cell *cell, const char *path)
 {
     yyjson_val *value = tt_json_get(cell->root, path);

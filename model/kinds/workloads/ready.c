@@ -5,7 +5,8 @@
 
 #include <stdio.h>
 
-/* "1 of 3 pods are ready", unless they are all, or something else is missing already. */
+/* Sets missing to a message such as "1 of 3 pods are ready" if actual < desired, unless missing is
+ * already set. */
 static void count(char missing[TT_MISSING_SIZE], int64_t there, int64_t wanted, const char *what)
 {
     if (missing[0] == '\0' && there < wanted) {
@@ -41,7 +42,8 @@ bool kinds_replicaset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
     return missing[0] == '\0';
 }
 
-/* With OnDelete pods get the new template when somebody deletes them: nothing waits for that. */
+/* Reports whether updates roll out automatically. With OnDelete, pods are updated only when they
+ * are deleted, so readiness does not wait for that. */
 static bool is_rolling(yyjson_val *set)
 {
     return !tt_str_eq_c(tt_json_get_str(set, "spec.updateStrategy.type"), "OnDelete");

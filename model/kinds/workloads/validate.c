@@ -1,4 +1,5 @@
-/* Rules of what makes pods: the selector fits the template, the strategy fits itself. */
+/* Defaulting and validation of workloads: the selector must match the template, and the update
+ * strategy must be consistent. */
 #include <stdio.h>
 
 #include "model/kinds/workloads/hooks.h"
@@ -7,7 +8,7 @@
 
 enum { PERCENT_TEXT_MAX = 8 };
 
-/* spec: of something that keeps pods running: those that end are started again. */
+/* Requires restartPolicy Always in the template of a long-running workload. */
 static void check_restart(struct rule_check *ctx, yyjson_mut_val *spec,
                           const struct tt_field_path *path)
 {
@@ -54,8 +55,7 @@ static void workload_check(struct rule_check *ctx, yyjson_mut_val *val,
     check_restart(ctx, val, path);
 }
 
-/* The older kind selects by plain labels, those of its template when it does not say, and carries
- * them itself. */
+/* Defaults a ReplicationController's selector and its own labels to the labels of its template. */
 static bool replication_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
@@ -115,14 +115,15 @@ static bool is_rolling(yyjson_mut_val *strategy)
     return tt_str_eq(tt_json_mut_get_str(strategy, "type"), TT_STR("RollingUpdate"));
 }
 
-/* Bounds belong to a rolling update, which has them. */
+/* Adds an empty rollingUpdate to a RollingUpdate strategy, so that its fields get their
+ * defaults. */
 static bool strategy_fill(struct rule_default *ctx, yyjson_mut_val *val)
 {
     return !is_rolling(val) || yyjson_mut_obj_get(val, "rollingUpdate") != NULL ||
            tt_json_put(ctx->doc, val, TT_STR("rollingUpdate"), yyjson_mut_obj(ctx->doc));
 }
 
-/* A count or a percentage; -1 when it is neither. */
+/* Returns the value of a count or a percentage, or -1 if val is neither. */
 static int64_t amount(yyjson_mut_val *val)
 {
     int64_t value;
@@ -168,8 +169,8 @@ static void strategy_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* A node has either no pod for a while, or two. Sets that are older than this rule may say
- * otherwise; all else of them can still be changed. */
+/* Requires exactly one of maxSurge and maxUnavailable to be non-zero. DaemonSets stored before this
+ * check may violate it, and their other fields can still be updated. */
 static void daemon_check(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {

@@ -1,4 +1,4 @@
-/* Rules of Jobs and CronJobs. Source: Kubernetes 1.32. */
+/* Defaulting and validation of Jobs and CronJobs. Source: Kubernetes 1.32. */
 #include "base/cron.h"
 #include "model/kinds/workloads/hooks.h"
 #include "model/schema/validation.h"
@@ -73,7 +73,7 @@ static void check_indexed(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
-/* The system makes the selector, unless the writer wants his own. */
+/* Validates the selector, which is generated unless manualSelector is set. */
 static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
                            const struct tt_field_path *path)
 {
@@ -100,7 +100,8 @@ static void job_check(struct rule_check *ctx, yyjson_mut_val *val, const struct 
     }
 }
 
-/* An Indexed job may grow and shrink: as many at a time as there are. */
+/* Reports whether spec is an elastic Indexed Job, whose completions equal its parallelism and may
+ * change with it. */
 static bool is_elastic(yyjson_mut_val *spec)
 {
     return tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed") &&

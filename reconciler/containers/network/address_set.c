@@ -50,7 +50,7 @@ void address_set_add_block(struct address_set *set, struct address_pool *pool, y
             address_set_add(&without, pool, range_of(cidr));
         }
         if (without.count == before) {
-            return; /* unknown what to leave out */
+            return; /* an exception is unknown: fail closed */
         }
     }
     address_set_join(&without);

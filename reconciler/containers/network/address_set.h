@@ -1,7 +1,8 @@
-/* Sets of IPv4 addresses, as ranges: who a NetworkPolicy lets through.
+/* Sets of IPv4 address ranges, used for the peers that a NetworkPolicy allows.
  *
- * Ownership: memory of the pool's arena. Thread: one. Errors: none; what finds no room is left out,
- * which closes and never opens. */
+ * Ownership: memory is in the pool's arena.
+ * Thread: one.
+ * Errors: none. Ranges beyond the limit are dropped, which only denies traffic (fails closed). */
 #ifndef RECONCILER_CONTAINERS_NETWORK_ADDRESS_SET_H
 #define RECONCILER_CONTAINERS_NETWORK_ADDRESS_SET_H
 
@@ -10,25 +11,25 @@
 #include "lib/json/json.h"
 
 struct address_range {
-    uint32_t first; /* the lowest address */
-    uint32_t last;  /* the highest one, which belongs to it */
+    uint32_t first;
+    uint32_t last;  /* inclusive */
 };
 struct address_set {
-    struct address_range *all; /* in any order until they are joined */
-    size_t count;              /* of all */
-    size_t size;               /* that all has room for */
+    struct address_range *all; /* unordered until merged */
+    size_t count;
+    size_t size;               /* capacity of `all` */
 };
 struct address_pool {
     struct tt_arena *arena; /* borrowed */
-    size_t left;            /* ranges that still find room, in all sets together */
-    bool is_cut;            /* one found none */
+    size_t left;            /* remaining budget of ranges for all sets */
+    bool is_cut;            /* a range was dropped */
 };
 void address_set_add(struct address_set *set, struct address_pool *pool,
                      struct address_range range);
-/* An ipBlock: its cidr without what it excepts. One of IPv6 adds nothing: pods have none. NULL: no
- * block. */
+/* Adds the cidr of an ipBlock minus its exceptions. A NULL or IPv6 block adds nothing, because pods
+ * have no IPv6 addresses. */
 void address_set_add_block(struct address_set *set, struct address_pool *pool, yyjson_val *block);
-/* Puts them in order; none overlaps or touches another one then. */
+/* Sorts the ranges and merges those that overlap or are adjacent. */
 void address_set_join(struct address_set *set);
 
 #endif

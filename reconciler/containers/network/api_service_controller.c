@@ -1,9 +1,9 @@
-/* The service `kubernetes` of `default`, as programs in pods and kubectl look for it: its Service
- * with the address that is kept for it, and Endpoints and an EndpointSlice with the servers.
+/* Maintains the `kubernetes` Service in `default`, which in-cluster clients and kubectl expect: the
+ * Service with its reserved cluster IP, and Endpoints and an EndpointSlice that list the servers.
  *
- * Who is a member is no object of the store: so the plan looks every few seconds, too. A slice has
- * one port: servers whose API listens at another one than the leader's are left out. Nodes lead
- * connections to the servers that they were given themselves (agent/network/api_service.h). */
+ * Cluster membership is not a stored object, so the controller also polls it every few seconds. A
+ * slice has one port, so servers whose API port differs from the leader's are omitted. Nodes route
+ * connections to the servers in their own configuration (agent/network/api_service.h). */
 #include "base/host_port.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/service_range.h"
@@ -19,10 +19,11 @@ enum { PORT = 443, LOOK_MS = 5000 };
 
 struct api_service {
     struct tt_controller base;  /* first member */
-    struct tt_cluster *cluster; /* kept; its members are asked for */
+    struct tt_cluster *cluster; /* kept; source of the member list */
 };
 
-/* Where clients reach it: an address, as endpoints have to be, and not of this machine alone. */
+/* Parses a member's API address. Returns false unless it is a non-loopback IPv4 address, as
+ * endpoints require. */
 static bool reach(const struct tt_member *member, char host[TT_ADDRESS_SIZE], uint16_t *ret_port)
 {
     uint32_t address;
@@ -67,7 +68,7 @@ static int ensure_service(struct tt_pass *pass, struct tt_err *err)
     return tt_pass_create(pass, tt_pass_kind(pass, &ref), ref.ns, doc, err);
 }
 
-/* What a slice and Endpoints say of the servers at this port. */
+/* Writes the EndpointSlice and Endpoints for the servers that listen on `port`. */
 static int write_servers(struct tt_pass *pass, const struct tt_cluster_status *status,
                          uint16_t port, struct tt_err *err)
 {
@@ -121,7 +122,7 @@ static int reconcile_api_service(struct tt_controller *base, struct tt_pass *pas
     pass->requeue_after_ms = LOOK_MS;
     int r = tt_pass_get(pass, &ref, &ns, err);
     if (r != TT_OK || ns.item == NULL) {
-        return r; /* a cluster's first moments */
+        return r; /* the cluster is bootstrapping */
     }
     self->cluster->status(self->cluster, status);
     uint16_t port = port_of(status);
@@ -132,7 +133,7 @@ static int reconcile_api_service(struct tt_controller *base, struct tt_pass *pas
 static void observe_api_service(struct tt_controller *self, const struct tt_change *change,
                                 const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    (void)self, (void)change; /* whatever became of it is looked at */
+    (void)self, (void)change; /* every change enqueues the key */
     if (tt_str_eq_c(ref->ns, API_NS) && tt_str_eq_c(ref->name, API_NAME) &&
         (tt_str_eq_c(ref->resource, "services") || tt_str_eq_c(ref->resource, "endpoints") ||
          tt_str_eq_c(ref->resource, "endpointslices"))) {

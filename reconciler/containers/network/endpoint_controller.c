@@ -1,12 +1,12 @@
-/* Where services lead: for each Service with a selector its Endpoints and EndpointSlices, from the
- * pods that it selects.
+/* The endpoints controller writes the Endpoints and EndpointSlices of each Service with a selector.
  *
- *   a pod matches, has an address and has not ended → an endpoint; ready when the pod is, or when
- *   the Service publishes the others, too; never when the pod is ending
- *   pods whose ports have the same names and different numbers → a slice for each set of numbers
- * A pod that changes wakes the Services whose first selector pair it has, or had. Slices belong to
- * their Service and go with it. Those of Services without a selector are written by others, as
- * slices or as Endpoints, which then become slices (mirror.h). */
+ * A matching pod that has an IP and has not finished is an endpoint. It is ready if the pod is
+ * Ready and not terminating, or if the Service sets publishNotReadyAddresses. Pods whose named
+ * ports resolve to different numbers go into separate slices.
+ *
+ * A pod change enqueues the Services whose first selector pair the pod has or had. Slices are owned
+ * by their Service and deleted with it. For a Service without a selector, users write slices or
+ * Endpoints; Endpoints are mirrored to slices (mirror.h). */
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
@@ -16,34 +16,34 @@
 
 enum {
     SERVICES_MAX = 1 << 20,
-    ENDPOINTS_MAX = 1000, /* of a Service; as many as a slice may have */
-    GROUPS_MAX = 4,       /* sets of port numbers; pods of further ones are left out */
+    ENDPOINTS_MAX = 1000, /* per Service; the limit of one slice */
+    GROUPS_MAX = 4,       /* sets of port numbers; pods of further sets are omitted */
     PORTS_MAX = 64,
     TERM_MAX = 1024,
     NAME_MAX_SIZE = 254,
-    NAME_KEPT = 200 /* of the Service's name in that of a slice */
+    NAME_KEPT = 200 /* prefix of the Service name in a slice name */
 };
 #define SLICE_GROUP "discovery.k8s.io"
 
 struct endpoint_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct tt_index *services; /* owned: from a namespace and a pair of labels to Services */
+    struct tt_controller base; /* first member */
+    struct tt_index *services; /* owned; namespace and label pair to Services */
 };
 struct group {
-    int64_t ports[PORTS_MAX]; /* number of each port of the Service; 0: these pods have none */
-    yyjson_mut_val *slice;    /* array of its endpoints, for the EndpointSlice */
-    yyjson_mut_val *ready;    /* array of addresses, for Endpoints */
-    yyjson_mut_val *others;   /* likewise, those that are not ready */
+    int64_t ports[PORTS_MAX]; /* number of each Service port; 0: these pods lack it */
+    yyjson_mut_val *slice;    /* endpoints for the EndpointSlice */
+    yyjson_mut_val *ready;    /* ready addresses for Endpoints */
+    yyjson_mut_val *others;   /* not-ready addresses for Endpoints */
 };
 struct endpoint_plan {
     struct tt_pass *pass;            /* borrowed */
-    struct tt_view service;          /* the key */
-    yyjson_val *selector;            /* of it; an object that is not empty */
-    yyjson_val *ports;               /* of it; at most PORTS_MAX count */
-    yyjson_mut_doc *doc;             /* of what is built */
+    struct tt_view service;
+    yyjson_val *selector;            /* a non-empty object */
+    yyjson_val *ports;               /* only the first PORTS_MAX are used */
+    yyjson_mut_doc *doc;
     struct group groups[GROUPS_MAX]; /* by port numbers */
-    size_t group_count;              /* of groups in use; at least 1 */
-    size_t count;                    /* of endpoints in all */
+    size_t group_count;              /* at least 1 */
+    size_t count;                    /* endpoints in all groups */
 };
 
 /* ---- pods ---- */
@@ -109,7 +109,7 @@ static bool add_endpoint(struct endpoint_plan *plan, struct group *group, const 
     bool is_serving = tt_view_condition_true(pod, "Ready", NULL);
     struct tt_str address = tt_view_str(pod, "status.podIP");
     struct tt_str node = tt_view_str(pod, "spec.nodeName");
-    /* A pod has a name of its own below the Service that it names. */
+    /* A pod has a DNS name only under the Service named in its spec.subdomain. */
     bool is_named = tt_str_eq(tt_view_str(pod, "spec.subdomain"), plan->service.ref.name);
     struct tt_str host = is_named ? tt_view_str(pod, "spec.hostname") : TT_STR("");
     yyjson_mut_val *target =
@@ -154,7 +154,7 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
                : TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's endpoints");
 }
 
-/* The text that every pod with the selector's first pair has. */
+/* Visits the pods whose stored text contains the selector's first pair. */
 static int see_pods(struct endpoint_plan *plan, struct tt_err *err)
 {
     const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = plan->service.ref.ns};
@@ -170,7 +170,7 @@ static int see_pods(struct endpoint_plan *plan, struct tt_err *err)
     return tt_pass_search(plan->pass, &search, err);
 }
 
-/* ---- what is written ---- */
+/* ---- writing ---- */
 
 static yyjson_mut_val *ports_of(const struct endpoint_plan *plan, const struct group *group)
 {
@@ -217,7 +217,8 @@ static yyjson_mut_val *metadata_of(const struct endpoint_plan *plan, struct tt_s
                : NULL;
 }
 
-/* Named after the Service, and told apart from what others write by its uid. */
+/* Builds a slice name from the Service's name and uid. The uid avoids collisions with slices
+ * written by users. */
 static void slice_name(const struct endpoint_plan *plan, size_t group, char out[NAME_MAX_SIZE])
 {
     struct tt_str name = tt_str_head(plan->service.ref.name, NAME_KEPT);
@@ -279,7 +280,7 @@ static int reconcile_service(struct tt_controller *self, struct tt_pass *pass,
     if (tt_str_eq_c(tt_view_str(&plan->service, "spec.type"), "ExternalName")) {
         return TT_OK;
     }
-    if (yyjson_obj_size(plan->selector) == 0) { /* others say where it leads */
+    if (yyjson_obj_size(plan->selector) == 0) { /* users manage its endpoints */
         return mirror_endpoints(pass, &plan->service, err);
     }
     for (size_t i = 0; i < GROUPS_MAX; i++) {
@@ -292,7 +293,7 @@ static int reconcile_service(struct tt_controller *self, struct tt_pass *pass,
     for (size_t i = 0; r == TT_OK && i < GROUPS_MAX; i++) {
         r = write_slice(plan, i, err);
     }
-    r = r != TT_OK ? r : mirror_endpoints(pass, &plan->service, err); /* of before it selected */
+    r = r != TT_OK ? r : mirror_endpoints(pass, &plan->service, err); /* removes slices mirrored before it had a selector */
     return r == TT_OK && pass->write_count > 0 ? tt_pass_rely(pass, &plan->service, err) : r;
 }
 
@@ -358,7 +359,7 @@ static void observe_endpoints(struct tt_controller *base, const struct tt_change
         tt_observe_owner(observer, slice, "Service");
         tt_observe_owner(observer, slice, "Endpoints");
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "endpoints")) {
-        tt_observe_object(observer, ref->ns, ref->name); /* they have the Service's name */
+        tt_observe_object(observer, ref->ns, ref->name); /* named after their Service */
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "services")) {
         observe_service(self, change->prev, observer, false);
         observe_service(self, change->item, observer, true);

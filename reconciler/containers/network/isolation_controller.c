@@ -1,11 +1,12 @@
-/* What the NetworkPolicies of a namespace amount to: one NetworkIsolation for each namespace that
- * has any, for the nodes, which may read neither pods nor labels of others.
+/* Resolves the NetworkPolicies of each namespace into one NetworkIsolation. Nodes enforce that
+ * object, because they may not read other nodes' pods or their labels.
  *
- *   pods of the namespace that have an address → listed, with the policies that select them
- *   selectors and ports by name               → addresses and numbers, as they are now
- * A node closes pods of such a namespace that are not listed. So whatever is missing, late or
- * beyond a limit closes, and a pod that starts waits for its rules instead of having none. A pod
- * that changes wakes its own namespace, and those whose policies look beyond theirs. */
+ * The object lists each pod of the namespace that has an IP, with the policies that select it.
+ * Selectors and named ports are resolved to the current addresses and numbers.
+ *
+ * A node denies all traffic of an unlisted pod in such a namespace. Anything missing, late or
+ * beyond a limit therefore fails closed, and a starting pod waits for its rules. A pod change
+ * enqueues its own namespace and the namespaces that have cross-namespace policies. */
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
@@ -14,35 +15,35 @@
 
 enum {
     POLICIES_MAX = 1 << 20,
-    TEXT_MAX = 2 << 20,      /* of a namespace's policies together */
-    RANGES_MAX = 1 << 20,    /* of addresses, while they are collected */
-    WRITTEN_MAX = 900 << 10, /* of the object: one may have a MiB */
+    TEXT_MAX = 2 << 20,      /* total size of a namespace's policies */
+    RANGES_MAX = 1 << 20,    /* address ranges before merging */
+    WRITTEN_MAX = 900 << 10, /* the object must stay below 1 MiB */
     FACTS_MAX = 1 << 20,
-    POD_SIZE = 80 /* of a listed pod, without its name, uid and policies */
+    POD_SIZE = 80 /* per listed pod, excluding name, uid and policies */
 };
 #define POLICY_GROUP    "networking.k8s.io"
 #define ISOLATION_GROUP "network.tutti.dev"
-#define OUTSIDE         "outside" /* the term of policies that look beyond their namespace */
+#define OUTSIDE         "outside" /* index term of cross-namespace policies */
 
 struct isolation_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct tt_index *policies; /* owned: from "in/NAMESPACE" and OUTSIDE to policies */
+    struct tt_controller base; /* first member */
+    struct tt_index *policies; /* owned; "in/NAMESPACE" and OUTSIDE to policies */
 };
 struct entry {
-    struct entry *next;           /* by name */
-    const struct tt_item *item;   /* as stored */
-    struct network_policy policy; /* once read */
+    struct entry *next;           /* in name order */
+    const struct tt_item *item;
+    struct network_policy policy; /* set by read_policies */
 };
 struct isolation_plan {
     struct tt_pass *pass;        /* borrowed */
     struct tt_str ns;            /* the key */
-    struct entry *first;         /* all policies */
-    struct entry **end;          /* where the next one goes */
-    size_t text_size;            /* of all policies */
-    struct tt_str last_ns;       /* of the pods at hand */
-    struct address_pool pool;    /* of all sets */
-    struct policy_writer writer; /* of the object */
-    yyjson_mut_val *pods;        /* its list */
+    struct entry *first;         /* list of all policies */
+    struct entry **end;          /* tail of the list */
+    size_t text_size;            /* total bytes of the policies */
+    struct tt_str last_ns;       /* namespace of the previous pod */
+    struct address_pool pool;    /* shared by all address sets */
+    struct policy_writer writer;
+    yyjson_mut_val *pods;        /* the object's pod list */
 };
 
 /* ---- pods ---- */
@@ -70,7 +71,7 @@ static bool list_pod(struct isolation_plan *plan, const struct tt_view *pod,
     size_t policies = yyjson_mut_arr_size(sides[0]) + yyjson_mut_arr_size(sides[1]);
     size_t size = POD_SIZE + pod->ref.name.len + tt_view_uid(pod).len + 6 * policies;
     if (!policy_writer_take(&plan->writer, size)) {
-        return true; /* so it is closed */
+        return true; /* an unlisted pod is denied all traffic */
     }
     yyjson_mut_val *one = TT_JSON_BUILD(
         plan->writer.doc, "{name: %, uid: %, address: %, ingress: %, egress: %}",
@@ -79,7 +80,7 @@ static bool list_pod(struct isolation_plan *plan, const struct tt_view *pod,
     return one != NULL && yyjson_mut_arr_append(plan->pods, one);
 }
 
-/* Only its own address counts, and only while something can run in it. */
+/* Reports whether the pod has its own IP and has not finished. */
 static bool has_part(const struct tt_view *pod, uint32_t *ret_address)
 {
     struct tt_str phase = tt_view_str(pod, "status.phase");
@@ -88,7 +89,7 @@ static bool has_part(const struct tt_view *pod, uint32_t *ret_address)
            tt_ipv4_parse(tt_view_str(pod, "status.podIP"), ret_address);
 }
 
-/* Shows the pod to all policies; sides: receive the places of those that select it. */
+/* Passes the pod to every policy. Appends the indexes of the policies that select it to `sides`. */
 static bool show_pod(struct isolation_plan *plan, const struct policy_pod *pod,
                      yyjson_mut_val *const *sides)
 {
@@ -197,9 +198,9 @@ static int write_isolation(struct isolation_plan *plan, const struct tt_object_r
     if (plan->pods == NULL || policies == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's policies");
     }
-    bool is_too_much = plan->text_size > TEXT_MAX; /* then no pod is listed: all are closed */
+    bool is_too_much = plan->text_size > TEXT_MAX; /* then no pod is listed, so all are denied */
     int r = is_too_much ? TT_OK : resolve(plan, policies, err);
-    if (r == TT_EBADREQUEST) { /* a selector that is too long: nobody knows whom it is about */
+    if (r == TT_EBADREQUEST) { /* an oversized selector: fail closed */
         is_too_much = yyjson_mut_arr_clear(plan->pods) && yyjson_mut_arr_clear(policies);
         tt_err_init(err);
         r = TT_OK;
@@ -226,7 +227,7 @@ static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass,
     const struct tt_object_ref ref = {TT_STR(ISOLATION_GROUP), TT_STR("networkisolations"), key,
                                       TT_STR("policies")};
     struct tt_view old;
-    (void)base; /* what is observed says only whom to plan */
+    (void)base; /* its index only selects the keys to enqueue */
     plan.end = &plan.first;
     int r = tt_pass_each(pass, &policies, see_policy, &plan, err);
     if (r != TT_OK || plan.first != NULL) {
@@ -245,7 +246,8 @@ static struct tt_str term_of(struct tt_str ns, char out[TT_OBJECT_KEY_SIZE_MAX])
     return tt_str(out, (size_t)size);
 }
 
-/* The words that stand in every policy that may look beyond its namespace, and in few others. */
+/* Reports, without parsing, whether a policy may depend on other namespaces. False positives are
+ * rare and harmless. */
 static bool may_look_outside(const struct tt_item *item, struct tt_observer *observer)
 {
     return tt_observe_mentions(observer, item, "\"namespaceSelector\":") ||
@@ -278,7 +280,7 @@ static void wake(void *ctx, struct tt_str key)
     }
 }
 
-/* All of a pod that policies go by. False: it cannot be told. */
+/* Writes the pod fields that policies depend on. Returns false if they cannot be read. */
 static bool write_facts(const struct tt_item *item, struct tt_observer *observer,
                         struct tt_buf *out)
 {

@@ -1,6 +1,6 @@
-/* A slice for each subset and family of addresses. Their names do not depend on the Service's uid,
- * so that one that is made anew, or gets a selector, finds what is there and takes away what is
- * old. Endpoints that a program keeps beside slices of its own say so by a label. */
+/* There is one slice per subset and address family. Slice names do not depend on the Service's uid,
+ * so a Service that is recreated or gets a selector finds and deletes the old slices. Endpoints
+ * with the skip-mirror label are not mirrored. */
 #include "reconciler/containers/network/mirror.h"
 
 #include <stdio.h>
@@ -9,18 +9,18 @@
 #include "reconciler/containers/network/derived.h"
 
 enum {
-    SUBSETS_MAX = 8,      /* further ones are left out */
-    ADDRESSES_MAX = 1000, /* of a slice; Kubernetes has the same limit */
+    SUBSETS_MAX = 8,      /* further subsets are omitted */
+    ADDRESSES_MAX = 1000, /* per slice, as in Kubernetes */
     NAME_MAX_SIZE = 254,
-    NAME_KEPT = 200 /* of the Service's name in that of a slice */
+    NAME_KEPT = 200 /* prefix of the Service name in a slice name */
 };
 #define SKIP_LABEL "endpointslice.kubernetes.io/skip-mirror"
 
 struct mirror {
     struct tt_pass *pass;          /* borrowed */
     const struct tt_view *service; /* borrowed */
-    struct tt_view endpoints;      /* without item: there are none to mirror */
-    yyjson_mut_doc *doc;           /* of what is built */
+    struct tt_view endpoints;      /* item NULL: nothing to mirror */
+    yyjson_mut_doc *doc;
 };
 
 static bool add_addresses(struct mirror *mirror, yyjson_mut_val *list, yyjson_val *addresses,
@@ -67,7 +67,8 @@ static yyjson_mut_val *metadata_of(struct mirror *mirror, struct tt_str name)
     return is_whole ? metadata : NULL;
 }
 
-/* subset NULL: there is no such one any more. */
+/* Writes the slice of one subset and address family, or deletes it if it would be empty. `subset`
+ * may be NULL. */
 static int write_slice(struct mirror *mirror, yyjson_val *subset, size_t index, bool is_v6,
                        struct tt_err *err)
 {
@@ -99,7 +100,8 @@ static int write_slice(struct mirror *mirror, yyjson_val *subset, size_t index, 
     return r != TT_OK || old.item == NULL ? r : tt_pass_delete(mirror->pass, &old, -1, err);
 }
 
-/* Those of the API itself have a slice beside them (api_service_plan.c). */
+/* Reports whether Endpoints need mirroring. Those of the API Service already have a slice
+ * (api_service_controller.c). */
 static bool is_mirrored(const struct tt_view *endpoints)
 {
     struct tt_str kind, name, uid;
@@ -111,7 +113,7 @@ static bool is_mirrored(const struct tt_view *endpoints)
     return endpoints->item != NULL && !tt_view_is_deleting(endpoints) &&
            !tt_str_eq_c(tt_json_str_of(yyjson_obj_get(labels, SKIP_LABEL)), "true") &&
            !(tt_view_controller(endpoints, &kind, &name, &uid) &&
-             tt_str_eq_c(kind, "Service")); /* written by us, beside slices */
+             tt_str_eq_c(kind, "Service")); /* written with slices by the endpoints controller */
 }
 
 int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service, struct tt_err *err)

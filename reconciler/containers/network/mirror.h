@@ -1,15 +1,16 @@
-/* Endpoints that people write for a Service without a selector, as EndpointSlices: whoever leads
- * traffic reads only these.
+/* Mirrors the user-written Endpoints of a Service without a selector to EndpointSlices, because
+ * traffic routing reads only slices. Source: the Kubernetes EndpointSliceMirroring controller.
  *
- * Ownership: borrows. Thread: the plan's. Errors: those of pass.h. Source: Kubernetes, the
- * EndpointSliceMirroring controller. */
+ * Ownership: arguments are borrowed.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (pass.h). */
 #ifndef RECONCILER_CONTAINERS_NETWORK_MIRROR_H
 #define RECONCILER_CONTAINERS_NETWORK_MIRROR_H
 
 #include "reconciler/engine/pass.h"
 
-/* Plans the slices that the Service's Endpoints amount to; those that mirror nothing any more go,
- * as all do once the Service has a selector. */
+/* Writes the slices that mirror the Service's Endpoints and deletes obsolete ones. Deletes all of
+ * them if the Service has a selector. */
 int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service,
                      struct tt_err *err) TT_MUST_USE;
 

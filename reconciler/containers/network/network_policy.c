@@ -1,6 +1,5 @@
-/* Only a port that has a name needs more than who is allowed: its number is that of each pod that
- * is connected to, so the pods are kept by number. These are the policy's own pods for ingress, and
- * its peers for egress. */
+/* A named port resolves to a number per destination pod, so its pods are grouped by number. The
+ * destinations are the policy's own pods for ingress and its peers for egress. */
 #include "reconciler/containers/network/network_policy.h"
 
 #include "lib/json/build.h"
@@ -9,29 +8,29 @@
 enum { NUMBERS_MAX = 8, ENTRY_SIZE = 64 };
 
 struct port_number {
-    int64_t number;          /* what the name stands for ... */
-    struct address_set pods; /* ... at these */
+    int64_t number;          /* the resolved port */
+    struct address_set pods; /* pods on which the name has this number */
 };
 struct policy_port {
-    struct tt_str protocol;                  /* "TCP" ... */
-    struct tt_str name;                      /* empty: numbers count */
-    int64_t first;                           /* of the numbers */
-    int64_t last;                            /* likewise */
-    struct port_number numbers[NUMBERS_MAX]; /* of the name; further ones are left out */
-    size_t number_count;                     /* of numbers in use */
+    struct tt_str protocol;                  /* such as "TCP" */
+    struct tt_str name;                      /* empty: a numeric range */
+    int64_t first;                           /* first port of the range */
+    int64_t last;                            /* inclusive */
+    struct port_number numbers[NUMBERS_MAX]; /* of a named port; further ones are omitted */
+    size_t number_count;
 };
 struct peer {
     const struct tt_label_selector *pods;       /* NULL: all */
     const struct tt_label_selector *namespaces; /* NULL: the policy's own */
-    bool is_here;                               /* the namespace at hand is one of them */
+    bool is_here;                               /* the current namespace matches */
 };
 struct policy_rule {
-    bool is_for_all;              /* whoever the other side is */
-    struct peer *peers;           /* those that are pods */
-    size_t peer_count;            /* of peers */
-    struct address_set addresses; /* of all peers seen so far */
-    struct policy_port *ports;    /* none: all ports */
-    size_t port_count;            /* of ports */
+    bool is_for_all;              /* the rule has no peers, so it allows all */
+    struct peer *peers;           /* peers with selectors */
+    size_t peer_count;
+    struct address_set addresses; /* of the peers matched so far */
+    struct policy_port *ports;    /* empty: all ports */
+    size_t port_count;
 };
 
 /* ---- reading ---- */
@@ -240,7 +239,7 @@ bool policy_writer_take(struct policy_writer *writer, size_t size)
     return true;
 }
 
-/* "10.0.0.1", "10.1.0.0-10.1.255.255" */
+/* Writes the set as a list of strings such as "10.0.0.1" and "10.1.0.0-10.1.255.255". */
 static yyjson_mut_val *write_addresses(struct address_set *set, struct policy_writer *writer)
 {
     yyjson_mut_val *list = yyjson_mut_arr(writer->doc);
@@ -252,7 +251,7 @@ static yyjson_mut_val *write_addresses(struct address_set *set, struct policy_wr
         if (set->all[i].last != set->all[i].first) {
             size_t size = strlen(text);
             tt_ipv4_format(set->all[i].last, last);
-            (void)snprintf(text + size, sizeof text - size, "-%s", last); /* two fit */
+            (void)snprintf(text + size, sizeof text - size, "-%s", last); /* always fits */
         }
         if (!policy_writer_take(writer, strlen(text) + 3)) {
             break;
@@ -262,7 +261,8 @@ static yyjson_mut_val *write_addresses(struct address_set *set, struct policy_wr
     return list;
 }
 
-/* pods: NULL: all; what is empty is no port. */
+/* Appends a port entry. With `named`, the entry applies only to its pods and is omitted if there
+ * are none. */
 static bool write_port(yyjson_mut_val *list, const struct policy_port *port,
                        struct port_number *named, struct policy_writer *writer)
 {
@@ -309,7 +309,7 @@ static bool write_rule(yyjson_mut_val *list, struct policy_rule *rule, struct po
     yyjson_mut_val *ports = write_ports(rule, writer);
     if (peers != NULL && ports != NULL &&
         (yyjson_mut_arr_size(peers) == 0 || yyjson_mut_arr_size(ports) == 0)) {
-        return true; /* nobody is there now */
+        return true; /* the rule currently matches nothing */
     }
     yyjson_mut_val *one =
         TT_JSON_BUILD(writer->doc, "{peers: %, ports: %}", TT_IN(peers), TT_IN(ports));

@@ -1,17 +1,18 @@
-/* Node lifecycle: a node that is silent, or whose runtime is, is tainted; pods leave when they do
- * not tolerate its taints any longer.
+/* The node lifecycle controller taints unreachable and not-ready nodes and evicts pods that no
+ * longer tolerate a node's taints.
  *
- *   lease renewed, runtime ready → no taint of ours
- *   lease renewed, Ready=False → taint not-ready:NoExecute
- *   not renewed for its duration → Ready=Unknown, taint unreachable:NoExecute
- *   a NoExecute taint, whoever set it → each pod on the node is deleted that does not tolerate it,
- *   or not for that long (pods tolerate ours for 300 s unless they say otherwise): marked, so that
- *   its ReplicaSet replaces it at once and the agent, should it come back, stops it
- *   more nodes fell together than are well → we are cut off: nobody is deleted for a taint of ours
- *   (docs/adr/0080)
- *   no Node object for MISSING_MS → its pods are removed; an agent that lives makes its Node anew
- * Doubt never deletes: time counts as this leader saw it pass (nodes.h), and a server that slept
- * begins anew like a new leader. */
+ *   lease renewed, runtime ready   no lifecycle taint
+ *   lease renewed, Ready=False     taint not-ready:NoExecute
+ *   lease expired                  Ready=Unknown, taint unreachable:NoExecute
+ *   no Node for MISSING_MS         remove its pods; a live agent registers the Node again
+ *
+ * Any NoExecute taint evicts each pod that does not tolerate it, or whose toleration has expired
+ * (300 s by default for the lifecycle taints). The pod is marked for deletion, so its ReplicaSet
+ * replaces it immediately and the agent stops it if it returns. If more nodes failed together than
+ * are healthy, the servers may be partitioned, and lifecycle taints evict nothing (docs/adr/0080).
+ *
+ * Uncertainty never deletes a pod: durations count only time that this leader observed (nodes.h),
+ * and a server that was suspended starts over like a new leader. */
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "model/object/deletion.h"
@@ -25,41 +26,41 @@ enum {
     PODS_MAX = 1 << 20,
     LEASE_SECONDS_DEFAULT = 10,
     EVICT_MAX = 100,
-    TAINTS_MAX = 64,      /* of a node; what is beyond is not enforced */
-    LOOK_AGAIN_MS = 5000, /* at a node that fell */
-    ASLEEP_MS = 30000,    /* no pass for so long: this server slept, not the nodes */
+    TAINTS_MAX = 64,      /* per node; further taints are not enforced */
+    LOOK_AGAIN_MS = 5000, /* for an unhealthy node */
+    ASLEEP_MS = 30000,    /* a longer gap between passes: this server was suspended */
     MISSING_MS = 40000,
 };
 
 struct node_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct nodes *nodes;       /* owned: what was seen of them */
-    struct tt_index *pods;     /* owned: from a node's name to the keys of its pods */
-    struct tt_map *calm; /* owned: names of nodes that no pod has to leave; values mean nothing */
-    uint64_t awake_ms;   /* monotonic: the last pass; 0: none yet */
+    struct tt_controller base; /* first member */
+    struct nodes *nodes;       /* owned; observed node health */
+    struct tt_index *pods;     /* owned; node name to pod keys */
+    struct tt_map *calm; /* owned set of nodes without NoExecute taints */
+    uint64_t awake_ms;   /* monotonic time of the last pass; 0: none yet */
 };
 
-/* What is wrong with a node, and its taint. */
+/* A node's problem, which determines its lifecycle taint. */
 enum trouble { TROUBLE_NONE, TROUBLE_NOT_READY, TROUBLE_SILENT, TROUBLES };
 static const char *const taint_keys[TROUBLES] = {"", "node.kubernetes.io/not-ready",
                                                  "node.kubernetes.io/unreachable"};
 
 struct taint {
-    yyjson_val *value; /* as the Node has it */
-    uint64_t age_ms;   /* how long this leader saw it count */
-    bool is_ours;      /* of taint_keys */
+    yyjson_val *value; /* in the Node */
+    uint64_t age_ms;   /* how long this leader has enforced it */
+    bool is_ours;      /* one of taint_keys */
 };
 struct node_plan {
     struct node_controller *self;    /* borrowed */
     struct tt_pass *pass;            /* borrowed */
-    struct tt_view node;             /* item is NULL when the node is gone: all its pods leave */
-    struct tt_str name;              /* of the node: the key, borrowed */
-    struct taint taints[TAINTS_MAX]; /* with effect NoExecute */
-    size_t taint_count;              /* of taints in use */
-    bool is_cut_off;                 /* taints of ours do not count */
-    size_t evicted;                  /* pods taken off it in this pass; at most EVICT_MAX */
-    int result;                      /* of the first pod that failed */
-    struct tt_err *err;              /* borrowed: tells of result */
+    struct tt_view node;             /* item NULL: the Node is deleted */
+    struct tt_str name;              /* borrowed; the key */
+    struct taint taints[TAINTS_MAX]; /* those with effect NoExecute */
+    size_t taint_count;
+    bool is_cut_off;                 /* lifecycle taints do not evict */
+    size_t evicted;                  /* in this pass; at most EVICT_MAX */
+    int result;                      /* the first error */
+    struct tt_err *err;              /* borrowed; describes `result` */
 };
 
 static void requeue_after(struct tt_pass *pass, uint64_t wait_ms)
@@ -69,7 +70,7 @@ static void requeue_after(struct tt_pass *pass, uint64_t wait_ms)
     }
 }
 
-/* ---- marks ---- */
+/* ---- taints ---- */
 
 static enum trouble trouble_of(struct tt_str taint_key)
 {
@@ -78,7 +79,8 @@ static enum trouble trouble_of(struct tt_str taint_key)
                                                                  : TROUBLE_NONE;
 }
 
-/* What the node's taints say by now; *ret_since_ms: wall time, when they do. */
+/* Returns the problem that the node's lifecycle taints indicate, and their timeAdded in
+ * *ret_since_ms. */
 static enum trouble marked_trouble(const struct tt_view *node, uint64_t *ret_since_ms)
 {
     enum trouble marked = TROUBLE_NONE;
@@ -90,14 +92,14 @@ static enum trouble marked_trouble(const struct tt_view *node, uint64_t *ret_sin
         enum trouble trouble = trouble_of(tt_json_str_of(yyjson_obj_get(taint, "key")));
         if (trouble > marked) {
             marked = trouble;
-            /* absent: since now */
+            /* unchanged if absent */
             (void)tt_time_parse(tt_json_str_of(yyjson_obj_get(taint, "timeAdded")), ret_since_ms);
         }
     }
     return marked;
 }
 
-/* Takes our taints off, and puts the one of this trouble on. */
+/* Replaces the lifecycle taints with the one for `problem`. Returns false if the arena is full. */
 static bool put_taint(struct tt_object *object, enum trouble trouble, uint64_t now_ms)
 {
     char text[TT_TIME_TEXT_SIZE];
@@ -149,7 +151,7 @@ static int mark(struct node_plan *plan, enum trouble trouble, const struct tt_vi
         .status = "Unknown",
         .reason = "NodeStatusUnknown",
         .message = TT_STR("The node's agent stopped renewing its lease.")};
-    /* What else Ready may be is the agent's to say. */
+    /* The agent sets every other state of the Ready condition. */
     if (!put_taint(&object, trouble, plan->pass->now_ms) ||
         (trouble == TROUBLE_SILENT &&
          !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false))) {
@@ -160,9 +162,9 @@ static int mark(struct node_plan *plan, enum trouble trouble, const struct tt_vi
     return r == TT_OK ? tt_pass_rely(plan->pass, lease, err) : r;
 }
 
-/* ---- pods that leave ---- */
+/* ---- eviction ---- */
 
-/* Reads the taints that make pods leave, and for how long each has counted. */
+/* Reads the node's NoExecute taints and their ages. */
 static void read_taints(struct node_plan *plan)
 {
     uint64_t ids[TAINTS_MAX];
@@ -189,7 +191,7 @@ static void read_taints(struct node_plan *plan)
     }
 }
 
-/* How long the pod has been bound: a taint that was there before does not count for longer. */
+/* Returns how long the pod has been bound, which caps the age of any taint for this pod. */
 static uint64_t bound_for_ms(const struct node_plan *plan, const struct tt_view *pod)
 {
     uint64_t since_ms = 0;
@@ -210,7 +212,7 @@ static bool may_stay(struct node_plan *plan, const struct tt_view *pod)
             continue;
         }
         if (!pod_tolerates(pod, taint->value, &tolerated_ms)) {
-            tolerated_ms = taint->is_ours ? POD_TOLERATES_TROUBLE_MS : 0; /* made before defaults */
+            tolerated_ms = taint->is_ours ? POD_TOLERATES_TROUBLE_MS : 0; /* the pod predates default tolerations */
         }
         if (tolerated_ms == POD_TOLERATES_FOREVER) {
             continue;
@@ -233,7 +235,7 @@ static int evict(struct node_plan *plan, const struct tt_view *pod, struct tt_er
     }
     if (plan->node.item == NULL) {
         plan->evicted++;
-        return tt_pass_delete(plan->pass, pod, 0, err); /* nobody is left to stop it */
+        return tt_pass_delete(plan->pass, pod, 0, err); /* no agent is left to stop it */
     }
     if (tt_view_is_deleting(pod) || may_stay(plan, pod)) {
         return TT_OK;
@@ -269,7 +271,7 @@ static int evict_all(struct node_plan *plan, struct tt_err *err)
     return plan->result;
 }
 
-/* The Event that says why nothing happens: once a fall, as soon as it is known. */
+/* Records an Event that eviction is suspended, once per failure of the node. */
 static void tell_cut_off(struct node_plan *plan, const struct nodes_count *count)
 {
     if (plan->is_cut_off && nodes_tell_cut_off(plan->self->nodes, plan->name)) {
@@ -324,7 +326,7 @@ static enum node_word listen(struct node_plan *plan, const struct tt_view *lease
     return word;
 }
 
-/* Tells the others how this node fares, and learns whether it is rather us. */
+/* Records the node's health and checks whether the servers may be partitioned instead. */
 static void take_stock(struct node_plan *plan, enum node_word word, enum trouble trouble,
                        uint64_t since_ms)
 {
@@ -351,11 +353,11 @@ static int plan_present(struct node_plan *plan, const struct tt_view *lease, str
     enum trouble trouble = word == NODE_UNHEARD ? marked : find_trouble(plan, word);
     take_stock(plan, word, trouble, since_ms);
     if (trouble != marked) {
-        return mark(plan, trouble, lease, err); /* the node's change brings us back for its pods */
+        return mark(plan, trouble, lease, err); /* this write enqueues the node again for eviction */
     }
     read_taints(plan);
     int r = plan->taint_count > 0 && word != NODE_UNHEARD ? evict_all(plan, err) : TT_OK;
-    if (plan->evicted > 0 && (r == TT_OK || r == TT_EBUSY)) { /* should it come back meanwhile */
+    if (plan->evicted > 0 && (r == TT_OK || r == TT_EBUSY)) { /* abort if the node recovers meanwhile */
         int relied = tt_pass_rely(plan->pass, &plan->node, err);
         if (relied == TT_OK && word == NODE_SILENT) {
             relied = tt_pass_rely(plan->pass, lease, err);
@@ -393,21 +395,21 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
 
 /* ---- observing ---- */
 
-/* A node that has no such taint needs no pass for each pod that it gets. One that finds no room
- * here gets them. */
+/* Enqueues the node and tracks whether it has NoExecute taints. Binding a pod to an untainted node
+ * needs no pass. A node that does not fit in the set counts as tainted. */
 static void see_node(struct node_controller *self, const struct tt_change *change,
                      struct tt_str name, struct tt_observer *observer)
 {
     bool is_calm =
         change->item != NULL && !tt_observe_mentions(observer, change->item, "NoExecute");
     if (!is_calm || tt_map_set(self->calm, name, self, NULL) != TT_OK) {
-        (void)tt_map_remove(self->calm, name); /* it may not be there */
+        (void)tt_map_remove(self->calm, name); /* may be absent */
     }
     tt_observe_add(observer, name, 0);
 }
 
-/* A pod that is bound now: should its node be gone or tainted, the pod may have to leave. What was
- * there before is found then; so nothing has to be looked for time and again. */
+/* Indexes a pod by node. A new binding to a missing or tainted node enqueues that node, so no
+ * periodic scan is needed. */
 static void observe_pod(struct node_controller *self, const struct tt_change *change,
                         struct tt_observer *observer)
 {

@@ -1,9 +1,9 @@
-/* One record a node.
+/* There is one record per node.
  *
- *   first look → unheard ──lease changes──▶ heard ──lease runs out──▶ silent ──lease changes──▶
- * heard └────────lease runs out──────────────────────────────┘ Whether nodes fell together is
- * counted when somebody asks, over all of them: that is asked for fallen nodes only, every few
- * seconds. */
+ *   unconfirmed ──lease renewed──▶ alive ──lease expires──▶ unreachable ──lease renewed──▶ alive
+ *        └──────────────────lease expires────────────────────────▲
+ *
+ * The partition check scans all nodes. It runs only for unhealthy nodes, every few seconds. */
 #include "reconciler/containers/nodes/nodes.h"
 
 #include "base/map.h"
@@ -12,26 +12,26 @@
 enum { TAINTS_MAX = 16, FALL_TOGETHER_MS = 10 * 60 * 1000 };
 
 struct taint_seen {
-    uint64_t id;      /* of the taint */
-    uint64_t seen_ms; /* monotonic: first seen by this leader */
+    uint64_t id;
+    uint64_t seen_ms; /* monotonic; first observed by this leader */
 };
 enum footing { FOOTING_UNKNOWN, FOOTING_WELL, FOOTING_FALLEN };
 struct node_seen {
-    uint64_t revision;                    /* of the lease's row */
-    uint64_t seen_ms;                     /* monotonic: when that revision was first seen */
-    bool is_watched;                      /* the two above are set */
-    bool is_heard;                        /* its lease changed since this leader began */
-    enum footing footing;                 /* as nodes_fall and nodes_rise said last */
-    uint64_t fallen_ms;                   /* wall time of the fall */
-    bool is_told;                         /* that its pods stay, since it fell */
-    uint64_t missing_ms;                  /* monotonic: first looked for in vain; 0: it is there */
-    struct taint_seen taints[TAINTS_MAX]; /* what is beyond is always new */
-    size_t taint_count;                   /* of taints in use */
+    uint64_t revision;                    /* of the lease */
+    uint64_t seen_ms;                     /* monotonic; when that revision was first observed */
+    bool is_watched;                      /* revision and seen_ms are set */
+    bool is_heard;                        /* the lease was renewed under this leader */
+    enum footing footing;                 /* as last set by the controller */
+    uint64_t fallen_ms;                   /* wall time of the failure */
+    bool is_told;                         /* the partition was reported for this failure */
+    uint64_t missing_ms;                  /* monotonic; first found missing; 0: it exists */
+    struct taint_seen taints[TAINTS_MAX]; /* further taints always have age 0 */
+    size_t taint_count;
 };
 struct nodes {
-    struct tt_map *by_name; /* name → struct node_seen, owned */
-    size_t well;            /* nodes with FOOTING_WELL */
-    uint64_t cut_off_ms;    /* monotonic: when we last were cut off; 0: never */
+    struct tt_map *by_name; /* owned; name to struct node_record */
+    size_t well;            /* nodes with HEALTH_OK */
+    uint64_t cut_off_ms;    /* monotonic; last detected partition; 0: never */
 };
 
 struct nodes *nodes_new(size_t count_max)
@@ -49,7 +49,8 @@ void nodes_free(struct nodes *nodes)
     }
 }
 
-/* NULL: there are more than can be watched. */
+/* Returns the node's record, creating it if necessary. Returns NULL if the node limit is
+ * reached. */
 static struct node_seen *seen_of(struct nodes *nodes, struct tt_str name)
 {
     struct node_seen *seen = tt_map_get(nodes->by_name, name);
@@ -75,7 +76,7 @@ void nodes_forget(struct nodes *nodes, struct tt_str name)
     struct node_seen *seen = tt_map_get(nodes->by_name, name);
     if (seen != NULL) {
         set_footing(nodes, seen, FOOTING_UNKNOWN);
-        (void)tt_map_remove(nodes->by_name, name); /* it is there */
+        (void)tt_map_remove(nodes->by_name, name); /* found above */
     }
 }
 
@@ -119,7 +120,7 @@ void nodes_rise(struct nodes *nodes, struct tt_str name, uint64_t now_ms)
     if (seen == NULL) {
         return;
     }
-    if (seen->footing == FOOTING_FALLEN) { /* the first to be back may end it for all */
+    if (seen->footing == FOOTING_FALLEN) { /* records that the partition lasted until now */
         (void)nodes_are_cut_off(nodes, name, now_ms, &count);
     }
     set_footing(nodes, seen, FOOTING_WELL);
@@ -201,7 +202,7 @@ uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_
     }
     set_footing(nodes, seen, FOOTING_UNKNOWN);
     if (seen->missing_ms == 0) {
-        *seen = (struct node_seen){.missing_ms = now_ms}; /* one of this name starts afresh */
+        *seen = (struct node_seen){.missing_ms = now_ms}; /* a recreated node starts without history */
     }
     return now_ms - seen->missing_ms;
 }

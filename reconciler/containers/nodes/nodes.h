@@ -1,10 +1,13 @@
-/* What this leader has seen of the nodes: when each was last heard of, for how long it has had its
- * taints, and whether so many fell at once that it is rather we who are cut off (docs/adr/0080).
+/* Tracks node health as this leader observed it: lease heartbeats, taint ages, and whether so many
+ * nodes failed together that the servers are more likely partitioned (docs/adr/0080).
  *
- * Everything counts by this server's monotonic clock, from what it saw itself: no clock that did
- * not run, or ran elsewhere, judges a node. The one wall time, `since_ms` of a fall, only groups
- * nodes. Ownership: copies names. Thread: one. Errors: beyond the bound of nodes, or of taints of
- * one, a node counts as just seen, so that nothing happens to it. */
+ * All durations use this server's monotonic clock and its own observations, so a stopped or remote
+ * clock never causes an eviction. The only wall time, `since_ms` of a failure, is used to group
+ * nodes.
+ *
+ * Ownership: copies names.
+ * Thread: one.
+ * Errors: a node or taint beyond the limits counts as just observed, so it causes no eviction. */
 #ifndef RECONCILER_CONTAINERS_NODES_NODES_H
 #define RECONCILER_CONTAINERS_NODES_NODES_H
 
@@ -12,45 +15,46 @@
 
 struct nodes;
 struct nodes *nodes_new(size_t count_max);
-void nodes_free(struct nodes *nodes); /* NULL is fine */
+void nodes_free(struct nodes *nodes); /* accepts NULL */
 void nodes_forget(struct nodes *nodes, struct tt_str name);
 
 enum node_word {
-    NODE_UNHEARD, /* not since this leader began, and its lease had no time yet to run out */
+    NODE_UNHEARD, /* no heartbeat under this leader, and no expiry yet */
     NODE_HEARD,
     NODE_SILENT,
 };
-/* A node's lease as the store has it now. */
+/* A node's lease in the current store version. */
 struct node_lease {
-    uint64_t revision;    /* of its row; 0: there is none */
+    uint64_t revision;    /* 0: no lease */
     uint64_t duration_ms; /* not 0 */
 };
-/* *ret_left_ms: until that changes by itself; 0 for NODE_SILENT. */
+/* Records the node's lease and returns its liveness. *ret_left_ms is the time until the lease
+ * expires, or 0 for NODE_UNREACHABLE. */
 enum node_word nodes_listen(struct nodes *nodes, struct tt_str name, const struct node_lease *lease,
                             uint64_t now_ms, uint64_t *ret_left_ms);
 
-/* The node is silent, or says itself that it runs nothing, since the wall time since_ms; or it is
- * well. Nobody counts as either before. */
+/* Record that the node has been unreachable or not ready since the wall time since_ms, or that it
+ * is healthy. Until either is called, the node counts as neither. */
 void nodes_fall(struct nodes *nodes, struct tt_str name, uint64_t since_ms);
 void nodes_rise(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 struct nodes_count {
-    size_t fallen; /* within ten minutes of the node, with it */
-    size_t well;   /* of all nodes */
+    size_t fallen; /* within ten minutes of this node, including it */
+    size_t well;   /* among all nodes */
 };
-/* Did more nodes fall together with this one than are well? */
+/* Reports whether more nodes failed together with this one than are healthy. */
 bool nodes_are_cut_off(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
                        struct nodes_count *ret_count);
-/* True the first time since the node fell. */
+/* Returns true on the first call after the node failed, so that the partition is reported once. */
 bool nodes_tell_cut_off(struct nodes *nodes, struct tt_str name);
 
-/* Since we last were cut off; UINT64_MAX: never. */
+/* Returns the time since a partition was last detected, or UINT64_MAX if none was. */
 uint64_t nodes_since_cut_off_ms(const struct nodes *nodes, uint64_t now_ms);
 
-/* How long this leader has seen the node with a taint; id: a hash of what makes the taint. The
- * times of taints that `ids` does not name are forgotten. */
+/* nodes_keep_taints forgets all taints except `ids`. nodes_taint_age_ms returns how long this
+ * leader has observed a taint on the node. An id is a hash of the taint. */
 void nodes_keep_taints(struct nodes *nodes, struct tt_str name, const uint64_t *ids, size_t count);
 uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id, uint64_t now_ms);
-/* How long the node has been missing from the store. */
+/* Returns how long the node has been missing from the store. */
 uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 
 #endif

@@ -1,9 +1,8 @@
-/* Gives each Node the range its pods' addresses come from: the next free part of the cluster's.
+/* The pod CIDR allocator assigns each Node without a podCIDR the next free range of the cluster
+ * CIDR. If none is free, it records an Event on the Node and retries when a Node is deleted.
  *
- *   a Node without podCIDR → the first part, from where the last search ended, that no Node has
- *   none is left → an Event on the Node; it is looked at again when a Node is gone
- * Where the last search ended is a row that each plan writes: two leaders that plan at a time
- * cannot both commit, and what a Node gave back rests for as long as there are others. */
+ * The search position is a row that every allocating pass writes. Two concurrent leaders therefore
+ * cannot both commit, and a released range is not reused while other ranges are free. */
 #include "base/cidr.h"
 #include "reconciler/containers/containers.h"
 
@@ -12,16 +11,16 @@ enum { NODE_BITS = 24, RANGES_MAX = 1 << 16, GIVEN_MAX = 64, ROW_MAX = 256 };
 #define ROW   "pod-ranges"
 
 struct range_controller {
-    struct tt_controller base; /* what the engine sees; freed with it */
-    struct tt_cidr all;        /* of the cluster's pods */
+    struct tt_controller base; /* first member */
+    struct tt_cidr all;        /* the cluster CIDR */
 };
 struct range_plan {
     struct range_controller *self;            /* borrowed */
     struct tt_pass *pass;                     /* borrowed */
     uint8_t *taken;                           /* one byte for each range, in the arena */
-    size_t count;                             /* of ranges */
+    size_t count;                             /* number of ranges */
     const struct tt_item *wanting[GIVEN_MAX]; /* Nodes without a range */
-    size_t wanting_count;                     /* in wanting; the others come in the next pass */
+    size_t wanting_count;                     /* further Nodes wait for the next pass */
 };
 
 static struct tt_str range_of(const struct tt_view *node)
@@ -35,7 +34,7 @@ static int visit(void *ctx, const struct tt_view *node, struct tt_err *err)
     struct tt_cidr all = plan->self->all;
     struct tt_cidr used;
     struct tt_str text = range_of(node);
-    (void)err; /* nothing here fails */
+    (void)err; /* cannot fail */
     if (text.len == 0) {
         if (plan->wanting_count < GIVEN_MAX && !tt_view_is_deleting(node)) {
             plan->wanting[plan->wanting_count++] = node->item;
@@ -43,7 +42,7 @@ static int visit(void *ctx, const struct tt_view *node, struct tt_err *err)
         return TT_OK;
     }
     if (!tt_cidr_parse(text, &used) || !tt_cidr_overlaps(all, used)) {
-        return TT_OK; /* given by hand, from elsewhere */
+        return TT_OK; /* set manually, outside the cluster CIDR */
     }
     uint64_t first = used.first > all.first ? (used.first - all.first) >> (32 - NODE_BITS) : 0;
     uint64_t last = (used.first + (tt_cidr_count(used) - 1) - all.first) >> (32 - NODE_BITS);
@@ -104,7 +103,7 @@ static void tell_full(struct range_plan *plan, const struct tt_view *node)
                   text);
 }
 
-/* Hands out what is free, in turn. */
+/* Assigns free ranges to the pending Nodes, starting at index `start`. */
 static int give_all(struct range_plan *plan, size_t start, struct tt_err *err)
 {
     size_t place = start;
@@ -137,7 +136,7 @@ static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, st
     struct range_plan plan = {
         .self = self, .pass = pass, .count = tt_cidr_count(self->all) >> (32 - NODE_BITS)};
     size_t start = 0;
-    (void)key; /* there is one */
+    (void)key; /* there is only one key */
     plan.taken = tt_arena_alloc(pass->arena, plan.count);
     if (plan.taken == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "no room to look for a free range");

@@ -1,4 +1,4 @@
-/* One of the terms must hold, and of it everything. */
+/* Node selector terms are ORed; the requirements within a term are ANDed. */
 #include "reconciler/containers/scheduler/affinity.h"
 
 #include "lib/json/json.h"
@@ -16,7 +16,7 @@ static bool has(yyjson_val *values, struct tt_str text)
     return false;
 }
 
-/* present: the label's or field's value; TT_STR_NONE: there is none. */
+/* Evaluates a requirement against the value of a label or field, which is TT_STR_NONE if absent. */
 static bool holds(yyjson_val *requirement, struct tt_str present)
 {
     struct tt_str relation = tt_json_get_str(requirement, "operator");
@@ -48,7 +48,7 @@ static bool term_holds(yyjson_val *term, yyjson_val *node)
 {
     yyjson_val *expressions = yyjson_obj_get(term, "matchExpressions"), *requirement;
     yyjson_val *fields = yyjson_obj_get(term, "matchFields");
-    bool all = yyjson_arr_size(expressions) + yyjson_arr_size(fields) > 0; /* {} is no node */
+    bool all = yyjson_arr_size(expressions) + yyjson_arr_size(fields) > 0; /* {} matches no node */
     size_t i, n;
     yyjson_arr_foreach(expressions, i, n, requirement)
     {
@@ -106,7 +106,7 @@ bool affinity_tolerates(const struct tt_view *pod, yyjson_val *taints)
 {
     size_t i, n;
     yyjson_val *taint;
-    uint64_t tolerated_ms; /* of running pods only */
+    uint64_t tolerated_ms; /* relevant only to running pods */
     yyjson_arr_foreach(taints, i, n, taint)
     {
         if (!tt_str_eq_c(tt_json_get_str(taint, "effect"), "PreferNoSchedule") &&

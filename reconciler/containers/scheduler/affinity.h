@@ -1,25 +1,26 @@
-/* Which nodes a pod says it may go to, and which it prefers: its nodeSelector, its node affinity
- * and the taints that it tolerates.
+/* Evaluates a pod's nodeSelector, node affinity and tolerations against a node. Source: the
+ * Kubernetes NodeSelector API.
  *
- * Ownership: borrows. Thread: any. Errors: none; a term that cannot be understood chooses no node.
- * Source: Kubernetes API, NodeSelector. */
+ * Ownership: arguments are borrowed.
+ * Thread: any.
+ * Errors: none; an invalid term matches no node. */
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_AFFINITY_H
 #define RECONCILER_CONTAINERS_SCHEDULER_AFFINITY_H
 
 #include "reconciler/containers/pods.h"
 
-/* What a pod says of nodes' labels and names: looked up once, for however many nodes. */
+/* A pod's node constraints, looked up once for all nodes. Each member is NULL if absent. */
 struct affinity {
-    yyjson_val *selector;  /* of the pod, as all here; NULL: it has none */
-    yyjson_val *required;  /* likewise: its required node affinity */
-    yyjson_val *preferred; /* and what it prefers */
+    yyjson_val *selector;  /* spec.nodeSelector */
+    yyjson_val *required;  /* required node affinity */
+    yyjson_val *preferred; /* preferred node affinity */
 };
-struct affinity affinity_of(const struct tt_view *pod); /* or the template of one */
-/* node: the Node. */
+struct affinity affinity_of(const struct tt_view *pod); /* also accepts a pod template */
+/* Reports whether a Node satisfies the nodeSelector and the required affinity. */
 bool affinity_allows(const struct affinity *affinity, yyjson_val *node);
-/* Of what is preferred the part that the node has, by weight: 0 to 1. */
+/* Returns the weighted fraction (0 to 1) of the preferred terms that the node matches. */
 double affinity_wish(const struct affinity *affinity, yyjson_val *node);
-/* taints: the node's; those that are only preferences are no matter. */
+/* Reports whether the pod tolerates all of a node's taints, ignoring PreferNoSchedule. */
 bool affinity_tolerates(const struct tt_view *pod, yyjson_val *taints);
 
 #endif

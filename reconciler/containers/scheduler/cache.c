@@ -1,4 +1,5 @@
-/* A node that pods name is kept even when there is no such Node: it may come, and is full then. */
+/* A node that pods refer to stays in the cache even without a Node object, so that those pods are
+ * already charged if the Node is created. */
 #include "reconciler/containers/scheduler/cache.h"
 
 #include "base/log.h"
@@ -63,7 +64,7 @@ static struct placement_pod *pod_at(struct tt_list *link)
     return TT_CONTAINER_OF(link, struct placement_pod, link);
 }
 
-/* Behind those of the same priority; most often that is the end. */
+/* Inserts a pod after those of equal or higher priority, which is usually at the end. */
 static void push(struct tt_list *list, struct placement_pod *pod)
 {
     struct tt_list *before = list->prev;
@@ -73,7 +74,7 @@ static void push(struct tt_list *list, struct placement_pod *pod)
     tt_list_push_back(before->next, &pod->link);
 }
 
-/* Those of a list that wait are looked at again. */
+/* Moves the pods of a waiting list to the retry queue. */
 static void stir_list(struct placement *placement, struct tt_list *waiting)
 {
     struct tt_list *first = waiting->next;
@@ -96,14 +97,15 @@ static void stir_list(struct placement *placement, struct tt_list *waiting)
     placement->again.prev = last;
 }
 
-/* Room was freed or a node changed. */
+/* Retries the unschedulable pods after resources were freed or a node changed. */
 static void stir(struct placement *placement)
 {
     stir_list(placement, &placement->waiting);
     stir_list(placement, &placement->waiting_for_others);
 }
 
-/* A pod came to a node, or is about to leave it: that may be what those wait for who count it. */
+/* Retries the pods that wait for others after `pod`, which some selector matches, was bound or
+ * began terminating. */
 static void stir_others(struct placement *placement, const struct placement_pod *pod)
 {
     if (pod->resident.cohort->choosers.count > 0) {
@@ -118,7 +120,8 @@ static bool has_work(const struct placement *placement)
 
 /* ---- nodes ---- */
 
-/* NULL: there are more than can be kept; no pod goes there. */
+/* Returns the node's entry, creating it if necessary. Returns NULL if the cache is full; no pod is
+ * scheduled to such a node. */
 static struct placement_node *node_of(struct placement *placement, struct tt_str name)
 {
     struct placement_node *node = tt_map_get(placement->nodes_by_name, name);
@@ -138,7 +141,7 @@ static struct placement_node *node_of(struct placement *placement, struct tt_str
     return node;
 }
 
-/* There is no such Node any more, or not yet. */
+/* Drops the cached Node object, if there is one. */
 static void clear_node(struct placement *placement, struct placement_node *node)
 {
     if (node->arena != NULL) {
@@ -158,7 +161,7 @@ static void drop_unused(struct placement *placement, struct placement_node *node
         placement->free_places =
             tt_xrealloc(placement->free_places, count * sizeof *placement->free_places);
         placement->free_places[placement->free_place_count++] = node->place;
-        (void)tt_map_remove(placement->nodes_by_name, tt_str_c(node->name)); /* it is there */
+        (void)tt_map_remove(placement->nodes_by_name, tt_str_c(node->name)); /* always present */
     }
 }
 
@@ -183,7 +186,7 @@ static bool read_node(struct placement_node *node, struct tt_observer *observer,
     return true;
 }
 
-/* What a pod's place depends on; a node tells much else, again and again. */
+/* Reports whether two states of a node differ in anything that affects scheduling. */
 static bool is_other_node(const struct placement_node *a, const struct placement_node *b)
 {
     static const char *const parts[] = {"metadata.labels", "spec.taints", "status.allocatable"};
@@ -238,8 +241,8 @@ static bool keeps_labels(struct tt_observer *observer, const struct tt_change *c
            tt_view_has_same(&before, &now, "metadata.labels");
 }
 
-/* A bound pod changes its status most often, which means nothing here unless it finished; and a
- * promise that was kept is what was charged already. */
+/* Reports whether a change leaves the pod's charge valid: a status update of an unfinished bound
+ * pod, or the binding of an assumed pod. */
 static bool is_same(const struct placement_pod *pod, struct tt_observer *observer,
                     const struct tt_change *change)
 {
@@ -251,7 +254,7 @@ static bool is_same(const struct placement_pod *pod, struct tt_observer *observe
            !is_finished(tt_observe_text(observer, change->item, TT_STR("status"), TT_STR("phase")));
 }
 
-/* The node has its room back. */
+/* Returns the pod's resources to its node. */
 static void release(struct placement *placement, struct placement_pod *pod)
 {
     struct placement_node *node = pod->node;
@@ -290,7 +293,7 @@ static void forget_pod(struct placement *placement, struct placement_pod *pod)
     if (pod->node != NULL) {
         release(placement, pod);
     }
-    (void)tt_map_remove(placement->pods_by_key, pod->key); /* it is there */
+    (void)tt_map_remove(placement->pods_by_key, pod->key); /* always present */
 }
 
 static bool wants_place(const struct tt_view *view)
@@ -300,8 +303,8 @@ static bool wants_place(const struct tt_view *view)
            (scheduler.len == 0 || tt_str_eq(scheduler, TT_STR("default-scheduler")));
 }
 
-/* Pods that have a node hold headcounts at once, others when they are looked at: after everything
- * was observed anew, who is there already is not short of what those who wait took. */
+/* Charges a bound pod. Bound pods acquire selector counts immediately and pending pods only when
+ * scheduled, so after a relist the pending pods cannot use up the counts that bound pods need. */
 static void keep_bound(struct placement *placement, struct placement_pod *pod,
                        struct placement_node *node, const struct tt_view *view)
 {
@@ -334,7 +337,7 @@ static void keep_pod(struct placement *placement, const struct tt_view *view)
     pod->is_daemon = tt_view_controller(view, &owner, &owner_name, &owner_uid) &&
                      tt_str_eq_c(owner, "DaemonSet");
     if (tt_map_set(placement->pods_by_key, key, pod, NULL) != TT_OK) {
-        free_pod(pod); /* four million: the agent refuses what does not fit */
+        free_pod(pod); /* over four million pods; the agent rejects any overcommit */
         return;
     }
     resident_come(&pod->resident, placement->census, view);
@@ -393,7 +396,7 @@ bool placement_see_namespace(struct placement *placement, struct tt_observer *ob
     struct tt_view view;
     bool is_there = tt_observe_view(observer, change->item, &view);
     if (census_see_namespace(placement->census, name, is_there ? view.root : NULL)) {
-        stir(placement); /* also pods that say nothing of others: these may let them in by now */
+        stir(placement); /* also pods without terms: anti-affinity may have lapsed */
     }
     return has_work(placement);
 }
@@ -404,7 +407,7 @@ bool placement_see_claim(struct placement *placement)
     return has_work(placement);
 }
 
-/* ---- planning ---- */
+/* ---- scheduling ---- */
 
 size_t placement_idle_run(const struct placement *placement)
 {
@@ -421,7 +424,7 @@ void placement_send(struct placement_pod *victim)
     victim->is_sent = true;
 }
 
-/* The commit that was to end them never was. */
+/* Unmarks the node's preemption victims after the commit that would have deleted them failed. */
 static void call_back(struct placement_node *node)
 {
     for (struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
@@ -488,5 +491,5 @@ void placement_wait(struct placement *placement, struct placement_pod *pod)
 
 void placement_retry(struct placement *placement, struct placement_pod *pod)
 {
-    tt_list_push_back(placement->fresh.next, &pod->link); /* before the first */
+    tt_list_push_back(placement->fresh.next, &pod->link); /* at the front */
 }

@@ -1,14 +1,19 @@
-/* What the scheduler keeps of nodes and pods from the changes of the store: who has how much room
- * left, and who waits for a node.
+/* The scheduler cache and queues, maintained from store changes: each node's free resources and the
+ * pods that wait for a node.
  *
- *   new ──looked at──▶ promised: its room is charged to a node ──observed──▶ bound
- *                │         └──its run began anew──▶ new: that was never committed
- *                ├──▶ waiting: fits nowhere ──room is freed, nodes change──▶ again
- *                ├──▶ waiting: its terms are not counted ──headcounts are freed──▶ again
- *                └──▶ dropped: no plan can be made for it as it is
- * Pods of higher priority go first, of equal ones new pods before those that are looked at again.
- * Several runs plan side by side, each with one commit out at a time: what one has promised counts
- * for the others at once. Ownership: copies what it keeps. Thread: one. Errors: none. */
+ *   active ──scheduled──▶ assumed: its requests are charged to a node ──observed──▶ bound
+ *              │            └──its run starts again──▶ active: the commit failed
+ *              ├──▶ waiting: no node fits ──resources freed, nodes change──▶ retry
+ *              ├──▶ waiting: its terms are not counted ──selector counts freed──▶ retry
+ *              └──▶ dropped: it cannot be scheduled until it changes
+ *
+ * Pods are scheduled in priority order; at equal priority, new pods precede retried ones. Several
+ * runs schedule concurrently, each with one commit in flight. A pod assumed by one run immediately
+ * counts for the others.
+ *
+ * Ownership: copies what it keeps.
+ * Thread: one.
+ * Errors: none. */
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_CACHE_H
 #define RECONCILER_CONTAINERS_SCHEDULER_CACHE_H
 
@@ -22,82 +27,89 @@ enum { PLACEMENT_RUNS = 4 };
 
 struct placement_node {
     char *name;              /* owned */
-    struct tt_arena *arena;  /* owned; of root; NULL: there is no such Node, pods only name it */
-    struct tt_view view;     /* root only, as it was observed last */
-    bool is_ready;           /* says so, and stays */
+    struct tt_arena *arena;  /* owned; holds view.root; NULL: no Node, only pods that name it */
+    struct tt_view view;     /* root only; as last observed */
+    bool is_ready;           /* Ready and not being deleted */
     bool is_closed;          /* spec.unschedulable */
     yyjson_val *taints;      /* NULL: none */
-    struct room all;         /* what it has */
-    struct room used;        /* by pods that are bound or promised to it, and not finished */
-    size_t index;            /* in nodes, while there is such a Node */
-    uint32_t place;          /* in the census: no other has it */
-    struct tt_list pods;     /* struct placement_pod by on_node: those that `used` is of */
-    struct tt_list nominees; /* likewise by nomination: pods that others made way for here */
+    struct room all;
+    struct room used;        /* by its unfinished bound and assumed pods */
+    size_t index;            /* in `nodes`, while the Node exists */
+    uint32_t place;          /* its unique index in the selector counts */
+    struct tt_list pods;     /* by on_node; the pods summed in `requested` */
+    struct tt_list nominees; /* by nomination; pods that preempted others here */
 };
 struct placement_pod {
-    struct tt_list link;            /* in fresh, again, waiting or promised; unlinked otherwise */
-    struct tt_list on_node;         /* in node->pods; self otherwise */
-    struct tt_list nomination;      /* in nominee->nominees; self otherwise */
-    struct placement_node *node;    /* that room is charged to; NULL: none */
-    struct placement_node *nominee; /* where others make way for it; NULL: nowhere */
-    struct room room;               /* what it takes */
-    struct resident resident;       /* who it is to others */
-    int64_t priority;               /* higher ones go first */
+    struct tt_list link;            /* in a queue or assumed list; otherwise unlinked */
+    struct tt_list on_node;         /* in node->pods; otherwise unlinked */
+    struct tt_list nomination;      /* in nominee->nominees; otherwise unlinked */
+    struct placement_node *node;    /* charged for its requests; NULL: none */
+    struct placement_node *nominee; /* its nominated node; NULL: none */
+    struct room room;
+    struct resident resident;       /* its entry in the selector counts */
+    int64_t priority;               /* higher is scheduled first */
     bool is_ending;                 /* it is being deleted */
-    bool is_sent;                   /* by a run whose commit was not observed yet */
-    bool is_daemon;                 /* of a DaemonSet, which binds its pods itself */
-    bool is_counted;                /* it holds the headcounts of all its terms that must hold */
-    struct tt_str key;              /* of the object, behind the struct */
+    bool is_sent;                   /* by a run whose commit is not observed yet */
+    bool is_daemon;                 /* a DaemonSet pod, bound by its controller */
+    bool is_counted;                /* it holds the selector counts of its required terms */
+    struct tt_str key;              /* the store key, stored after the struct */
 };
 struct placement {
-    struct tt_map *pods_by_key;              /* key → struct placement_pod, owned */
-    struct tt_map *nodes_by_name;            /* name → struct placement_node, owned */
-    struct placement_node **nodes;           /* owned array of those with a Node, in no order */
-    size_t node_count;                       /* of nodes */
-    struct tt_list fresh;                    /* pods never looked at since they changed */
-    struct tt_list again;                    /* pods that fitted nowhere before something changed */
-    struct tt_list waiting;                  /* pods that fit nowhere as things are */
-    struct tt_list waiting_for_others;       /* likewise, and others that come may help them */
-    struct tt_list waiting_for_headcounts;   /* pods that are not counted: there are none left */
-    struct census *census;                   /* owned; of pods, by where they are */
-    uint32_t place_count;                    /* places that there are in it */
-    uint32_t *free_places;                   /* owned; of them those that no node has */
-    size_t free_place_count;                 /* of free_places */
-    struct tt_list promised[PLACEMENT_RUNS]; /* pods that a run wrote to, not observed yet */
+    struct tt_map *pods_by_key;              /* owned; key to struct pod_info */
+    struct tt_map *nodes_by_name;            /* owned; name to struct node_info */
+    struct placement_node **nodes;           /* owned; those whose Node exists, in no order */
+    size_t node_count;
+    struct tt_list fresh;                    /* pods not attempted since they changed */
+    struct tt_list again;                    /* unschedulable pods to attempt again */
+    struct tt_list waiting;                  /* currently unschedulable pods */
+    struct tt_list waiting_for_others;       /* unschedulable pods that other pods may unblock */
+    struct tt_list waiting_for_headcounts;   /* pods for which no selector count is left */
+    struct census *census;                   /* owned */
+    uint32_t place_count;                    /* node slots allocated so far */
+    uint32_t *free_places;                   /* owned; unused node slots */
+    size_t free_place_count;
+    struct tt_list promised[PLACEMENT_RUNS]; /* pods that a run wrote, not observed yet */
 };
 
 struct placement *placement_new(void);
-void placement_free(struct placement *placement); /* NULL is fine */
-/* Follow one change; true when there are pods to look at. */
+void placement_free(struct placement *placement); /* accepts NULL */
+/* Apply one change of a node, pod or namespace. Each returns whether pods are ready to be
+ * scheduled. */
 bool placement_see_node(struct placement *placement, struct tt_observer *observer,
                         const struct tt_change *change, struct tt_str name);
 bool placement_see_pod(struct placement *placement, struct tt_observer *observer,
                        const struct tt_change *change);
 bool placement_see_namespace(struct placement *placement, struct tt_observer *observer,
                              const struct tt_change *change, struct tt_str name);
-/* A claim or a class of storage changed: some who wait may wait for that. */
+/* Retries the unschedulable pods after a claim or StorageClass changed. Returns whether pods are
+ * ready to be scheduled. */
 bool placement_see_claim(struct placement *placement);
 
-/* A run that has nothing out, as far as was observed; else any. */
+/* Returns a run without assumed pods, or run 0 if all have some. */
 size_t placement_idle_run(const struct placement *placement);
-/* A run plans: its last commit is over and observed, or never was. */
+/* Starts a pass of a run. Its previous commit has been observed or has failed, so any pods that it
+ * still has assumed are queued again. */
 void placement_begin(struct placement *placement, size_t run);
-/* The next pod to look at, which the caller then hands on; NULL: there is none. */
+/* Removes and returns the next pod to schedule, or NULL. The caller then assumes, parks or retries
+ * it. */
 struct placement_pod *placement_next(struct placement *placement);
-/* Holds the headcounts that the pod's terms are about. False: there are too few left, and without
- * them it may go nowhere. */
+/* Acquires the selector counts for the pod's terms. Returns false if too few are left, which makes
+ * the pod unschedulable. */
 bool placement_count(const struct placement *placement, struct placement_pod *pod,
                      const struct tt_view *view);
-/* The run writes to the pod: binds it to the node, whose room it takes, or (NULL) says why not. */
+/* Records that the run writes the pod: it binds the pod and charges `node`, or, if node is NULL,
+ * reports that the pod is unschedulable. */
 void placement_promise(struct placement *placement, size_t run, struct placement_pod *pod,
                        struct placement_node *node);
-/* Others make way for it on this node: what they free is kept for it. NULL: no longer. */
+/* Nominates the pod for a node, which reserves the resources that its victims free. NULL clears the
+ * nomination. */
 void placement_nominate(struct placement_pod *pod, struct placement_node *node);
-/* The run that nominates somebody in its place deletes it: nobody else does. */
+/* Marks a victim as being deleted by the preempting run, so that no other run selects it. */
 void placement_send(struct placement_pod *victim);
-/* It fits nowhere. */
+/* Moves an unschedulable pod to a waiting list. */
 void placement_wait(struct placement *placement, struct placement_pod *pod);
-/* It could not be planned, and others before it may be to blame: the next run begins with it. */
+/* Puts a pod at the front of the queue after a failure that earlier pods of the pass may have
+ * caused. */
 void placement_retry(struct placement *placement, struct placement_pod *pod);
 
 #endif

@@ -1,6 +1,6 @@
-/* The node of a claim is its annotation TT_VOLUME_NODE_MARK. It is written in the transaction that
- * binds the first pod, so that a second pod with the same claim follows; volume_plan.c makes the
- * volume there, and writes the same for volumes that were there before. */
+/* A claim's node is in its selected-node annotation, TT_VOLUME_NODE_MARK. It is written in the
+ * transaction that binds the first pod, so later pods with the claim go to the same node.
+ * volume_controller.c provisions the volume there, and sets the annotation for existing volumes. */
 #include "reconciler/containers/scheduler/claims.h"
 
 #include "model/kinds/storage/volume.h"
@@ -17,7 +17,7 @@ static bool is_bound(const struct tt_view *claim)
     return tt_str_eq_c(tt_view_str(claim, "status.phase"), "Bound");
 }
 
-/* Its class makes volumes where pods go. */
+/* Reports whether the claim's volume is provisioned on the node of its first pod. */
 static int follows_pods(struct tt_pass *pass, const struct tt_view *claim, bool *ret_follows,
                         struct tt_err *err)
 {
@@ -116,7 +116,7 @@ int claims_settle(struct tt_pass *pass, const struct claims *claims, struct tt_s
         const struct tt_view *claim = &claims->items[i];
         struct tt_object object;
         if (node_of(claim).len > 0 || is_bound(claim)) {
-            r = tt_pass_rely(pass, claim, err); /* it is not deleted meanwhile */
+            r = tt_pass_rely(pass, claim, err); /* fails the commit if it is deleted meanwhile */
             continue;
         }
         r = tt_pass_edit(pass, claim, &object, err);

@@ -1,22 +1,24 @@
-/* What the volumes of a pod mean for where it can go: a volume is on one node, and one that is not
- * made yet will be on the node of the first pod that is placed with its claim.
+/* Determines how a pod's PersistentVolumeClaims constrain its node. A volume is on one node; an
+ * unprovisioned volume is created on the node of the first pod that is scheduled with its claim.
  *
- * Ownership: texts and lists lie in the pass's arena. Thread: the plan's. Errors: TT_EBUSY: this
- * pass wrote to a claim of the pod already, so the next one decides. */
+ * Ownership: strings and lists are in the pass's arena.
+ * Thread: the engine's loop.
+ * Errors: TT_EBUSY if this pass has already written one of the pod's claims. */
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_CLAIMS_H
 #define RECONCILER_CONTAINERS_SCHEDULER_CLAIMS_H
 
 #include "reconciler/engine/pass.h"
 
 struct claims {
-    struct tt_view *items; /* each claim once, in the arena */
-    size_t count;          /* of items */
-    struct tt_str node;    /* the only one it can go to; "": any */
-    const char *trouble;   /* why it can go nowhere yet; NULL: nothing */
+    struct tt_view *items; /* distinct claims, in the arena */
+    size_t count;
+    struct tt_str node;    /* the only eligible node; "": any */
+    const char *trouble;   /* why the pod is unschedulable; NULL: no problem */
 };
 int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
                   struct tt_err *err) TT_MUST_USE;
-/* The pod goes to this node, and with it the volumes that are not made yet. */
+/* Records `node` as the selected node of the unprovisioned claims, and relies on the other
+ * claims. */
 int claims_settle(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
                   struct tt_err *err) TT_MUST_USE;
 

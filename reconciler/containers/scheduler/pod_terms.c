@@ -1,21 +1,21 @@
-/* Terms are read twice: when their pod is observed, for the headcounts that have to be kept, and
- * when nodes are judged, to find them again by the same text. */
+/* Terms are read twice: once to acquire their selector counts, and again when nodes are evaluated,
+ * to find those counts by the same text. */
 #include "reconciler/containers/scheduler/pod_terms.h"
 
 #define REQUIRED "requiredDuringSchedulingIgnoredDuringExecution"
 #define WISHED   "preferredDuringSchedulingIgnoredDuringExecution"
 
-enum { TEXT_SIZE_MAX = 8 << 20, TEXTS_SIZE_MAX = 64 << 20, WISHES_LEAVE = 1024 /* headcounts */ };
+enum { TEXT_SIZE_MAX = 8 << 20, TEXTS_SIZE_MAX = 64 << 20, WISHES_LEAVE = 1024 /* selector counts reserved for required terms */ };
 
-/* ---- the text of a headcount ---- */
+/* ---- the text of a selector count ---- */
 
-/* The pod's own values of the labels that a term names, as further requirements. */
+/* Writes matchLabelKeys and mismatchLabelKeys as requirements on the pod's own label values. */
 static void write_own_labels(struct tt_buf *text, const struct tt_view *pod, yyjson_val *term,
                              const char *comma)
 {
     static const struct {
-        const char *list;     /* of names of labels */
-        const char *relation; /* to the pod's value */
+        const char *list;     /* field that lists label keys */
+        const char *relation; /* operator applied to the pod's value */
     } own[] = {{"matchLabelKeys", "In"}, {"mismatchLabelKeys", "NotIn"}};
     yyjson_val *labels = tt_json_get(pod->root, "metadata.labels"), *name;
     for (size_t k = 0; k < sizeof own / sizeof own[0]; k++) {
@@ -40,7 +40,7 @@ static void write_selector(struct tt_buf *text, const struct tt_view *pod, yyjso
     yyjson_val *selector = yyjson_obj_get(term, "labelSelector"), *item;
     size_t i, n;
     if (selector == NULL) {
-        tt_buf_c(text, "null"); /* nobody */
+        tt_buf_c(text, "null"); /* matches no pod */
         return;
     }
     tt_buf_c(text, "{\"matchLabels\":");
@@ -74,7 +74,8 @@ static void write_scope(struct tt_buf *text, const struct tt_view *pod, yyjson_v
     tt_buf_char(text, '}');
 }
 
-/* Of the pods that a term is about, or all terms of a list. */
+/* Returns the text that identifies the pods matched by one term or by all terms of a list. Returns
+ * an empty string if it is too long. */
 static struct tt_str describe(struct tt_arena *arena, const struct tt_view *pod, struct tt_str key,
                               yyjson_val *terms)
 {
@@ -143,7 +144,7 @@ static void read_wishes(struct pod_terms *terms, const struct tt_view *pod, yyjs
     }
 }
 
-/* A pod is near only to one that all of its required terms mean. */
+/* Reads pod affinity. A pod counts for the required terms only if it matches all of them. */
 static void read_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *near)
 {
     yyjson_val *list = yyjson_obj_get(near, REQUIRED), *term;
@@ -195,8 +196,9 @@ void pod_terms_fini(struct pod_terms *terms)
     *terms = (struct pod_terms){.count = 0};
 }
 
-/* Headcounts that there are not yet for what must hold; SIZE_MAX: one of them cannot be described.
- * Wishes may lack theirs, but not any number of them: each term costs a look at all nodes. */
+/* Returns how many new selector counts the required terms need, or SIZE_MAX if one has no text.
+ * Preferred terms beyond POD_TERMS_MAX are included, because each term costs a scan of all
+ * nodes. */
 static size_t count_missing(const struct census *census, const struct pod_terms *terms)
 {
     size_t count = 0;
@@ -217,7 +219,8 @@ static size_t count_missing(const struct census *census, const struct pod_terms 
     return count;
 }
 
-/* Wishes leave some of the room to what must hold: only that can keep a pod from its place. */
+/* Acquires the counts of either the required or the preferred terms. Preferred terms leave a
+ * reserve, because only required terms can make a pod unschedulable. */
 static void hold(struct resident *resident, const struct census *census,
                  const struct pod_terms *terms, bool is_wish)
 {
@@ -229,7 +232,7 @@ static void hold(struct resident *resident, const struct census *census,
                             census_find(census, texts[k]) != NULL;
             if ((term->weight != 0) == is_wish && texts[k].len > 0 && has_room) {
                 bool is_held = resident_hold(resident, texts[k]);
-                TT_ASSERT(is_held || is_wish); /* there is room for what must hold */
+                TT_ASSERT(is_held || is_wish); /* pod_terms_hold checked the capacity */
             }
         }
     }

@@ -1,45 +1,44 @@
-/* What a pod says of other pods: its affinity and anti-affinity to them, and over which parts of
- * the cluster pods like it are to be spread.
+/* Reads a pod's inter-pod terms: pod affinity, pod anti-affinity and topology spread constraints.
  *
- * Ownership: terms borrow from the pod's document; their texts are owned. Thread: one. Errors:
- * none; a term whose text would be too long has none, so that nothing is found for it. */
+ * Ownership: terms borrow from the pod's document and own their texts.
+ * Thread: one.
+ * Errors: none; a term whose text would be too long gets none and finds no selector count. */
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_POD_TERMS_H
 #define RECONCILER_CONTAINERS_SCHEDULER_POD_TERMS_H
 
 #include "reconciler/containers/scheduler/selector_counts.h"
 
 enum {
-    POD_TERMS_MAX = 64, /* headcounts that a pod holds; who asks for more cannot be placed */
-    POD_TERMS_SPREAD_WEIGHT = 100, /* of a constraint that need not hold */
+    POD_TERMS_MAX = 64, /* selector counts per pod; more make it unschedulable */
+    POD_TERMS_SPREAD_WEIGHT = 100, /* of a ScheduleAnyway constraint */
 };
 
 enum pod_term_kind {
-    POD_TERM_NEAR,    /* to be near to the pods it is about */
-    POD_TERM_AWAY,    /* not to be near to them */
-    POD_TERM_REFUSED, /* by pods that say AWAY of it; never read from a pod itself */
+    POD_TERM_NEAR,
+    POD_TERM_AWAY,
+    POD_TERM_REFUSED, /* another pod's anti-affinity; never read from this pod */
     POD_TERM_SPREAD,
 };
 struct pod_term {
-    enum pod_term_kind kind;     /* says which of the others count */
-    struct tt_str key;           /* its topologyKey */
-    struct tt_str text;          /* of its headcount: resident_hold */
-    struct tt_str refusal;       /* of that of pods that keep others away like this; "": none */
-    int64_t weight;              /* of a wish; 0: it must hold */
+    enum pod_term_kind kind;
+    struct tt_str key;           /* topologyKey */
+    struct tt_str text;          /* identifies its selector count (counted_pod_hold) */
+    struct tt_str refusal;       /* identifies the count of pods with this anti-affinity; "": none */
+    int64_t weight;              /* of a preferred term; 0: required */
     int64_t skew_max, parts_min; /* SPREAD: maxSkew, minDomains */
-    bool skips_unselected;       /* SPREAD: nodes do not count that the pod does not select */
-    bool skips_tainted;          /* SPREAD: nor those whose taints it does not tolerate */
+    bool skips_unselected;       /* SPREAD: nodeAffinityPolicy is Honor */
+    bool skips_tainted;          /* SPREAD: nodeTaintsPolicy is Honor */
 };
 struct pod_terms {
     struct pod_term *items; /* owned */
-    size_t count;           /* of items */
-    struct tt_arena *arena; /* owned; of texts; NULL: there are none */
+    size_t count;
+    struct tt_arena *arena; /* owned; holds the texts; NULL: no terms */
 };
 void pod_terms_read(const struct tt_view *pod, struct pod_terms *ret_terms);
 void pod_terms_fini(struct pod_terms *terms);
 
-/* Holds the headcounts that the pod's terms are about, one more than POD_TERMS_MAX at most. False:
- * there are too few left for what must hold, so nobody can say where the pod may go, and it holds
- * none. */
+/* Acquires the selector counts for the pod's terms, at most POD_TERMS_MAX + 1. Returns false and
+ * acquires none if too few are left for its required terms. */
 bool pod_terms_hold(struct resident *resident, const struct census *census,
                     const struct tt_view *pod);
 

@@ -1,13 +1,13 @@
-/* For each node: without all pods of less, does it fit? Then they come back one by one while it
- * still does; who finds no room any more is a victim. */
+/* For each node, remove all lower-priority pods and check whether the pod fits. Then add them back
+ * one by one; each that no longer fits is a victim. */
 #include "reconciler/containers/scheduler/preempt.h"
 
 #include <stdlib.h>
 
 struct cost {
-    size_t guarded;  /* victims that a budget wants to keep */
-    int64_t highest; /* priority of a victim */
-    tt_i128 sum;     /* of priorities, so that each victim counts */
+    size_t guarded;  /* victims that violate a budget */
+    int64_t highest; /* highest victim priority */
+    tt_i128 sum;     /* of priorities, offset so that each victim adds cost */
 };
 
 static int by_priority(const void *left, const void *right)
@@ -33,9 +33,9 @@ bool preempt_is_awaited(const struct placement_pod *pod)
     return false;
 }
 
-/* Those of less who stay if nobody sends them away, in an array that the caller frees. used: what
- * will be taken without them: who is ending is gone by then, and who was promised room here has it.
- */
+/* Returns the node's potential victims in an array that the caller frees. *ret_used is the node's
+ * usage without them and without terminating lower-priority pods, plus the nominated pods of at
+ * least equal priority. */
 static size_t take_lower(const struct placement_node *node, const struct demand *demand,
                          struct placement_pod ***ret_pods, struct room *ret_used)
 {
@@ -76,7 +76,8 @@ static bool fits(const struct placement_node *node, const struct room *used,
     return room_lacks(&node->all, used, demand->room, &extra) == ROOM_FITS;
 }
 
-/* False: it does not help, or there are too many to send away. */
+/* Selects the victims on one node. Returns false if preemption does not help there or needs too
+ * many victims. */
 static bool try_node(struct placement_node *node, const struct demand *demand,
                      struct preemption *ret_choice, size_t *judged)
 {
@@ -92,7 +93,7 @@ static bool try_node(struct placement_node *node, const struct demand *demand,
     for (size_t i = 0; helps && i < count; i++) {
         room_add(&used, &pods[i]->room);
         if (fits(node, &used, demand)) {
-            continue; /* it may stay */
+            continue; /* reprieved */
         }
         room_take(&used, &pods[i]->room);
         helps = ret_choice->victim_count < PREEMPT_VICTIMS_MAX;

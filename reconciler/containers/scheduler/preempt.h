@@ -1,36 +1,39 @@
-/* Preemption: whom a pod that fits nowhere may send away, and where.
+/* Preemption: selects the node and the victims for an unschedulable pod.
  *
- * Of the nodes where it would fit without pods of lower priority, the one that loses least: first
- * the fewest pods that a PodDisruptionBudget wants to keep, then the least important, then the
- * fewest. Pods are kept as far as there is room for them, the most important ones first. Those of
- * DaemonSets stay: others would come in their place at once, whatever room there is. So do those
- * that the pod must be near to; and nobody goes because others are in the way of it but for their
- * room. Ownership: borrows what the placement has. Thread: one. Errors: none; pure. */
+ * Among the nodes where the pod would fit without lower-priority pods, it picks the one with the
+ * fewest PodDisruptionBudget violations, then the lowest victim priorities, then the fewest
+ * victims. Pods that still fit are reprieved, highest priority first. DaemonSet pods are never
+ * victims, because they would be recreated immediately, nor are pods that the preemptor's required
+ * affinity needs. Only a lack of resources causes preemption.
+ *
+ * Ownership: borrows from the scheduler cache.
+ * Thread: one.
+ * Errors: none; the functions are pure. */
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_PREEMPT_H
 #define RECONCILER_CONTAINERS_SCHEDULER_PREEMPT_H
 
 #include "reconciler/containers/scheduler/ranking.h"
 
-enum { PREEMPT_VICTIMS_MAX = 48, PREEMPT_NODES_MAX = 200 /* that are looked at closely */ };
+enum { PREEMPT_VICTIMS_MAX = 48, PREEMPT_NODES_MAX = 200 /* candidates examined in detail */ };
 
 struct preemption {
-    struct placement_node *node;                        /* NULL: nobody would help */
-    struct placement_pod *victims[PREEMPT_VICTIMS_MAX]; /* that have to go */
-    size_t victim_count;                                /* of victims */
+    struct placement_node *node;                        /* NULL: preemption would not help */
+    struct placement_pod *victims[PREEMPT_VICTIMS_MAX];
+    size_t victim_count;
 };
 struct preempt_guard {
-    /* Those who are asked about from here on go together. */
+    /* Starts a new set of victims. */
     void (*begin)(void *ctx);
-    /* Does a budget want to keep the pod, now that those before it go? */
+    /* Reports whether adding the pod to the current set of victims violates a budget. */
     bool (*is_guarded)(void *ctx, const struct placement_pod *pod);
-    void *ctx; /* of both */
+    void *ctx;
 };
-/* *judged grows by the number of pods looked at. */
+/* Selects the node and the victims. Adds the number of pods and nodes examined to *work. */
 void preempt_choose(const struct placement *placement, const struct demand *demand,
                     const struct preempt_guard *guard, struct preemption *ret_choice,
                     size_t *judged);
-/* Others are on their way out of the node that was chosen for it: there is nothing to do but wait.
- */
+/* Reports whether lower-priority pods are still terminating on the pod's nominated node, so that
+ * the pod only needs to wait. */
 bool preempt_is_awaited(const struct placement_pod *pod);
 
 #endif

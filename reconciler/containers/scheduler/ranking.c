@@ -1,18 +1,18 @@
-/* A few rankings are kept side by side, so that the pods of some deployments may come in any
- * order; what one pod is given lowers a node in all of them, which each notices when that node is
- * its first. Who asks for ports or devices, or has a volume somewhere, is judged alone. */
+/* A few rankings are cached, so that the pods of several Deployments may be interleaved. Scheduling
+ * a pod lowers its node in all of them, which each ranking detects when that node reaches the top.
+ * A pod with host ports, extended resources or a node-bound volume gets an unshared ranking. */
 #include "reconciler/containers/scheduler/ranking.h"
 
 #include "reconciler/containers/scheduler/affinity.h"
 
 enum {
     RANKINGS_MAX = 8,
-    NODE_WISH = 2000, /* all that a pod prefers of nodes counts as much as two empty ones */
+    NODE_WISH = 2000, /* a full node affinity match equals two empty nodes */
 };
 
 struct rankings {
-    struct ranking kept[RANKINGS_MAX]; /* those that are shared serve other pods of the pass */
-    size_t next;                       /* of kept: the one that is given up next */
+    struct ranking kept[RANKINGS_MAX]; /* shared ones serve other pods of the pass */
+    size_t next;                       /* the entry to evict next */
 };
 
 struct rankings *rankings_new(void)
@@ -38,7 +38,7 @@ void rankings_begin(struct rankings *rankings)
 
 /* ---- one node ---- */
 
-/* What is used, and what is kept for pods that others made way for: not for those of less. */
+/* Sums the node's requests and those of nominated pods of at least equal priority. */
 static void room_taken(const struct ranking *ranking, const struct placement_node *node,
                        struct room *ret_taken)
 {
@@ -107,14 +107,14 @@ bool ranking_allows(const struct placement_node *node, const struct demand *dema
            judge_topology(demand->topology, node) == FITS;
 }
 
-/* What is left of the whole in thousandths; it fits, so neither is beyond 64 bits. */
+/* Returns left / whole in thousandths. The pod fits, so both values fit in 64 bits. */
 static double share(tt_i128 left, tt_i128 whole)
 {
     return whole > 0 ? (double)(int64_t)left * 1000 / (double)(int64_t)whole : 0;
 }
 
-/* Room left after the pod, which fits, in thousandths, the scarcer resource counting, less a toll
- * for each pod that is there. */
+/* Scores a feasible node: the thousandths of its scarcer resource that remain after the pod, minus
+ * a penalty per existing pod. */
 static double score(const struct room *wanted, const struct placement_node *node)
 {
     const struct room *all = &node->all;
@@ -186,7 +186,8 @@ static void judge_all(struct ranking *ranking, const struct placement *placement
     }
 }
 
-/* The first whose score still holds: what was promised meanwhile lowers it, or left it no room. */
+/* Returns the top node once its score is current. Pods assumed since the last evaluation may have
+ * lowered or filled it. */
 static struct placement_node *best_of(struct ranking *ranking, size_t *judged)
 {
     while (ranking->count > 0) {
@@ -208,7 +209,8 @@ static struct placement_node *best_of(struct ranking *ranking, size_t *judged)
     return NULL;
 }
 
-/* Of all that have room, the best as things are. */
+/* Returns the best node for a pod with inter-pod terms, by evaluating every node with enough
+ * resources. */
 static struct placement_node *best_among_others(struct ranking *ranking, size_t *judged)
 {
     struct ranked best = {.node = NULL};
@@ -218,7 +220,7 @@ static struct placement_node *best_among_others(struct ranking *ranking, size_t 
     for (size_t i = ranking->count; i-- > 0;) {
         struct ranked *at = &ranking->heap[i];
         enum refusal refusal = judge_room(ranking, at->node);
-        if (refusal != FITS) { /* it stays so, as rooms only shrink */
+        if (refusal != FITS) { /* permanent: free resources only shrink */
             count_refusal(ranking, at->node, refusal);
             *at = ranking->heap[--ranking->count];
             continue;
@@ -237,9 +239,10 @@ static struct placement_node *best_among_others(struct ranking *ranking, size_t 
     return best.node;
 }
 
-/* ---- pods that ask for the same ---- */
+/* ---- pods with the same requirements ---- */
 
-/* Not when others came meanwhile that keep these pods away: its topology does not know of them. */
+/* Reports whether the ranking's topology is valid for this pod. It is not once further
+ * anti-affinity terms match the pod. */
 static bool has_same_topology(const struct ranking *ranking, const struct demand *demand)
 {
     const struct resident *resident = &demand->self->resident;

@@ -1,13 +1,15 @@
-/* Which node a pod gets: the one with the most room left and the fewest pods, of those that are
- * ready, schedulable, tolerated, selected, and have what it asks for.
+/* Filters and scores nodes. A pod gets the feasible node with the most free resources and the
+ * fewest pods.
  *
- * A full queue holds thousands of pods that ask for the same. The nodes are judged once for all of
- * them in a pass: while it plans, rooms only shrink, so scores only fall, and the first of a heap
- * whose score is still what it was is the best node. A test asserts that each pod gets the node
- * that looking at all of them would give it. To some pods it matters where others are: then any
- * node may become better, or fit, with each pod that is placed, and all that have room are looked
- * at for each (topology.h). Ownership: borrows nodes until the next begin, documents of pods while
- * their pass lives. Thread: one. Errors: none. */
+ * The queue may hold thousands of pods with the same requirements, so nodes are evaluated once per
+ * pass for all of them. Within a pass free resources only shrink and scores only fall, so the top
+ * of a heap is the best node if its score is unchanged. A test asserts that this equals a full
+ * scan. With inter-pod terms, each scheduled pod can improve any node, so all nodes with enough
+ * resources are evaluated for each pod (topology.h).
+ *
+ * Ownership: borrows nodes until the next rankings_begin, and pod documents during their pass.
+ * Thread: one.
+ * Errors: none. */
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_RANKING_H
 #define RECONCILER_CONTAINERS_SCHEDULER_RANKING_H
 
@@ -33,49 +35,49 @@ enum refusal {
     REFUSALS
 };
 
-/* What a pod asks for. */
+/* The scheduling requirements of a pod. */
 struct demand {
-    const struct tt_view *pod;        /* borrowed: its selector and tolerations */
+    const struct tt_view *pod;        /* borrowed; for its selector and tolerations */
     const struct room *room;          /* borrowed */
-    struct tt_str node;               /* the only one that has its volumes; "": any */
-    const struct placement_pod *self; /* borrowed: what others freed for it is not taken by it */
-    const struct topology *topology;  /* borrowed: of its ranking, once it has one; or NULL */
+    struct tt_str node;               /* the node of its volumes; "": any */
+    const struct placement_pod *self; /* borrowed; its own nomination does not count as usage */
+    const struct topology *topology;  /* borrowed from its ranking; may be NULL */
 };
 struct ranked {
     struct placement_node *node; /* borrowed */
-    double score;                /* as it was judged; by now it may be lower */
-    double wish;                 /* part of it: how much the pod prefers this node */
+    double score;                /* when last evaluated; may be lower now */
+    double wish;                 /* the node affinity part of `score` */
 };
-/* The nodes in the eyes of pods that ask for the same. */
+/* The ranked nodes for pods with the same requirements. */
 struct ranking {
-    struct tt_view pod;               /* the first of them */
-    struct room room;                 /* what each takes; lists are borrowed */
-    int64_t priority;                 /* of each: what is kept for pods of less is free for them */
-    const struct placement_pod *self; /* borrowed; the one it is for, unless is_shared */
+    struct tt_view pod;               /* the first of those pods */
+    struct room room;                 /* per pod; the maps are borrowed */
+    int64_t priority;                 /* nominations of lower priority are ignored */
+    const struct placement_pod *self; /* borrowed; the pod it was built for */
     bool is_shared;                   /* other pods may use it */
-    struct topology *topology;        /* owned; NULL: it does not matter where others are */
-    size_t refuser_count;             /* of its cohort, when the topology was made */
-    struct ranked *heap;              /* owned: nodes that fit, the best first; with a topology in
-                                         no order, and those that only lack room are gone */
-    size_t heap_size;                 /* entries there is memory for */
-    size_t count;                     /* of heap in use */
-    size_t refusals[REFUSALS];        /* nodes by what they said; exact when none fits */
-    struct tt_str extra;    /* a resource it found too little of, of its room; empty: none */
-    tt_i128 cpu_milli_free; /* the most that a node without enough of it has */
-    tt_i128 memory_free;    /* likewise, in bytes */
+    struct topology *topology;        /* owned; NULL: no inter-pod terms apply */
+    size_t refuser_count;             /* of its cohort when `topology` was built */
+    struct ranked *heap;              /* owned heap of feasible nodes; with a topology, an unordered list of nodes with enough resources */
+    size_t heap_size;                 /* capacity of `heap` */
+    size_t count;
+    size_t refusals[REFUSALS];        /* nodes per filter result; exact if none fits */
+    struct tt_str extra;    /* an insufficient extended resource; may be empty */
+    tt_i128 cpu_milli_free; /* the most free CPU on a node that lacks CPU */
+    tt_i128 memory_free;    /* the most free bytes on a node that lacks memory */
 };
 
-/* May the pod go there, however much room there is? */
+/* Reports whether the node passes every filter except resources. */
 bool ranking_allows(const struct placement_node *node, const struct demand *demand);
 
 struct rankings;
 struct rankings *rankings_new(void);
-void rankings_free(struct rankings *rankings); /* NULL is fine */
-/* A pass begins: rooms may have grown, and nodes may have gone. */
+void rankings_free(struct rankings *rankings); /* accepts NULL */
+/* Invalidates the rankings at the start of a pass, because resources may have been freed and nodes
+ * deleted. */
 void rankings_begin(struct rankings *rankings);
-/* The node for the pod, whose room the caller charges to it before it asks again; NULL: it fits
- * nowhere, as *ret_ranking says, which is valid until the next call. *judged grows by the number of
- * nodes looked at. */
+/* Returns the best node for the pod; the caller must charge it before the next call. Returns NULL
+ * if none fits, with the reasons in *ret_ranking, which is valid until the next call. Adds the
+ * number of nodes examined to *work. */
 struct placement_node *rankings_choose(struct rankings *rankings, const struct placement *placement,
                                        const struct demand *demand,
                                        const struct ranking **ret_ranking, size_t *judged);

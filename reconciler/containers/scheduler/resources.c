@@ -1,4 +1,4 @@
-/* Counts live in maps; an amount that comes back to zero leaves nothing behind. */
+/* Extended resources and ports are counted in maps. An entry is removed when it returns to zero. */
 #include "reconciler/containers/scheduler/resources.h"
 
 #include <stdio.h>
@@ -8,7 +8,7 @@
 
 enum {
     PODS_PER_NODE_DEFAULT = 110,
-    COUNTS_MAX = 1 << 30, /* memory ends before */
+    COUNTS_MAX = 1 << 30, /* effectively unlimited */
     ADDRESS_SIZE = 48,
     PORT_KEY_SIZE = 80,
 };
@@ -18,7 +18,8 @@ static tt_i128 larger(tt_i128 a, tt_i128 b)
     return a > b ? a : b;
 }
 
-/* Never negative; INT64_MAX when it does not fit: no node has that. */
+/* Parses a quantity. Returns 0 if it is invalid or negative, and INT64_MAX, which no node has, if
+ * it overflows. */
 static tt_i128 amount_of(yyjson_val *value, bool milli)
 {
     struct tt_quantity quantity;
@@ -40,7 +41,7 @@ static tt_i128 count_of(const struct tt_map *counts, struct tt_str name)
 static void set_count(struct tt_map **counts, struct tt_str name, tt_i128 amount)
 {
     if (amount == 0) {
-        (void)(*counts != NULL && tt_map_remove(*counts, name)); /* it may not be there */
+        (void)(*counts != NULL && tt_map_remove(*counts, name)); /* may be absent */
         return;
     }
     if (*counts == NULL) {
@@ -55,7 +56,7 @@ static void set_count(struct tt_map **counts, struct tt_str name, tt_i128 amount
     *count = amount;
 }
 
-/* sign: 1 or -1. */
+/* Adds (sign 1) or subtracts (sign -1) the counts of `part`. */
 static void add_counts(struct tt_map **sum, const struct tt_map *part, int sign)
 {
     struct tt_str name;
@@ -65,7 +66,8 @@ static void add_counts(struct tt_map **sum, const struct tt_map *part, int sign)
     }
 }
 
-/* Those that have fields of their own, and the node's disk, which agents do not measure yet. */
+/* Reports whether `name` is an extended resource. ephemeral-storage is ignored, because agents do
+ * not measure it yet. */
 static bool is_extra(const char *name)
 {
     static const char *const known[] = {"cpu", "memory", "pods", "ephemeral-storage"};
@@ -77,7 +79,7 @@ static bool is_extra(const char *name)
     return true;
 }
 
-/* Of one list of resources; pods is for the caller. */
+/* Reads one resource list. The caller sets `pods`. */
 static void read_resources(yyjson_val *resources, struct room *room)
 {
     size_t index;
@@ -95,8 +97,8 @@ static void read_resources(yyjson_val *resources, struct room *room)
     }
 }
 
-/* A port is one of a protocol and an address, or of all addresses. Each is counted twice: as what
- * it is, and below ANY_PORT, which is looked up for those that want it on all addresses. */
+/* A host port has a protocol and one address or all addresses. Each is counted twice: under its
+ * address, and under ANY_PORT, which requests for all addresses look up. */
 #define EVERYWHERE "0.0.0.0"
 #define ANY_PORT   ""
 
@@ -133,7 +135,7 @@ static void read_ports(yyjson_val *container, struct room *room)
     }
 }
 
-/* At least as much as one takes beside the others. */
+/* Raises `res` to at least `one` plus `others`. */
 static void raise_for(struct room *room, const struct room *one, const struct room *others)
 {
     struct tt_str name;
@@ -146,7 +148,7 @@ static void raise_for(struct room *room, const struct room *one, const struct ro
     }
 }
 
-/* They run one at a time, beside those of them that go on. */
+/* Adds the init containers. They run one at a time, alongside the sidecars that started earlier. */
 static void add_init_containers(yyjson_val *list, struct room *room)
 {
     size_t index;
@@ -232,7 +234,8 @@ void room_take(struct room *sum, const struct room *part)
     add_counts(&sum->ports, part->ports, -1);
 }
 
-/* The first by name of which too little is left. */
+/* Reports whether an extended resource is insufficient, and returns the alphabetically first
+ * one. */
 static bool lacks_extra(const struct room *all, const struct room *used, const struct room *wanted,
                         struct tt_str *ret_name)
 {
@@ -249,7 +252,7 @@ static bool lacks_extra(const struct room *all, const struct room *used, const s
     return any;
 }
 
-/* port: a key, "TCP 80 10.0.0.1". */
+/* Reports whether a port key, such as "TCP 80 10.0.0.1", conflicts with a used port. */
 static bool is_taken(const struct room *used, struct tt_str port)
 {
     char text[PORT_KEY_SIZE];
@@ -261,7 +264,7 @@ static bool is_taken(const struct room *used, struct tt_str port)
                   tt_str_to_u64(number, &value);
     TT_ASSERT(is_key);
     if (rest.len == 0) {
-        return false; /* ANY_PORT: the other key says what is wanted */
+        return false; /* ANY_PORT: the key with the address is checked instead */
     }
     bool everywhere = tt_str_eq_c(rest, EVERYWHERE);
     struct tt_str other =

@@ -1,17 +1,18 @@
-/* The scheduler: gives every pod without a node one that fits.
+/* The scheduler binds each pending pod to a feasible node.
  *
- *   nodes that are ready, schedulable, tolerated, selected, with room and free host ports, where
- *   the pod may be beside others (topology.h)
- *   → the one with the most room left and the fewest pods, of any owner
- * What nodes have left and who waits comes from the changes of the store (placement.h): a pass
- * reads only the pods it places, however many there are, and a pod that fits nowhere is looked at
- * again when room is freed or a node changes. A few runs plan in turn, a key each, so that one does
- * not wait for the commit of another; what one promised is charged at once, so two pods never get
- * the same room. The commit relies on each bound pod's own revision; nodes are only hints (the
- * agent refuses what does not fit).
- * A pod that fits nowhere gets the condition PodScheduled=False with the count of each reason. When
- * pods of lower priority are in its way they are deleted (preempt.h); what they leave is kept for
- * it, and status.nominatedNodeName says where. */
+ * A node is feasible if it is ready, schedulable, tolerated and selected, has enough resources and
+ * free host ports, and satisfies the inter-pod terms (topology.h). The pod gets the feasible node
+ * with the most free resources and the fewest pods.
+ *
+ * Free resources and pending pods come from the cache (cache.h), so a pass reads only the pods that
+ * it schedules. An unschedulable pod is retried when resources are freed or a node changes. Several
+ * runs, one key each, take turns so that none waits for another's commit. An assumed pod is charged
+ * immediately, so resources are never given out twice. The commit compares only the bound pods;
+ * nodes are hints, and the agent rejects a pod that does not fit.
+ *
+ * An unschedulable pod gets PodScheduled=False with the node count per reason. If lower-priority
+ * pods are in its way, they are preempted (preempt.h), the freed resources are reserved for it, and
+ * status.nominatedNodeName names the node. */
 #include "reconciler/containers/containers.h"
 
 #include "base/log.h"
@@ -24,8 +25,8 @@
 
 enum {
     BIND_MAX = 100,
-    JUDGEMENTS_MAX = 100000, /* of a pod and a node, in one pass: some milliseconds */
-    POD_JUDGEMENTS = 100,    /* what it costs to read a pod */
+    JUDGEMENTS_MAX = 100000, /* node evaluations per pass: a few milliseconds */
+    POD_JUDGEMENTS = 100,    /* cost of reading a pod, in node evaluations */
     GO_ON_MS = 1,
 };
 
@@ -52,36 +53,36 @@ static const char uncounted_text[] =
     "too many different pod affinity terms and topology spread constraints are in use";
 
 struct scheduler {
-    struct tt_controller base;   /* what the engine sees; freed with it */
+    struct tt_controller base;   /* first member */
     struct placement *placement; /* owned */
-    struct rankings *rankings;   /* owned; of one pass */
+    struct rankings *rankings;   /* owned; valid for one pass */
 };
 struct schedule_plan {
     struct placement *placement; /* borrowed */
     struct rankings *rankings;   /* borrowed */
     struct tt_pass *pass;        /* borrowed */
-    size_t run;                  /* that plans: one of PLACEMENT_RUNS */
-    struct tt_view pod;          /* at hand; without item when it cannot be read */
-    struct claims claims;        /* of the pod at hand */
-    struct room *room;           /* what the pod at hand asks for; borrowed */
-    struct placement_pod *self;  /* the pod at hand */
-    const char *trouble;         /* why the nodes are not asked about it; NULL: they are */
-    const struct ranking *seen;  /* what they said */
+    size_t run;                  /* below SCHED_RUNS */
+    struct tt_view pod;          /* the current pod; item NULL: unreadable */
+    struct claims claims;        /* of the current pod */
+    struct room *room;           /* borrowed; of the current pod */
+    struct placement_pod *self;  /* the current pod's cache entry */
+    const char *trouble;         /* why no node was evaluated; NULL: nodes were */
+    const struct ranking *seen;  /* filter results for the current pod */
     struct budget *budgets;      /* in the pass's arena */
-    size_t budget_count;         /* of budgets */
-    bool has_budgets;            /* they were read in this pass */
-    size_t judged;               /* nodes looked at in this pass */
+    size_t budget_count;
+    bool has_budgets;            /* `budgets` was read in this pass */
+    size_t judged;               /* node evaluations in this pass */
 };
 
 /* A PodDisruptionBudget. */
 struct budget {
-    struct tt_str ns;                         /* of its pods */
-    const struct tt_label_selector *selector; /* likewise */
-    int64_t allowed;                          /* so many may go, less those sent in this pass */
-    int64_t taken;                            /* of them by the choice at hand */
+    struct tt_str ns;
+    const struct tt_label_selector *selector;
+    int64_t allowed;                          /* disruptions left after this pass's victims */
+    int64_t taken;                            /* used by the current set of victims */
 };
 
-/* Runs and their keys: "0", "1", … */
+/* Returns the key of a run: "0", "1" and so on. */
 static char key_of(size_t run)
 {
     _Static_assert(PLACEMENT_RUNS <= 10, "one digit");
@@ -94,12 +95,12 @@ static size_t run_of(struct tt_str key)
     return (size_t)(key.ptr[0] - '0');
 }
 
-/* Equal but for how many nodes lack what: that changes with every pod that finds a place, and is
- * not worth a write to all those that find none. */
+/* Reports whether two messages differ only in the per-reason numbers. Those change with every
+ * scheduled pod and do not justify a write to each unschedulable pod. */
 static bool same_reasons(struct tt_str a, struct tt_str b)
 {
     ptrdiff_t colon = tt_str_find(b, ':');
-    size_t i = colon > 0 ? (size_t)colon : 0; /* before it: of how many nodes */
+    size_t i = colon > 0 ? (size_t)colon : 0; /* the total node count precedes it */
     size_t k = i;
     if (!tt_str_starts(a, tt_str_head(b, i))) {
         return false;
@@ -122,12 +123,12 @@ static bool same_reasons(struct tt_str a, struct tt_str b)
 
 static void write_lack(struct tt_buf *text, tt_i128 wanted, tt_i128 free, const char *unit)
 {
-    wanted = wanted < INT64_MAX ? wanted : INT64_MAX; /* users write any number */
+    wanted = wanted < INT64_MAX ? wanted : INT64_MAX; /* users may request any amount */
     tt_buf_printf(text, " (asked for %lld%s, at most %lld%s free)", (long long)wanted, unit,
                   (long long)free, unit);
 }
 
-/* How much is missing, in units that do not change with the amount: see same_reasons. */
+/* Appends the requested and free amounts, in fixed units so that same_reasons can ignore them. */
 static void write_shortage(const struct schedule_plan *plan, enum refusal refusal,
                            struct tt_buf *text)
 {
@@ -163,7 +164,7 @@ static int refuse(struct schedule_plan *plan, const struct tt_view *pod, struct 
     tt_buf_init(&text, 4096);
     write_reasons(plan, &text);
     struct tt_str message = tt_buf_view(&text);
-    message.len--; /* the last comma, or the colon when there are no nodes */
+    message.len--; /* the last comma, or the colon if there are no nodes */
     yyjson_val *told = tt_view_condition(pod, "PodScheduled");
     const char *nominee = plan->self->nominee != NULL ? plan->self->nominee->name : "";
     if (same_reasons(tt_json_str_of(yyjson_obj_get(told, "message")), message) &&
@@ -180,7 +181,7 @@ static int refuse(struct schedule_plan *plan, const struct tt_view *pod, struct 
         r = TT_FAIL(err, TT_ETOOLARGE, "no room for the condition");
     }
     if (r == TT_OK && nominee[0] == '\0') {
-        (void)tt_json_remove_path(object.root, "status.nominatedNodeName"); /* "" is none */
+        (void)tt_json_remove_path(object.root, "status.nominatedNodeName"); /* omit an empty value */
     }
     if (r == TT_OK) {
         r = tt_pass_update(plan->pass, pod, &object, TT_PART_STATUS, err);
@@ -235,7 +236,7 @@ static int see_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
         plan->budgets = budgets;
     }
     struct budget *budget = &plan->budgets[plan->budget_count];
-    struct tt_view kept; /* a selector borrows from its document */
+    struct tt_view kept; /* the selector borrows from its document */
     int r = tt_pass_view(plan->pass, view->item, &kept, err);
     if (r == TT_OK) {
         *budget = (struct budget){.ns = kept.ref.ns,
@@ -255,7 +256,7 @@ static void begin_choice(void *ctx)
     }
 }
 
-/* Each pod of the choice takes from its budgets: several may be more than these allow. */
+/* Charges the pod to its budgets and reports whether the current set of victims now exceeds one. */
 static bool is_guarded(void *ctx, const struct placement_pod *pod)
 {
     struct schedule_plan *plan = ctx;
@@ -277,19 +278,19 @@ static bool is_guarded(void *ctx, const struct placement_pod *pod)
     return is_too_much;
 }
 
-/* They go: the next pod of this pass finds less in the budgets. */
+/* Deducts the chosen victims from the budgets for the remaining pods of this pass. */
 static void settle_budgets(struct schedule_plan *plan, const struct preemption *choice)
 {
     begin_choice(plan);
     for (size_t i = 0; i < choice->victim_count; i++) {
-        (void)is_guarded(plan, choice->victims[i]); /* only counted */
+        (void)is_guarded(plan, choice->victims[i]); /* only charges the budgets */
     }
     for (size_t i = 0; i < plan->budget_count; i++) {
         plan->budgets[i].allowed -= plan->budgets[i].taken;
     }
 }
 
-/* Deleted like any pod, with a condition that says why. */
+/* Deletes a victim gracefully and sets its DisruptionTarget condition. */
 static int send_away(const struct schedule_plan *plan, const struct placement_pod *victim,
                      const struct placement_node *node, struct tt_err *err)
 {
@@ -323,7 +324,8 @@ static int send_away(const struct schedule_plan *plan, const struct placement_po
     return r;
 }
 
-/* All of them and what the pod at hand is told, or nothing: some alone would go for nothing. */
+/* Evicts the victims and nominates the current pod, all or nothing, because a partial eviction
+ * would be useless. */
 static int make_way(struct schedule_plan *plan, const struct preemption *choice, struct tt_err *err)
 {
     size_t writes = plan->pass->write_count, notes = plan->pass->event_count;
@@ -344,13 +346,14 @@ static int make_way(struct schedule_plan *plan, const struct preemption *choice,
         placement_send(choice->victims[i]);
     }
     settle_budgets(plan, choice);
-    if (plan->pass->write_count == sent) { /* it was told the same before: no change of it will */
-        plan->pass->requeue_after_ms = GO_ON_MS; /* bring it back from those that are promised */
+    if (plan->pass->write_count == sent) { /* the pod's status is unchanged, so no event */
+        plan->pass->requeue_after_ms = GO_ON_MS; /* will release it from the assumed list */
     }
     return TT_OK;
 }
 
-/* Others make way for the pod at hand, if that helps; it is looked at again when they are gone. */
+/* Preempts pods for the current pod if that helps. The pod is retried when the victims are
+ * deleted. */
 static int preempt(struct schedule_plan *plan, const struct demand *demand, struct tt_err *err)
 {
     const struct tt_object_ref budgets = {.group = TT_STR("policy"),
@@ -379,7 +382,7 @@ static int preempt(struct schedule_plan *plan, const struct demand *demand, stru
 static int place(struct schedule_plan *plan, struct placement_pod *waiting, struct tt_err *err)
 {
     const struct tt_item *item = tt_version_get(plan->pass->version, waiting->key);
-    TT_ASSERT(item != NULL); /* plans read the version that was observed */
+    TT_ASSERT(item != NULL); /* passes read the observed version */
     plan->pod = (struct tt_view){.item = NULL};
     int r = tt_pass_view(plan->pass, item, &plan->pod, err);
     if (r != TT_OK) {
@@ -426,8 +429,8 @@ static int place(struct schedule_plan *plan, struct placement_pod *waiting, stru
     return TT_OK;
 }
 
-/* Nobody waits for a pod that cannot be planned: there may be no room left in it for what is
- * written to it. */
+/* Drops a pod that cannot be scheduled, for example because it is too large to update, so that it
+ * does not block the queue. */
 static void set_aside(struct schedule_plan *plan, const struct placement_pod *waiting,
                       const struct tt_err *cause)
 {
@@ -453,7 +456,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
     while ((pod = placement_next(self->placement)) != NULL) {
         tt_err_init(&cause);
         int r = place(&plan, pod, &cause);
-        if (r != TT_OK && looked_at > 0) { /* those before it may have left it no room */
+        if (r != TT_OK && looked_at > 0) { /* earlier pods may have filled the pass */
             placement_retry(self->placement, pod);
             pass->requeue_after_ms = GO_ON_MS;
             return TT_OK;

@@ -1,5 +1,6 @@
-/* Both sides may come first: a new headcount is offered all cohorts of its namespaces, a new cohort
- * to all headcounts of its own. Where a cohort is linked, its pods count. */
+/* Either side may be created first: a new selector count is matched against the cohorts of its
+ * namespaces, and a new cohort against the counts of its namespace. The pods of a linked cohort are
+ * counted. */
 #include "reconciler/containers/scheduler/selector_counts.h"
 
 #include "base/intmath.h"
@@ -7,33 +8,33 @@
 #include "model/object/selector.h"
 
 enum {
-    COHORTS_MAX = 1 << 22, /* one for each pod */
+    COHORTS_MAX = 1 << 22, /* at most one per pod */
     HEADCOUNTS_MAX = 1 << 15,
-    HEADCOUNTS_SHARE = HEADCOUNTS_MAX / 8, /* that pods of one namespace can ask for */
+    HEADCOUNTS_SHARE = HEADCOUNTS_MAX / 8, /* per namespace */
     SCRATCH_SIZE_MAX = 16 << 20,
 };
 
 struct census_scope {
-    yyjson_val *in;                     /* namespaces by name */
-    const struct tt_label_selector *by; /* others by their labels; NULL: none */
-    const struct tt_label_selector *of; /* pods */
+    yyjson_val *in;                     /* namespace names */
+    const struct tt_label_selector *by; /* namespace selector; NULL: none */
+    const struct tt_label_selector *of; /* pod selector */
 };
 struct census_space {
-    struct census *census;        /* whose it is */
-    struct tt_str name;           /* borrowed from the census */
-    struct tt_arena *arena;       /* owned; of labels; NULL: there is no such Namespace */
+    struct census *census;        /* borrowed */
+    struct tt_str name;           /* borrowed from the map */
+    struct tt_arena *arena;       /* owned; holds `labels`; NULL: no such Namespace */
     yyjson_val *labels;           /* NULL: none */
     struct tt_list cohorts;       /* struct cohort by link */
-    struct headcounts headcounts; /* whose home it is */
-    size_t asked_count;           /* headcounts whose asker it is */
+    struct headcounts headcounts; /* those whose only_ns it is */
+    size_t asked_count;           /* selector counts charged to it */
 };
 struct census {
-    struct tt_map *spaces;     /* name → struct census_space, owned */
-    struct tt_map *cohorts;    /* namespace, '\n', labels → struct cohort, owned */
-    struct tt_map *headcounts; /* text → struct headcount, owned */
-    struct headcounts wide;    /* those without a home */
+    struct tt_map *spaces;     /* owned; name to struct ns_counts */
+    struct tt_map *cohorts;    /* owned; namespace, '\n', labels to struct cohort */
+    struct tt_map *headcounts; /* owned; text to struct selector_count */
+    struct headcounts wide;    /* those without only_ns */
     struct tt_buf key;         /* scratch */
-    struct tt_arena *scratch;  /* owned; emptied after each use */
+    struct tt_arena *scratch;  /* owned; reset after each use */
 };
 
 static void add(struct headcounts *list, struct headcount *headcount)
@@ -111,7 +112,7 @@ static struct census_space *space_of(struct census *census, struct tt_str name)
         space->census = census;
         tt_list_init(&space->cohorts);
         int r = tt_map_set(census->spaces, name, space, NULL);
-        TT_ASSERT(r == TT_OK); /* memory ends before */
+        TT_ASSERT(r == TT_OK); /* memory runs out before the limit */
         space->name = tt_map_key(census->spaces, name);
     }
     return space;
@@ -121,11 +122,11 @@ static void drop_unused(struct census_space *space)
 {
     if (space->arena == NULL && tt_list_empty(&space->cohorts) && space->headcounts.count == 0 &&
         space->asked_count == 0) {
-        (void)tt_map_remove(space->census->spaces, space->name); /* it is there */
+        (void)tt_map_remove(space->census->spaces, space->name); /* always present */
     }
 }
 
-/* ---- who is counted ---- */
+/* ---- counting ---- */
 
 static void count(struct headcount *headcount, const struct resident *resident, int32_t sign)
 {
@@ -141,7 +142,8 @@ static void count(struct headcount *headcount, const struct resident *resident, 
     headcount->changes++;
 }
 
-/* In all headcounts that it is in: of those that choose it, and of those that keep others away. */
+/* Adds or subtracts a pod in every count that includes it: those that match it and those of its own
+ * anti-affinity terms. */
 static void count_all(const struct resident *resident, int32_t sign)
 {
     const struct headcounts *choosers = &resident->cohort->choosers, *holds = &resident->holds;
@@ -212,7 +214,7 @@ static bool chooses(const struct headcount *headcount, const struct census_space
     return all;
 }
 
-/* The labels of a cohort, until the scratch is emptied. */
+/* Parses a cohort's labels. The result is valid until the scratch arena is reset. */
 static yyjson_val *read_labels(const struct cohort *cohort)
 {
     yyjson_doc *doc;
@@ -238,7 +240,7 @@ static void each_in(struct headcount *headcount, const struct census_space *spac
     }
 }
 
-/* For the cohorts that the headcount may choose. */
+/* Calls `act` for every cohort that the count may match. */
 static void each_cohort(const struct census *census, struct headcount *headcount,
                         void (*act)(struct headcount *headcount, struct cohort *cohort))
 {
@@ -315,7 +317,7 @@ static struct cohort *cohort_of(struct census *census, const struct tt_view *pod
     if (cohort == NULL) {
         cohort = TT_NEW(struct cohort);
         int r = tt_map_set(census->cohorts, key, cohort, NULL);
-        TT_ASSERT(r == TT_OK); /* there are no more of them than pods */
+        TT_ASSERT(r == TT_OK); /* there are never more cohorts than pods */
         cohort->key = tt_map_key(census->cohorts, key);
         cohort->labels = tt_str_skip(cohort->key, pod->ref.ns.len + 1);
         cohort->space = space_of(census, pod->ref.ns);
@@ -358,8 +360,8 @@ static void let_go(struct census *census, struct headcount *headcount)
         return;
     }
     each_cohort(census, headcount, unlink);
-    (void)drop(home != NULL ? &home->headcounts : &census->wide, headcount); /* it is there */
-    (void)tt_map_remove(census->headcounts, headcount->text);                /* likewise */
+    (void)drop(home != NULL ? &home->headcounts : &census->wide, headcount); /* always present */
+    (void)tt_map_remove(census->headcounts, headcount->text);                /* always present */
     if (home != NULL && home != asker) {
         drop_unused(home);
     }
@@ -379,7 +381,7 @@ void resident_leave(struct resident *resident)
     resident->cohort = NULL;
     if (tt_list_empty(&cohort->residents)) {
         tt_list_remove(&cohort->link);
-        (void)tt_map_remove(space->census->cohorts, cohort->key); /* it is there */
+        (void)tt_map_remove(space->census->cohorts, cohort->key); /* always present */
     }
     struct census *census = space->census;
     drop_unused(space);
@@ -390,7 +392,7 @@ void resident_leave(struct resident *resident)
     resident->holds = (struct headcounts){.count = 0};
 }
 
-/* ---- headcounts ---- */
+/* ---- selector counts ---- */
 
 static const struct tt_label_selector *read_selector(struct tt_arena *arena, yyjson_val *value)
 {
@@ -398,7 +400,7 @@ static const struct tt_label_selector *read_selector(struct tt_arena *arena, yyj
     return tt_label_selector_ifrom(arena, value, &selector, NULL) == TT_OK ? selector : NULL;
 }
 
-/* What cannot be understood chooses nobody. */
+/* Parses the count's text into scopes. Invalid text matches no pod. */
 static void read_scopes(struct headcount *headcount, struct census *census)
 {
     yyjson_doc *doc;
@@ -437,7 +439,7 @@ size_t resident_room(const struct resident *resident)
     return all < share ? all : share;
 }
 
-/* NULL: there are too many. */
+/* Returns the selector count for `text`, creating it if necessary. Returns NULL at the limit. */
 static struct headcount *headcount_of(const struct resident *resident, struct tt_str text)
 {
     struct census_space *asker = resident->cohort->space;
@@ -448,7 +450,7 @@ static struct headcount *headcount_of(const struct resident *resident, struct tt
     }
     headcount = TT_NEW(struct headcount);
     int r = tt_map_set(census->headcounts, text, headcount, NULL);
-    TT_ASSERT(r == TT_OK); /* there is room */
+    TT_ASSERT(r == TT_OK); /* the quota was checked above */
     headcount->asker = asker;
     asker->asked_count++;
     headcount->text = tt_map_key(census->headcounts, text);

@@ -1,5 +1,5 @@
-/* The pods in the parts of each term are added up again for each decision that follows a change:
- * some numbers for each node, however many pods there are. */
+/* A term's per-domain counts are summed again after each change. That costs a few additions per
+ * node, regardless of the number of pods. */
 #include "reconciler/containers/scheduler/topology.h"
 
 #include "reconciler/containers/scheduler/affinity.h"
@@ -8,38 +8,38 @@
 #define NO_PART UINT32_MAX
 
 enum {
-    WISH = 2000, /* what an even share counts in the pod's strongest wish: as two empty nodes */
+    WISH = 2000, /* an even share in the strongest preference: two empty nodes */
     NODES_MAX = 1 << 20,
 };
 
-/* The nodes, divided by a label. */
+/* The nodes, partitioned into topology domains by a label. */
 struct division {
-    struct tt_str key;     /* the label; borrowed */
-    bool is_strict;        /* nodes count that have the labels of all constraints that must hold */
-    bool skips_unselected; /* nodes do not count that the pod's selector or affinity rules out */
-    bool skips_tainted;    /* likewise those whose taints it does not tolerate */
-    uint32_t *part_of;     /* owned, by node; NO_PART: it does not count */
-    uint32_t part_count;   /* of parts, which are numbered from 0 */
+    struct tt_str key;     /* borrowed; the label key */
+    bool is_strict;        /* only nodes with the keys of all required constraints */
+    bool skips_unselected; /* excludes nodes that fail the selector or affinity */
+    bool skips_tainted;    /* excludes nodes with untolerated taints */
+    uint32_t *part_of;     /* owned; by node; NO_DOMAIN: excluded */
+    uint32_t part_count;   /* domains are numbered from 0 */
 };
 struct term {
-    struct pod_term says;              /* borrows from the pod, until topology_new returns */
+    struct pod_term says;              /* borrows from the pod until topology_new returns */
     const struct division *division;   /* borrowed */
-    const struct headcount *headcount; /* borrowed; NULL: there is none, or several */
-    bool counts_itself;                /* the headcount is of this pod, too */
-    uint64_t seen;                     /* changes of headcounts that pods are of; 0: never */
-    int64_t *pods;                     /* owned, by part */
-    int64_t total;                     /* of pods */
-    int64_t least;                     /* of pods in one part */
+    const struct headcount *headcount; /* borrowed; NULL: none, or several */
+    bool counts_itself;                /* the count matches this pod too */
+    uint64_t seen;                     /* change count at the last summation; 0: never */
+    int64_t *pods;                     /* owned; by domain */
+    int64_t total;                     /* in all domains */
+    int64_t least;                     /* minimum over the domains */
 };
 struct topology {
-    const struct cohort *cohort; /* borrowed; of the pod */
-    uint32_t *places;            /* owned; of nodes, in the census */
-    size_t node_count;           /* of places */
+    const struct cohort *cohort; /* borrowed; the pod's */
+    uint32_t *places;            /* owned; each node's slot in the selector counts */
+    size_t node_count;
     struct term *terms;          /* owned */
-    size_t count;                /* of terms */
-    struct division *divisions;  /* owned; room for one for each term */
-    size_t division_count;       /* of divisions */
-    bool is_first;               /* of those that must be near to each other */
+    size_t count;
+    struct division *divisions;  /* owned; capacity for one per term */
+    size_t division_count;
+    bool is_first;               /* the first pod of a group with affinity to itself */
 };
 
 void topology_free(struct topology *topology)
@@ -64,7 +64,7 @@ bool topology_matters(const struct resident *resident)
            (resident->cohort != NULL && resident->cohort->refuser_count > 0);
 }
 
-/* ---- the nodes ---- */
+/* ---- domains ---- */
 
 static struct tt_str label_of(const struct placement_node *node, struct tt_str key)
 {
@@ -72,7 +72,7 @@ static struct tt_str label_of(const struct placement_node *node, struct tt_str k
     return tt_json_str_of(yyjson_obj_getn(labels, key.ptr, key.len));
 }
 
-/* To count for constraints that must hold, a node needs the labels of all of them. */
+/* Reports whether the node has the topology keys of all required spread constraints. */
 static bool has_all_labels(const struct topology *topology, const struct placement_node *node)
 {
     for (size_t i = 0; i < topology->count; i++) {
@@ -88,7 +88,7 @@ static bool has_all_labels(const struct topology *topology, const struct placeme
 static void divide(const struct topology *topology, const struct placement *placement,
                    const struct tt_view *pod, struct division *division)
 {
-    struct tt_map *parts = tt_map_new(NODES_MAX, NULL); /* value → the first node's part_of */
+    struct tt_map *parts = tt_map_new(NODES_MAX, NULL); /* label value to its first node's domain_of */
     division->part_of = tt_xcalloc(placement->node_count + 1, sizeof *division->part_of);
     struct affinity affinity = affinity_of(pod);
     for (size_t i = 0; i < placement->node_count; i++) {
@@ -108,7 +108,8 @@ static void divide(const struct topology *topology, const struct placement *plac
     tt_map_free(parts);
 }
 
-/* Terms that divide the nodes in the same way share that. */
+/* Returns the partition for a term, sharing it with terms that partition the nodes in the same
+ * way. */
 static const struct division *division_of(struct topology *topology,
                                           const struct placement *placement,
                                           const struct tt_view *pod, const struct pod_term *says)
@@ -137,7 +138,7 @@ static void add(struct topology *topology, const struct pod_term *says)
     topology->terms[topology->count++] = (struct term){.says = *says};
 }
 
-/* Of all pods that keep this one away within the same label, one term. */
+/* Adds one term per topology key for the anti-affinity of existing pods. */
 static void read_refusals(struct topology *topology)
 {
     const struct headcounts *choosers = &topology->cohort->choosers;
@@ -155,7 +156,7 @@ static void read_refusals(struct topology *topology)
     }
 }
 
-/* Of the pod's wishes the strongest counts WISH, however weights are chosen. */
+/* Scales the weights so that the strongest preferred term has PREFERENCE_SCORE. */
 static void scale_wishes(struct topology *topology)
 {
     int64_t most = 1;
@@ -213,7 +214,7 @@ static void add_up(const struct topology *topology, const struct term *term,
     }
 }
 
-/* Of a term for which pods keep this one away there may be several headcounts. */
+/* Returns the term's i-th selector count, or NULL. Only existing anti-affinity has several. */
 static const struct headcount *headcount_at(const struct topology *topology,
                                             const struct term *term, size_t i)
 {
@@ -310,11 +311,11 @@ double topology_wish(const struct topology *topology, size_t node)
         const struct term *term = &topology->terms[i];
         uint32_t part = term->division->part_of[node];
         double parts = term->division->part_count;
-        double share = 0; /* of its pods in this part; 1: as many as in the others */
+        double share = 0; /* of the pods in this domain; 1: an even share */
         if (part != NO_PART && term->total > 0) {
             share = (double)term->pods[part] * parts / (double)term->total;
         } else if (part == NO_PART && term->says.kind == POD_TERM_SPREAD) {
-            share = parts; /* as if all were there */
+            share = parts; /* as if it held all pods */
         }
         wish +=
             (double)(term->says.kind == POD_TERM_NEAR ? term->says.weight : -term->says.weight) *

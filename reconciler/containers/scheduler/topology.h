@@ -1,11 +1,13 @@
-/* Where a pod may go in view of where others are: affinity and anti-affinity to pods, those of pods
- * that are there already, and spreading.
+/* Evaluates inter-pod terms for a pod: its affinity and anti-affinity, the anti-affinity of
+ * existing pods, and topology spread constraints.
  *
- * Each term divides the nodes by a label (a zone, a host name) and looks at the pods of a headcount
- * in each part. What must hold is judged as kube-scheduler does; of what is wished, a part counts
- * by how full it is of those pods, compared with an even share.
- * Ownership: borrows nodes, headcounts and the pod's document while the pass lives. Thread: one.
- * Errors: none; where a headcount is missing, what must hold does not. */
+ * Each term partitions the nodes into domains by a label (such as zone or host name) and sums a
+ * selector count per domain. Required terms are evaluated as in kube-scheduler. A preferred term
+ * scores a domain by its matching pods relative to an even share.
+ *
+ * Ownership: borrows nodes, selector counts and the pod's document during the pass.
+ * Thread: one.
+ * Errors: none; a required term without a selector count is not satisfied. */
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_TOPOLOGY_H
 #define RECONCILER_CONTAINERS_SCHEDULER_TOPOLOGY_H
 
@@ -13,27 +15,27 @@
 
 enum topology_lack {
     TOPOLOGY_FITS,
-    TOPOLOGY_TOO_FAR,    /* from those that it must be near to */
-    TOPOLOGY_TOO_NEAR,   /* to those that it keeps away from */
-    TOPOLOGY_REFUSED,    /* by pods that keep it away */
-    TOPOLOGY_UNEVEN,     /* there are too many already */
-    TOPOLOGY_UNLABELLED, /* pods are to be spread over a label that the node does not have */
+    TOPOLOGY_TOO_FAR,    /* required pod affinity */
+    TOPOLOGY_TOO_NEAR,   /* required pod anti-affinity */
+    TOPOLOGY_REFUSED,    /* an existing pod's anti-affinity */
+    TOPOLOGY_UNEVEN,     /* maxSkew of a spread constraint */
+    TOPOLOGY_UNLABELLED, /* the node lacks a spread constraint's topology key */
 };
 
-/* Does it matter to the pod where others are? Cheap, and false for most. */
+/* Reports whether any inter-pod term applies to the pod. The check is cheap and usually false. */
 bool topology_matters(const struct resident *resident);
 struct topology;
-/* The nodes in the eyes of pods of one cohort with the same terms. */
+/* Builds the topology for the pods of one cohort that have the same terms. */
 struct topology *topology_new(const struct placement *placement, const struct tt_view *pod,
                               const struct resident *resident);
-void topology_free(struct topology *topology); /* NULL is fine */
-/* Counts pods as they are now: before nodes are judged for the next pod. */
+void topology_free(struct topology *topology); /* accepts NULL */
+/* Updates the per-domain counts. Call it before evaluating nodes for the next pod. */
 void topology_count(struct topology *topology);
-/* node: its index in placement->nodes. */
+/* Evaluates the required terms for the node with this index in cache->nodes. */
 enum topology_lack topology_judge(const struct topology *topology, size_t node);
-/* How much the pod would rather be there than elsewhere, in thousandths of an even share. */
+/* Returns the node's score from the preferred terms, in thousandths of an even share. */
 double topology_wish(const struct topology *topology, size_t node);
-/* Is it one of those that the pod must be near to? Then it had better stay. */
+/* Reports whether `other` matches the pod's required affinity, so that it must not be preempted. */
 bool topology_needs(const struct topology *topology, const struct resident *other);
 
 #endif

@@ -1,14 +1,14 @@
-/* PersistentVolumes and their claims: who has which, and what becomes of a volume afterwards.
+/* The PersistentVolume controller binds, provisions and reclaims volumes.
  *
- *   a claim without a volume → the smallest free one that fits it
- *                            → none, and its class is ours: a new one, a directory of the node that
- *                              the scheduler chose for its first pod (claims.c)
- *   a claim that is deleted  → goes when no pod uses it any more
- *   a volume without claim   → Released; with the policy Delete it is marked as deleted, its node
- *                              removes the directory and says so, then it goes
- * All of them are read in each pass, a few texts of each being kept. A claim counts as gone only
- * when a whole look at all claims did not find its uid: whatever cannot be read ends the pass
- * before anything is decided. */
+ *   unbound claim    bind the smallest available volume that fits; if there is none and the
+ *                    class is tutti's, provision a directory on the selected node (claims.c)
+ *   deleted claim    remove its finalizer when no pod uses it
+ *   released volume  with reclaim policy Delete, mark it for deletion, and remove its finalizer
+ *                    when its node reports that the directory is removed
+ *
+ * Each pass reads all volumes and claims and keeps a few fields of each. A claim counts as deleted
+ * only if a complete scan did not find its uid; an unreadable object ends the pass before any
+ * decision. */
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "model/kinds/storage/volume.h"
@@ -20,50 +20,50 @@
 #define KEY "all"
 enum { OBJECTS_MAX = 200000, REFUSED_AGAIN_MS = 30000 };
 
-struct need {            /* what a claim asks for, or a volume has */
+struct need {            /* a claim's request or a volume's capacity */
     struct tt_str class; /* "": none */
     struct tt_str node;  /* "": any */
-    tt_i128 size;        /* of storage, in nano bytes */
+    tt_i128 size;        /* in nanobytes */
     unsigned modes;      /* bits of mode_names */
     bool is_block;       /* volumeMode Block */
 };
 struct claim {
-    struct claim *next;         /* in the order of their keys */
+    struct claim *next;         /* in key order */
     const struct tt_item *item; /* borrowed from the version */
     struct tt_str key;          /* namespace/name */
-    struct tt_str ns, name;     /* parts of it */
+    struct tt_str ns, name;     /* parts of `key` */
     struct tt_str uid;          /* never empty */
-    struct tt_str volume;       /* its name; "": none yet */
-    struct need need;           /* what it asks for */
-    bool is_bound;              /* says so */
-    bool is_held;               /* has our finalizer */
-    bool is_ending;             /* is being deleted */
-    bool has_selector;          /* wants volumes with some labels */
+    struct tt_str volume;       /* volume name; "": unbound */
+    struct need need;
+    bool is_bound;              /* its phase is Bound */
+    bool is_held;               /* it has the protection finalizer */
+    bool is_ending;
+    bool has_selector;          /* it has spec.selector */
 };
 struct volume {
-    struct volume *next;        /* in the order of their names */
+    struct volume *next;        /* in name order */
     const struct tt_item *item; /* borrowed from the version */
     struct tt_str name;         /* never empty */
-    struct tt_str phase;        /* as it says */
-    struct tt_str claim;        /* key of the claim it has or is kept for; "": none */
-    struct tt_str claim_uid;    /* "": it only is kept for it */
-    struct need has;            /* what it has */
-    bool is_made;               /* its directory is ours to remove */
-    bool goes;                  /* policy Delete */
-    bool is_held;               /* has our finalizer */
-    bool is_ending;             /* is being deleted */
-    bool is_removed;            /* its node says that the directory is */
-    bool is_written;            /* in this pass: the rest follows in the next */
+    struct tt_str phase;        /* status.phase */
+    struct tt_str claim;        /* key of the bound or pre-bound claim; "": none */
+    struct tt_str claim_uid;    /* "": only pre-bound */
+    struct need has;
+    bool is_made;               /* tutti provisioned its directory */
+    bool goes;                  /* reclaim policy Delete */
+    bool is_held;               /* it has the protection finalizer */
+    bool is_ending;
+    bool is_removed;            /* its node has removed the directory */
+    bool is_written;            /* in this pass; further steps wait for the next */
 };
 struct volume_plan {
     struct tt_pass *pass;           /* borrowed */
     struct claim *claims;           /* in the arena */
     struct volume *volumes;         /* in the arena */
-    struct claim **last_claim;      /* where the next one goes */
-    struct volume **last_volume;    /* likewise */
+    struct claim **last_claim;      /* tail of `claims` */
+    struct volume **last_volume;    /* tail of `volumes` */
     struct tt_map *claims_by_key;   /* owned */
     struct tt_map *volumes_by_name; /* owned */
-    bool is_full;                   /* the arena: what was read is not all */
+    bool is_full;                   /* the arena is full, so the lists are incomplete */
 };
 
 /* ---- reading ---- */
@@ -102,7 +102,7 @@ static unsigned modes_of(yyjson_val *list)
 static struct need read_need(struct volume_plan *plan, yyjson_val *spec, const char *size)
 {
     struct tt_quantity quantity = {.nano = 0};
-    (void)tt_quantity_parse(tt_json_get_str(spec, size), &quantity); /* the API has checked it */
+    (void)tt_quantity_parse(tt_json_get_str(spec, size), &quantity); /* validated by the API */
     return (struct need){.class = copy(plan, tt_json_get_str(spec, "storageClassName")),
                          .size = quantity.nano,
                          .modes = modes_of(yyjson_obj_get(spec, "accessModes")),
@@ -167,7 +167,7 @@ static int see_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
                          : tt_map_set(plan->volumes_by_name, volume->name, volume, err);
 }
 
-/* ---- a volume for a claim ---- */
+/* ---- binding ---- */
 
 /* Writes an edited copy unless it equals what is stored. */
 static int put(struct tt_pass *pass, const struct tt_view *view, const struct tt_object *object,
@@ -186,7 +186,7 @@ static yyjson_mut_val *reference_to(yyjson_mut_doc *doc, const struct claim *cla
                          TT_IN(claim->uid), TT_IN("v1"));
 }
 
-/* spec: of the volume; its size and modes are what the claim has from now on. */
+/* Binds the claim to the volume with this name and spec, copying its capacity and access modes. */
 static int give(struct volume_plan *plan, const struct claim *claim, struct tt_str volume,
                 yyjson_val *spec, struct tt_err *err)
 {
@@ -253,7 +253,7 @@ static bool fits(const struct need *need, const struct need *has)
            (need->node.len == 0 || has->node.len == 0 || tt_str_eq(need->node, has->node));
 }
 
-/* Nobody has it, or it is kept for this claim. */
+/* Reports whether the volume is unclaimed or pre-bound to this claim. */
 static bool is_free_for(const struct volume *volume, const struct claim *claim)
 {
     return !volume->is_ending && !volume->is_written &&
@@ -262,7 +262,8 @@ static bool is_free_for(const struct volume *volume, const struct claim *claim)
              (volume->claim_uid.len == 0 || tt_str_eq(volume->claim_uid, claim->uid))));
 }
 
-/* The one that is kept for the claim, or the smallest; NULL: none. */
+/* Finds the volume that is pre-bound to the claim, or else the smallest match. *ret_volume is NULL
+ * if none matches. */
 static int find(struct volume_plan *plan, const struct claim *claim, struct volume **ret_volume,
                 struct tt_err *err)
 {
@@ -282,7 +283,7 @@ static int find(struct volume_plan *plan, const struct claim *claim, struct volu
     return r;
 }
 
-/* ---- a new volume ---- */
+/* ---- provisioning ---- */
 
 static yyjson_mut_val *affinity_to(yyjson_mut_doc *doc, struct tt_str node)
 {
@@ -335,7 +336,8 @@ static int make(struct volume_plan *plan, const struct claim *claim, const struc
     return r;
 }
 
-/* Only when a pod is placed is it known where. */
+/* Provisions a volume if the claim's class uses tutti's provisioner and the scheduler has selected
+ * a node. */
 static int make_if_ours(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR("storage.k8s.io"),
@@ -354,9 +356,9 @@ static int make_if_ours(struct volume_plan *plan, const struct claim *claim, str
 
 /* ---- claims ---- */
 
-struct wanted {             /* pods with a claim */
+struct wanted {             /* a search for pods that use a claim */
     struct tt_str ns, name; /* of the claim */
-    uint64_t before;        /* revision: pods that were created then or later have another claim */
+    uint64_t before;        /* pods created at or after this revision use a newer claim */
 };
 
 static int see_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
@@ -365,11 +367,11 @@ static int see_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
     const struct wanted *wanted = ctx;
     yyjson_val *volume;
     size_t i, n;
-    (void)err; /* its code ends the search */
+    (void)err; /* the return code ends the search */
     if (pod->item->create_revision >= wanted->before ||
         tt_view_str(pod, "spec.nodeName").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
         tt_str_eq_c(phase, "Failed")) {
-        return TT_OK; /* the scheduler places none whose claim is being deleted */
+        return TT_OK; /* no pod is scheduled with a claim that is being deleted */
     }
     yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, n, volume)
     {
@@ -380,7 +382,7 @@ static int see_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return TT_OK;
 }
 
-/* *ret_used: a pod that is on a node, and not over, names the claim. */
+/* Sets *ret_used if a scheduled, unfinished pod uses the claim. */
 static int find_user(struct volume_plan *plan, struct wanted wanted, bool *ret_used,
                      struct tt_err *err)
 {
@@ -416,7 +418,7 @@ static int end_claim(struct volume_plan *plan, const struct claim *claim, struct
     const struct wanted wanted = {.ns = claim->ns, .name = claim->name, .before = UINT64_MAX};
     bool is_used = false;
     if (!claim->is_held) {
-        return TT_OK; /* others do */
+        return TT_OK; /* other finalizers hold it */
     }
     int r = find_user(plan, wanted, &is_used, err);
     return r != TT_OK || is_used ? r
@@ -447,7 +449,7 @@ static int settle_claim(struct volume_plan *plan, const struct claim *claim, str
         return end_claim(plan, claim, err);
     }
     if (claim->need.modes == 0) {
-        return TT_OK; /* it asks for nothing */
+        return TT_OK; /* it has no access modes */
     }
     if (claim->volume.len > 0) {
         volume = tt_map_get(plan->volumes_by_name, claim->volume);
@@ -465,8 +467,8 @@ static int settle_claim(struct volume_plan *plan, const struct claim *claim, str
     return volume != NULL ? bind(plan, claim, volume, err) : make_if_ours(plan, claim, err);
 }
 
-/* What is wrong with one claim (a selector that is too long, a volume that is refused) is told
- * there, and does not keep the others. */
+/* Reconciles a claim. An error specific to it (an oversized selector, a rejected volume) becomes an
+ * Event and does not block other claims. */
 static int settle_or_tell(struct volume_plan *plan, const struct claim *claim, struct tt_err *err)
 {
     size_t writes = plan->pass->write_count;
@@ -531,7 +533,7 @@ static struct tt_str phase_of(const struct volume *volume, bool is_bound, bool i
                                                                   : TT_STR("Released");
 }
 
-/* Nobody has it any more. has_data: a directory that its node has to remove first. */
+/* Reclaims an unbound volume. has_data means that its node must first remove a directory. */
 static int end_volume(struct volume_plan *plan, const struct volume *volume, bool has_data,
                       struct tt_err *err)
 {
@@ -543,20 +545,20 @@ static int end_volume(struct volume_plan *plan, const struct volume *volume, boo
                : TT_OK;
 }
 
-/* Its claim is gone, and the next step lets its node remove the data. Somebody may have taken the
- * claim's finalizer off while a pod still writes there: then it waits for the end of that pod. Pods
- * that are younger than the next claim of that name write to the volume of that one. */
+/* Checks whether a pod still uses a released volume, before its node is allowed to remove the data.
+ * That can happen if the claim's finalizer was removed manually. Pods created after a new claim of
+ * the same name use that claim's volume instead. */
 static int find_writer(struct volume_plan *plan, const struct volume *volume, bool *ret_found,
                        struct tt_err *err)
 {
-    bool is_marked = volume->is_ending; /* its node waits for the phase alone */
+    bool is_marked = volume->is_ending; /* its node then waits only for the phase */
     const struct claim *next = tt_map_get(plan->claims_by_key, volume->claim);
     struct wanted wanted = {.name = volume->claim,
                             .before = next != NULL ? next->item->create_revision : UINT64_MAX};
     *ret_found = false;
     if (!tt_str_eq_c(volume->phase, is_marked ? "Bound" : "Released") ||
         (is_marked && next != NULL)) {
-        return TT_OK; /* not yet, or no more; two volumes are not Bound to one name */
+        return TT_OK; /* not at that step, or the name is bound again */
     }
     return tt_str_cut(&wanted.name, '/', &wanted.ns) ? find_user(plan, wanted, ret_found, err)
                                                      : TT_OK;
@@ -608,8 +610,8 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     struct volume_plan plan = {.pass = pass,
                                .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
                                .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL)};
-    (void)self; /* nothing is remembered between passes */
-    (void)key;  /* there is one */
+    (void)self; /* the controller has no state */
+    (void)key;  /* there is only one key */
     plan.last_claim = &plan.claims;
     plan.last_volume = &plan.volumes;
     int r = settle(&plan, err);
@@ -618,7 +620,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     return r;
 }
 
-/* A pod that is over may have been the last one with a claim. */
+/* Accepts a finished or deleted pod with a claim, which may have been the claim's last user. */
 static bool frees_claims(const struct tt_change *change, const struct tt_object_ref *ref,
                          struct tt_observer *observer)
 {

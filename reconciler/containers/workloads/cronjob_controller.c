@@ -1,9 +1,8 @@
-/* CronJob: a Job at each set time.
+/* The CronJob controller creates a Job at each scheduled time and enforces the history limits.
  *
- *   its Jobs → which still run, which have ended, which are too many to keep
- *   the newest time that is due and was not served → concurrencyPolicy → a Job named after it
- * Only the newest missed time is made up for. A Job's name follows from its time, so whatever
- * happens there is one for each. The clock is that of spec.timeZone; without one, UTC. */
+ * Of several missed times, only the most recent is run, subject to concurrencyPolicy. A Job's name
+ * is derived from its scheduled time, so there is never more than one Job per time. The schedule
+ * uses spec.timeZone, or UTC by default. */
 #include "base/cron.h"
 #include "base/zone.h"
 #include "lib/json/build.h"
@@ -18,20 +17,20 @@ enum job_state { JOB_RUNS, JOB_IS_GOOD, JOB_HAS_FAILED };
 struct job {
     const struct tt_item *item; /* borrowed from the version */
     struct tt_str name, uid;    /* in the arena */
-    enum job_state state;       /* as its conditions say */
+    enum job_state state;       /* from its conditions */
 };
 struct cronjob_plan {
     struct tt_pass *pass; /* borrowed */
     struct tt_view cron;  /* the CronJob */
-    yyjson_val *spec;     /* its spec */
-    struct job *jobs;     /* its own; in the arena */
-    size_t job_count;     /* of jobs */
-    uint64_t good_ms;     /* when the newest success was */
-    int64_t served;       /* the newest time that a Job was made for; seconds */
-    bool is_replacing;    /* those that run are deleted */
+    yyjson_val *spec;
+    struct job *jobs;     /* owned Jobs, in the arena */
+    size_t job_count;
+    uint64_t good_ms;     /* time of the latest success */
+    int64_t served;       /* latest scheduled time that has a Job; seconds */
+    bool is_replacing;    /* the running Jobs are being deleted */
 };
 
-/* ---- its Jobs ---- */
+/* ---- owned Jobs ---- */
 
 static struct tt_str keep(const struct cronjob_plan *plan, struct tt_str text)
 {
@@ -44,13 +43,13 @@ static int see_job(void *ctx, const struct tt_view *view, struct tt_err *err)
     struct cronjob_plan *plan = ctx;
     struct tt_str kind, name, uid;
     uint64_t at = 0;
-    (void)err; /* nothing can fail */
+    (void)err; /* cannot fail */
     if (!tt_view_controller(view, &kind, &name, &uid) ||
         !tt_str_eq(uid, tt_view_uid(&plan->cron)) || tt_view_is_deleting(view)) {
         return TT_OK;
     }
     if (plan->job_count == JOBS_MAX) {
-        return TT_OK; /* its turn comes when others are gone */
+        return TT_OK; /* handled after others are deleted */
     }
     struct job *job = &plan->jobs[plan->job_count++];
     *job = (struct job){.item = view->item,
@@ -87,7 +86,7 @@ static int delete_job(struct cronjob_plan *plan, const struct job *job, struct t
     return r;
 }
 
-/* Those of one state, beyond the newest `left`. */
+/* Deletes the Jobs in `state`, except the newest `left`. */
 static int delete_jobs(struct cronjob_plan *plan, enum job_state state, int64_t left,
                        struct tt_err *err)
 {
@@ -105,8 +104,8 @@ static int delete_jobs(struct cronjob_plan *plan, enum job_state state, int64_t 
 /* ---- times ---- */
 
 struct due {
-    int64_t time;    /* of the newest that is due, UTC; INT64_MIN: none */
-    int64_t next_ms; /* until the next one */
+    int64_t time;    /* most recent due time, UTC; INT64_MIN: none */
+    int64_t next_ms; /* until the next scheduled time */
 };
 
 static int find_due(const struct cronjob_plan *plan, struct due *ret, struct tt_err *err)
@@ -125,7 +124,7 @@ static int find_due(const struct cronjob_plan *plan, struct due *ret, struct tt_
     int64_t offset = tt_zone_offset(zone, now);
     int64_t last = tt_cron_last(&cron, now + offset);
     int64_t next = tt_cron_next(&cron, now + offset);
-    /* The clock may have been changed between that time and now. */
+    /* The UTC offset may have changed between that time and now. */
     last = last == INT64_MIN ? last : last - tt_zone_offset(zone, last - offset);
     next = next == INT64_MIN ? now + DAY_MS / 1000 : next - tt_zone_offset(zone, next - offset);
     tt_zone_free(zone);
@@ -140,14 +139,16 @@ static int64_t time_of(const struct tt_view *view, const char *path)
     return tt_time_parse(tt_view_str(view, path), &ms) ? (int64_t)(ms / 1000) : INT64_MIN;
 }
 
-/* Times until then are served, or were before it was there. */
+/* Returns the last scheduled time, or the creation time if there is none. Only later times are
+ * due. */
 static int64_t served_until(const struct cronjob_plan *plan)
 {
     int64_t served = time_of(&plan->cron, "status.lastScheduleTime");
     return served != INT64_MIN ? served : time_of(&plan->cron, "metadata.creationTimestamp");
 }
 
-/* Is there a Job to be made for this time? */
+/* Reports whether a Job must be created for this time. Records an Event if its deadline was
+ * missed. */
 static bool is_open(const struct cronjob_plan *plan, int64_t due)
 {
     int64_t late_max = tt_json_get_i64(plan->spec, "startingDeadlineSeconds", INT64_MAX);
@@ -163,7 +164,7 @@ static bool is_open(const struct cronjob_plan *plan, int64_t due)
     return true;
 }
 
-/* ---- a new Job ---- */
+/* ---- creating a Job ---- */
 
 static char *name_of(const struct cronjob_plan *plan, int64_t due)
 {
@@ -207,7 +208,8 @@ static int create_job(struct cronjob_plan *plan, int64_t due, struct tt_err *err
     return r;
 }
 
-/* Somebody made the Job of this time by hand: it stands for the one that would be made. */
+/* Treats an existing Job with this time's name, such as a manually created one, as the Job of that
+ * time. */
 static int find_made(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
 {
     char *name = name_of(plan, due);
@@ -224,8 +226,8 @@ static int find_made(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
     return r;
 }
 
-/* A quota has no room, or the template makes no valid Job: old Jobs go all the same, which may make
- * room. */
+/* Reports a rejected create (quota exceeded, invalid template) as an Event and clears the error, so
+ * that old Jobs are still deleted, which may free quota. */
 static int keep_refusal(struct cronjob_plan *plan, struct tt_err *err)
 {
     tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "FailedCreate",
@@ -252,7 +254,7 @@ static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
         tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "JobAlreadyActive",
                       "Not starting job because prior execution is running and concurrency policy "
                       "is Forbid");
-        return TT_OK; /* once it has ended, this time is made up for, or the next one comes */
+        return TT_OK; /* retried when the running Job ends */
     }
     if (running > 0 && tt_str_eq_c(policy, "Replace")) {
         r = delete_jobs(plan, JOB_RUNS, 0, err);
@@ -300,7 +302,7 @@ static int write_status(struct cronjob_plan *plan, struct tt_err *err)
         }
     }
     if (yyjson_mut_arr_size(active) == 0) {
-        (void)tt_json_remove_path(object.root, "status.active"); /* absent is fine */
+        (void)tt_json_remove_path(object.root, "status.active"); /* may be absent */
     } else {
         ok = ok && tt_json_set(object.doc, object.root, "status.active", active);
     }
@@ -326,7 +328,7 @@ static int run(struct cronjob_plan *plan, struct tt_err *err)
         return r;
     }
     r = find_due(plan, &due, err);
-    if (r != TT_OK) { /* the machine may lack the zone's file: it may come */
+    if (r != TT_OK) { /* the host may get the time zone file later */
         tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "UnknownTimeZone", "%s",
                       tt_err_cause(err));
         tt_err_init(err);
@@ -335,7 +337,7 @@ static int run(struct cronjob_plan *plan, struct tt_err *err)
     }
     plan->pass->requeue_after_ms = (uint64_t)due.next_ms;
     if (served_until(plan) > (int64_t)(plan->pass->now_ms / 1000) + AHEAD_S_MAX) {
-        plan->served = due.time; /* a clock ran ahead: no Job would be made until that time */
+        plan->served = due.time; /* a clock was ahead, which would block all Jobs until then */
         return TT_OK;
     }
     return is_open(plan, due.time) ? serve(plan, due.time, err) : TT_OK;

@@ -1,10 +1,12 @@
-/* DaemonSet: one pod on each node that its template allows.
+/* The DaemonSet controller runs one pod on each eligible node.
  *
- *   a node without a pod → create, bound to it        a pod that ended → delete, a moment later
- *   a node with more than one, or that is not meant → delete
- *   pods of older templates → delete, as many at a time as may be missing; with maxSurge a new one
- *     comes beside each first, on so many nodes at a time, and the old one goes when it is
- * available Its pods put up with what keeps others off a node in trouble. */
+ *   eligible node without a pod         create a pod bound to it
+ *   finished pod                        delete it after a short delay
+ *   extra pod, or ineligible node       delete the pod
+ *   pod of an old revision              delete it, within maxUnavailable
+ *
+ * With maxSurge, the new pod is created first and the old one is deleted when the new one is
+ * available. Daemon pods tolerate the node condition taints. */
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
@@ -13,35 +15,35 @@
 #include "reconciler/containers/workloads/revisions.h"
 
 enum {
-    CHANGES_MAX = 50, /* pods created, and as many deleted, in one pass */
+    CHANGES_MAX = 50, /* creations, and also deletions, per pass */
     COUNT_MAX = 1 << 17,
-    ENDED_REST_MS = 5000, /* of a pod that ended, before another takes its place */
+    ENDED_REST_MS = 5000, /* minimum age of a finished pod before it is replaced */
     REFUSED_AGAIN_MS = 5000,
 };
 
 struct member {
     const struct tt_item *item; /* borrowed from the version */
-    struct tt_str node;         /* it is bound to; in the arena */
-    struct tt_str hash;         /* of its revision; in the arena */
-    bool is_ending;             /* is being deleted */
-    bool has_ended;             /* for good or bad */
-    bool is_ready;              /* its condition says so */
-    bool is_available;          /* for long enough */
+    struct tt_str node;         /* in the arena */
+    struct tt_str hash;         /* revision hash; in the arena */
+    bool is_ending;
+    bool has_ended;             /* Succeeded or Failed */
+    bool is_ready;
+    bool is_available;          /* Ready for minReadySeconds */
 };
 struct daemonset_plan {
     struct tt_pass *pass;                     /* borrowed */
-    struct tt_view set;                       /* the DaemonSet */
-    struct tt_view template;                  /* its template, looked at like a pod */
-    const struct tt_label_selector *selector; /* of its pods */
-    struct revisions revisions;               /* of its template */
-    struct member *pods;                      /* by node once sorted; in the arena */
-    struct tt_str *nodes;                     /* that should have a pod; in the arena */
-    size_t pod_count, node_count;             /* of these */
+    struct tt_view set;
+    struct tt_view template;                  /* the pod template, viewed as a pod */
+    const struct tt_label_selector *selector;
+    struct revisions revisions;
+    struct member *pods;                      /* sorted by node; in the arena */
+    struct tt_str *nodes;                     /* eligible nodes; in the arena */
+    size_t pod_count, node_count;
     size_t created, deleted;                  /* in this pass */
-    int64_t surge_max; /* nodes with an old and a new pod; 0: a new one waits for the old to go */
+    int64_t surge_max; /* nodes that may have both an old and a new pod */
     int64_t current, misplaced, ready, updated, available; /* for the status */
-    bool moved;                                            /* pods were adopted or let go */
-    bool is_refused;                                       /* a new pod was: no more are tried */
+    bool moved;                                            /* pods were adopted or released */
+    bool is_refused;                                       /* a create was rejected: stop creating */
 };
 
 /* ---- pods ---- */
@@ -52,7 +54,8 @@ static struct tt_str keep(const struct daemonset_plan *plan, struct tt_str text)
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
-/* Room for one more; lists double. */
+/* Returns the list with capacity for one more item, doubling it if necessary, or NULL at the
+ * limit. */
 static void *grown(const struct daemonset_plan *plan, void *list, size_t count, size_t size)
 {
     bool is_full = count == 0 || (count >= 16 && (count & (count - 1)) == 0);
@@ -107,7 +110,7 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return TT_OK;
 }
 
-/* Those of a node together, the oldest first. */
+/* Orders pods by node, then oldest first. */
 static int by_node(const void *left, const void *right)
 {
     const struct member *a = left;
@@ -193,7 +196,8 @@ static bool add_tolerations(yyjson_mut_doc *pod)
     return ok;
 }
 
-/* A quota that has no room for all leaves those that it has room for; an Event says why. */
+/* Clears a rejected create and schedules a retry, so that the pods within the quota are still
+ * created. pod_create has recorded the Event. */
 static int keep_refusal(struct daemonset_plan *plan, struct tt_err *err)
 {
     plan->is_refused = true;
@@ -241,7 +245,8 @@ static bool is_new(const struct daemonset_plan *plan, const struct member *pod)
     return tt_str_eq(pod->hash, plan->revisions.newest.hash);
 }
 
-/* It has a moment, so that a pod that ends at once does not keep everybody busy. */
+/* Deletes a finished pod once it is old enough, so that a pod that fails immediately does not cause
+ * a hot loop. */
 static int end_ended(struct daemonset_plan *plan, struct member *pod, struct tt_err *err)
 {
     struct tt_view view;
@@ -251,7 +256,7 @@ static int end_ended(struct daemonset_plan *plan, struct member *pod, struct tt_
         return r;
     }
     (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"),
-                        &made_ms); /* it is there */
+                        &made_ms); /* always present */
     if (made_ms + ENDED_REST_MS > plan->pass->now_ms) {
         plan->pass->requeue_after_ms = made_ms + ENDED_REST_MS - plan->pass->now_ms;
         return TT_OK;
@@ -259,18 +264,18 @@ static int end_ended(struct daemonset_plan *plan, struct member *pod, struct tt_
     return end(plan, pod, err);
 }
 
-/* Where new pods come first, the second one of a node may be of the other template. */
+/* Reports whether a node's second pod may stay: during a surge, it has one old and one new pod. */
 static bool may_stay_too(const struct daemonset_plan *plan, const struct member *first,
                          const struct member *pod)
 {
     return plan->surge_max > 0 && is_new(plan, first) != is_new(plan, pod);
 }
 
-/* pods: all of one node that should have one. */
+/* Reconciles the pods of one eligible node. */
 static int settle_node(struct daemonset_plan *plan, struct tt_str node, struct member *pods,
                        size_t count, struct tt_err *err)
 {
-    struct member *one = NULL, *other = NULL; /* that stay */
+    struct member *one = NULL, *other = NULL; /* the pods to keep */
     int r = count == 0 ? create(plan, node, err) : TT_OK;
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         if (pods[i].has_ended) {
@@ -292,7 +297,7 @@ static int settle_node(struct daemonset_plan *plan, struct tt_str node, struct m
     return r;
 }
 
-/* Both lists are in order of nodes. */
+/* Merges the pod and node lists, which are both sorted by node, and reconciles each node. */
 static int settle_nodes(struct daemonset_plan *plan, struct tt_err *err)
 {
     size_t at = 0;
@@ -310,7 +315,7 @@ static int settle_nodes(struct daemonset_plan *plan, struct tt_err *err)
         if (order >= 0) {
             struct tt_str node = plan->nodes[next++];
             r = settle_node(plan, node, plan->pods + at, last - at, err);
-        } else { /* a node that is not meant */
+        } else { /* an ineligible node */
             plan->misplaced++;
             for (size_t i = at; r == TT_OK && i < last; i++) {
                 r = end(plan, &plan->pods[i], err);
@@ -332,7 +337,7 @@ static int64_t read_surge(const struct daemonset_plan *plan)
     return is_rolling(plan) ? share_of(limit, (int64_t)plan->node_count, true, 0) : 0;
 }
 
-/* Pods of older templates go: first those that are of no use anyway. */
+/* Deletes the pods of old revisions, unavailable ones first. */
 static int renew(struct daemonset_plan *plan, struct tt_err *err)
 {
     int64_t wanted = (int64_t)plan->node_count;
@@ -344,7 +349,7 @@ static int renew(struct daemonset_plan *plan, struct tt_err *err)
     if (!is_rolling(plan)) {
         return TT_OK;
     }
-    missing_max = missing_max > 0 ? missing_max : 1; /* none would never get done */
+    missing_max = missing_max > 0 ? missing_max : 1; /* 0 would never make progress */
     for (size_t i = 0; r == TT_OK && i < 2 * plan->pod_count; i++) {
         struct member *pod = &plan->pods[i % plan->pod_count];
         bool is_useless = i < plan->pod_count;
@@ -358,15 +363,15 @@ static int renew(struct daemonset_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* The pods of a node that stay, by template. */
+/* The old and new pod of one node. */
 struct pair {
-    struct member *older; /* NULL: there is none */
-    struct member *newer; /* NULL: there is none; one that ended counts until it is gone */
-    size_t next;          /* of plan->pods: the first of the next node */
+    struct member *older; /* NULL: none */
+    struct member *newer; /* NULL: none; a finished pod counts until deleted */
+    size_t next;          /* index of the next node's first pod */
 };
 
-/* A node may refuse a second pod, whose port or room the first one has: were the refused one as
- * good as none, the next would be made at once, without end. */
+/* Returns the pair of the node whose pods start at `at`. A node may reject the new pod because the
+ * old one holds its port or resources; counting that failed pod prevents an endless create loop. */
 static struct pair pair_at(const struct daemonset_plan *plan, size_t at)
 {
     struct pair pair = {.next = at};
@@ -382,7 +387,7 @@ static struct pair pair_at(const struct daemonset_plan *plan, size_t at)
     return pair;
 }
 
-/* New pods come beside old ones; where the old one is of no use, whatever the limit. */
+/* Performs a surge update. Replacing an unavailable old pod does not count against maxSurge. */
 static int renew_beside(struct daemonset_plan *plan, struct tt_err *err)
 {
     int64_t left = plan->surge_max;
@@ -412,8 +417,8 @@ static int renew_beside(struct daemonset_plan *plan, struct tt_err *err)
 static int write_status(struct daemonset_plan *plan, struct tt_err *err)
 {
     const struct {
-        const char *name; /* of a member of the status */
-        int64_t count;    /* its value */
+        const char *name;
+        int64_t count;
     } counts[] = {{"desiredNumberScheduled", (int64_t)plan->node_count},
                   {"currentNumberScheduled", plan->current},
                   {"numberMisscheduled", plan->misplaced},
@@ -428,7 +433,7 @@ static int write_status(struct daemonset_plan *plan, struct tt_err *err)
         return r;
     }
     yyjson_mut_val *status = yyjson_mut_obj_get(object.root, "status");
-    bool ok = status != NULL; /* it has defaults */
+    bool ok = status != NULL; /* created by defaulting */
     for (size_t i = 0; ok && i < sizeof counts / sizeof counts[0]; i++) {
         ok = tt_json_put_i64(object.doc, status, tt_str_c(counts[i].name), counts[i].count);
     }
@@ -453,7 +458,7 @@ static int run(const struct tt_controller *self, struct daemonset_plan *plan, st
 {
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
     int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
-    if (r == TT_OK && plan->moved) { /* one write a key a pass */
+    if (r == TT_OK && plan->moved) { /* a pass writes each key only once */
         r = tt_pass_rely(plan->pass, &plan->set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
     }
@@ -494,7 +499,8 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
     return r == TT_OK ? run(self, plan, err) : r;
 }
 
-/* What decides whether a node is meant; a node tells much else, again and again. */
+/* Hashes the node fields that determine eligibility, so that frequent status updates are
+ * ignored. */
 static uint64_t node_traits(struct tt_observer *observer, const struct tt_item *item)
 {
     struct tt_view view;

@@ -1,11 +1,12 @@
-/* Deployment: one ReplicaSet per version of the pod template, moved from old to new by rollout.c.
+/* The Deployment controller keeps one ReplicaSet per version of the pod template and scales them as
+ * rollout.c computes.
  *
- *   find the sets it controls, adopt orphans that match its selector → the one whose template is
- * the Deployment's is the new one (else create it, named by the template's hash) → next sizes →
- * status and conditions → old sets beyond revisionHistoryLimit are deleted. The template is
- * compared as a whole; the hash only names the set and labels its pods. If another set sits on that
- * name, status.collisionCount enters the hash and the next pass finds a free one.
- */
+ * A pass lists the owned sets and adopts matching orphans, finds or creates the new set (the one
+ * with the Deployment's template), scales the sets, deletes old sets beyond revisionHistoryLimit
+ * and writes the status.
+ *
+ * Templates are compared in full; the hash only names the set and labels its pods. If the name is
+ * taken, status.collisionCount changes the hash for the next pass. */
 #include "reconciler/containers/containers.h"
 
 #include "base/hash.h"
@@ -17,11 +18,12 @@
 #define HASH_LABEL     "pod-template-hash"
 #define REVISION_LABEL "deployment.kubernetes.io/revision"
 
-/* The size that a set knows of: a Deployment of another one was scaled since. */
+/* The Deployment's size when the set was last scaled. A different value indicates a scaling
+ * event. */
 #define DESIRED_MARK "deployment.kubernetes.io/desired-replicas"
 #define MAX_MARK     "deployment.kubernetes.io/max-replicas"
 
-/* Annotations of a Deployment that its sets do not get. */
+/* Deployment annotations that are not copied to its sets. */
 static const char *const own_annotations[] = {
     "kubectl.kubernetes.io/last-applied-configuration",
     REVISION_LABEL,
@@ -34,19 +36,19 @@ enum { SETS_MAX = 256, HASH_SIZE = 11 };
 
 struct deployment_plan {
     const struct tt_controller *controller;   /* borrowed */
-    struct tt_pass *pass;                     /* borrowed; this struct lies in its arena */
-    struct tt_view deployment;                /* what the key names; it exists */
+    struct tt_pass *pass;                     /* borrowed; its arena holds this struct */
+    struct tt_view deployment;
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
-    bool adopted; /* a set was adopted in this pass: the rest waits for the commit */
+    bool adopted; /* a set was adopted: continue after the commit */
     yyjson_mut_doc *template_doc;  /* the Deployment's template, mutable */
-    struct tt_view sets[SETS_MAX]; /* controlled by it, oldest first */
-    size_t set_count;              /* of sets in use */
-    size_t fresh;                  /* index of the new set; set_count = there is none */
-    int64_t revision_max;          /* of all sets */
-    struct rollout_limits limits;  /* of the spec, resolved to pods; set by read_limits */
+    struct tt_view sets[SETS_MAX]; /* owned sets, oldest first */
+    size_t set_count;
+    size_t fresh;                  /* index of the new set; set_count: none */
+    int64_t revision_max;          /* over all sets */
+    struct rollout_limits limits;  /* resolved to pod counts by read_limits */
 };
 
-/* A set that nobody controls and that has the Deployment's pods: left behind by one before it. */
+/* Adopts an orphaned set if it matches the Deployment's selector. */
 static int see_orphan(struct deployment_plan *plan, const struct tt_view *set, struct tt_err *err)
 {
     if (tt_pass_is_full(plan->pass) ||
@@ -80,7 +82,7 @@ static int see_set(void *ctx, const struct tt_view *set, struct tt_err *err)
         plan->sets[at] = plan->sets[at - 1];
         at--;
     }
-    return tt_pass_view(plan->pass, set->item, &plan->sets[at], err); /* to keep */
+    return tt_pass_view(plan->pass, set->item, &plan->sets[at], err); /* outlives the peek */
 }
 
 static int find_sets(struct deployment_plan *plan, struct tt_err *err)
@@ -104,11 +106,11 @@ static int64_t revision_of(const struct tt_view *set)
     yyjson_val *annotations = tt_json_get(set->root, "metadata.annotations");
     int64_t revision = 0;
     (void)tt_str_to_i64(tt_json_str_of(yyjson_obj_get(annotations, REVISION_LABEL)),
-                        &revision); /* absent or foreign text: 0 */
+                        &revision); /* 0 if absent or invalid */
     return revision;
 }
 
-/* The set's template without the label that tutti added. */
+/* Returns a mutable copy of the owner's template without the pod-template-hash label. */
 static int template_of(struct deployment_plan *plan, const struct tt_view *owner,
                        yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
@@ -143,7 +145,7 @@ static int find_fresh(struct deployment_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* Ten characters from a 64-bit FNV-1a of the template and the collision count. */
+/* Computes ten characters from a 64-bit FNV-1a of the template and the collision count. */
 static void template_hash(struct deployment_plan *plan, char out[HASH_SIZE])
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
@@ -159,7 +161,7 @@ static void template_hash(struct deployment_plan *plan, char out[HASH_SIZE])
     out[HASH_SIZE - 1] = 0;
 }
 
-/* What a set has of its Deployment's annotations: roll-backs bring them back from there. */
+/* Copies the Deployment's annotations to a set, from which a rollback restores them. */
 static bool copy_annotations(struct deployment_plan *plan, yyjson_mut_doc *doc,
                              yyjson_mut_val *target)
 {
@@ -182,7 +184,7 @@ static bool copy_annotations(struct deployment_plan *plan, yyjson_mut_doc *doc,
 
 static int64_t mark_of(const struct tt_view *set, const char *name)
 {
-    int64_t number = -1; /* it has none */
+    int64_t number = -1; /* if absent */
     yyjson_val *annotations = tt_json_get(set->root, "metadata.annotations");
     (void)tt_str_to_i64(tt_json_str_of(yyjson_obj_get(annotations, name)), &number);
     return number;
@@ -205,7 +207,7 @@ static bool put_size(struct deployment_plan *plan, yyjson_mut_doc *doc, yyjson_m
            tt_json_put_str(doc, annotations, TT_STR(MAX_MARK), tt_str_c(max));
 }
 
-/* What the new set has from its Deployment, and its revision; NULL: the arena is full. */
+/* Builds the new set's annotations, including its revision. Returns NULL if the arena is full. */
 static yyjson_mut_val *new_annotations(struct deployment_plan *plan, yyjson_mut_doc *doc,
                                        int64_t revision)
 {
@@ -217,7 +219,8 @@ static yyjson_mut_val *new_annotations(struct deployment_plan *plan, yyjson_mut_
     return ok ? annotations : NULL;
 }
 
-/* The new set: its template, selector and name have the hash. NULL: the arena is full. */
+/* Builds the new set, with the hash in its name, selector and template. Returns NULL if the arena
+ * is full. */
 static yyjson_mut_val *new_set(struct deployment_plan *plan, yyjson_mut_doc *doc,
                                struct tt_str hash, int64_t replicas)
 {
@@ -270,7 +273,7 @@ static int create_fresh(struct deployment_plan *plan, int64_t replicas, struct t
     return r;
 }
 
-/* Would the new set's name hit a set that is not ours or has another template? */
+/* Reports whether another set already has the new set's name. */
 static int name_is_taken(struct deployment_plan *plan, bool *ret_taken, struct tt_err *err)
 {
     char hash[HASH_SIZE];
@@ -288,8 +291,8 @@ static int name_is_taken(struct deployment_plan *plan, bool *ret_taken, struct t
     return r;
 }
 
-/* The new set follows its Deployment in what is not the template; an old template that is the new
- * one again, after a roll-back, gets the newest revision. */
+/* Syncs the new set's annotations and minReadySeconds with the Deployment. After a rollback, also
+ * gives it the highest revision. */
 static bool follow(struct deployment_plan *plan, const struct tt_view *set,
                    struct tt_object *object)
 {
@@ -324,7 +327,7 @@ static int resize(struct deployment_plan *plan, const struct tt_view *set, int64
     }
     yyjson_mut_val *spec = tt_json_mut_get(object.root, "spec");
     yyjson_mut_val *annotations = tt_json_mut_get(object.root, "metadata.annotations");
-    if (annotations == NULL) { /* one that was adopted may have none */
+    if (annotations == NULL) { /* an adopted set may have none */
         annotations = yyjson_mut_obj(object.doc);
     }
     if (!tt_json_put_i64(object.doc, spec, TT_STR("replicas"), replicas) ||
@@ -363,7 +366,7 @@ static int roll(struct deployment_plan *plan, bool may_create, struct tt_err *er
     }
     rollout_next(&plan->limits, sizes, count);
     if (views[0] == NULL && plan->limits.paused && count > 1) {
-        sizes[count - 1].next += sizes[0].next; /* no new set now: the newest there is has to do */
+        sizes[count - 1].next += sizes[0].next; /* paused without a new set: scale the newest old one */
     }
     int r = TT_OK;
     if (views[0] == NULL && may_create) {
@@ -377,7 +380,7 @@ static int roll(struct deployment_plan *plan, bool may_create, struct tt_err *er
     return r;
 }
 
-/* Old sets without pods beyond revisionHistoryLimit, oldest first. */
+/* Deletes the empty old sets beyond revisionHistoryLimit, oldest first. */
 static int clean_history(struct deployment_plan *plan, struct tt_err *err)
 {
     int64_t keep = tt_view_i64(&plan->deployment, "spec.revisionHistoryLimit", 10);
@@ -420,14 +423,14 @@ static bool put_count(struct tt_object *object, yyjson_mut_val *status, const ch
                       int64_t value)
 {
     if (value == 0) {
-        (void)tt_json_remove(status, tt_str_c(name)); /* zero is written as absence */
+        (void)tt_json_remove(status, tt_str_c(name)); /* zero is omitted */
         return true;
     }
     return tt_json_put_i64(object->doc, status, tt_str_c(name), value);
 }
 
-/* Has the rollout stood still, with the same numbers, for its deadline? The message carries the
- * numbers, so an equal message means no progress since lastUpdateTime. */
+/* Reports whether the progress deadline has passed. The message contains the replica counts, so an
+ * unchanged message means no progress since lastUpdateTime. */
 static bool is_late(struct deployment_plan *plan, struct tt_str message)
 {
     yyjson_val *condition = tt_view_condition(&plan->deployment, "Progressing");
@@ -482,7 +485,7 @@ static bool put_conditions(struct deployment_plan *plan, struct tt_object *objec
            tt_object_set_condition(object, &progressing, plan->pass->now_ms, true);
 }
 
-/* Of what is told only while it is so. */
+/* Removes a condition that is present only while it is true. */
 static void drop_condition(struct tt_object *object, const char *type)
 {
     yyjson_mut_arr_iter iter =
@@ -495,7 +498,7 @@ static void drop_condition(struct tt_object *object, const char *type)
     }
 }
 
-/* Why a set cannot make its pods (a quota, an admission), the new one's words first. */
+/* Copies a set's ReplicaFailure condition, preferring the new set's, or removes the condition. */
 static bool put_failure(struct deployment_plan *plan, struct tt_object *object)
 {
     static const char type[] = "ReplicaFailure";
@@ -530,7 +533,8 @@ static bool put_counts(struct deployment_plan *plan, struct tt_object *object,
            put_count(object, status, "collisionCount", collisions + (collided ? 1 : 0));
 }
 
-/* The Deployment says which revision it runs; *ret_changed: it did not say so before. */
+/* Sets the Deployment's revision annotation to that of the new set. *ret_changed reports whether it
+ * changed. */
 static int put_revision(struct deployment_plan *plan, struct tt_object *object, bool *ret_changed,
                         struct tt_err *err)
 {
@@ -540,7 +544,7 @@ static int put_revision(struct deployment_plan *plan, struct tt_object *object, 
     }
     int64_t revision = revision_of(&plan->sets[plan->fresh]);
     if (revision == 0 || revision == revision_of(&plan->deployment)) {
-        return TT_OK; /* 0: the set gets one in this pass */
+        return TT_OK; /* 0: the set gets its revision in this pass */
     }
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
     char *number = tt_arena_printf(plan->pass->arena, "%lld", (long long)revision);
@@ -583,7 +587,7 @@ static int write_status(struct deployment_plan *plan, bool collided, struct tt_e
                            : tt_pass_update_status(plan->pass, &plan->deployment, &object, err);
 }
 
-/* "25%" or "2", whether it is stored as a string or as a number. */
+/* Returns an int-or-string field as text, such as "2" or "25%". The default is "25%". */
 static const char *int_or_string(struct deployment_plan *plan, const char *dotted)
 {
     yyjson_val *value = tt_json_get(plan->deployment.root, dotted);
@@ -624,7 +628,8 @@ static int read_limits(struct deployment_plan *plan, struct tt_err *err)
     return TT_OK;
 }
 
-/* When the rest follows in the next pass, what is there commits against this Deployment, too. */
+/* Relies on the Deployment when the pass is cut short, so that the partial writes commit only
+ * against its current state. */
 static int rely_on_own(struct deployment_plan *plan, int r, struct tt_err *err)
 {
     int relied = r == TT_EBUSY ? tt_pass_rely(plan->pass, &plan->deployment, err) : TT_OK;
@@ -635,7 +640,7 @@ static int reconcile_deployment(struct tt_controller *self, struct tt_pass *pass
                                 const struct tt_view *view, struct tt_err *err)
 {
     struct deployment_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
-    TT_ASSERT(plan != NULL); /* a fresh arena has room for it */
+    TT_ASSERT(plan != NULL); /* fits in an empty arena */
     memset(plan, 0, sizeof *plan);
     plan->pass = pass;
     plan->controller = self;

@@ -1,9 +1,9 @@
-/* PodDisruptionBudget: how many of its pods may be evicted now.
+/* The disruption controller computes how many pods of each PodDisruptionBudget may be evicted, from
+ * the number of selected pods that are expected (per their controllers), healthy and required.
  *
- *   pods it selects → how many there should be (as their controllers say), are ready, and must be
- * An eviction takes one from status.disruptionsAllowed and names the pod in status.disruptedPods,
- * in the same transaction that ends the pod (api/admission/eviction.c); until the pod goes, or two
- * minutes are over, it does not count as ready here. */
+ * An eviction decrements status.disruptionsAllowed and adds the pod to status.disruptedPods in the
+ * transaction that deletes the pod (api/admission/eviction.c). A listed pod does not count as
+ * healthy until it is deleted or two minutes have passed. */
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
@@ -13,13 +13,13 @@ enum { OWNERS_MAX = 64, GATHER_MS = 50, LEAVING_MS = 120000 };
 
 struct budget_plan {
     struct tt_pass *pass;                     /* borrowed */
-    struct tt_view budget;                    /* the PodDisruptionBudget */
-    const struct tt_label_selector *selector; /* of its pods */
-    struct tt_str owners[OWNERS_MAX]; /* uids of controllers that were asked; in the arena */
-    size_t owner_count;               /* of owners */
-    int64_t pods, wanted, healthy;    /* there are, should be, and are ready */
-    yyjson_mut_doc *doc;              /* of leaving */
-    yyjson_mut_val *leaving;          /* status.disruptedPods, without those that are gone */
+    struct tt_view budget;
+    const struct tt_label_selector *selector;
+    struct tt_str owners[OWNERS_MAX]; /* uids of controllers already counted; in the arena */
+    size_t owner_count;
+    int64_t pods, wanted, healthy;    /* existing, expected and healthy pods */
+    yyjson_mut_doc *doc;              /* holds `disrupted` */
+    yyjson_mut_val *leaving;          /* the new status.disruptedPods */
 };
 
 static struct tt_str keep(const struct budget_plan *plan, struct tt_str text)
@@ -28,12 +28,12 @@ static struct tt_str keep(const struct budget_plan *plan, struct tt_str text)
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
-/* What its controller wants, once for each controller; a pod without one counts for itself. */
+/* Adds the replicas of the pod's controller, once per controller. A pod without one counts as 1. */
 static int count_wanted(struct budget_plan *plan, const struct tt_view *pod, struct tt_err *err)
 {
     static const struct {
-        const char *kind;              /* of a controller */
-        struct tt_str group, resource; /* where it is found */
+        const char *kind;
+        struct tt_str group, resource;
     } kinds[] = {{"ReplicaSet", {"apps", 4}, {"replicasets", 11}},
                  {"StatefulSet", {"apps", 4}, {"statefulsets", 12}},
                  {"ReplicationController", {"", 0}, {"replicationcontrollers", 22}}};
@@ -60,7 +60,7 @@ static int count_wanted(struct budget_plan *plan, const struct tt_view *pod, str
     return r;
 }
 
-/* Was it evicted a moment ago? */
+/* Reports whether the pod was evicted recently, and if so keeps its entry. */
 static bool is_leaving(struct budget_plan *plan, const struct tt_view *pod)
 {
     yyjson_val *entries = tt_json_get(plan->budget.root, "status.disruptedPods");
@@ -72,7 +72,7 @@ static bool is_leaving(struct budget_plan *plan, const struct tt_view *pod)
         return false;
     }
     plan->pass->requeue_after_ms = at_ms + LEAVING_MS - plan->pass->now_ms;
-    /* Without room the entry is lost: the pod counts as ready again. */
+    /* If the arena is full, the entry is lost and the pod counts as healthy again. */
     return tt_json_put_str(plan->doc, plan->leaving, pod->ref.name, since);
 }
 
@@ -91,7 +91,7 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return count_wanted(plan, pod, err);
 }
 
-/* How many have to stay, of how many. */
+/* Returns desiredHealthy, and expectedPods in *ret_expected. */
 static int64_t desired_of(const struct budget_plan *plan, int64_t *ret_expected)
 {
     yyjson_val *least = tt_json_get(plan->budget.root, "spec.minAvailable");

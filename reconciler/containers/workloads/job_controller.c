@@ -1,11 +1,12 @@
-/* Job: pods until enough of them have succeeded.
+/* The Job controller runs pods until enough of them have succeeded.
  *
- *   running ──enough succeeded──▶ SuccessCriteriaMet ──its pods are gone──▶ Complete
- *      │ ──too many failures, too late──▶ FailureTarget ──likewise──▶ Failed
- *      └──spec.suspend──▶ Suspended ──and back──▶ running, and its time begins anew
- * A pod that has ended is counted once: the mark it gets and the counts of the Job commit together.
- * One that is gone before it was counted runs again. Marks are annotations, not finalizers: a pod
- * never has to wait for a Job. */
+ *   running ──enough succeeded──▶ SuccessCriteriaMet ──no pods left──▶ Complete
+ *      │ ──too many failures, deadline──▶ FailureTarget ──no pods left──▶ Failed
+ *      └──spec.suspend──▶ Suspended ──resumed──▶ running, with a new start time
+ *
+ * A finished pod is counted exactly once, because its annotation and the Job's counts commit
+ * together. A pod that is deleted before it is counted runs again. An annotation is used instead of
+ * a finalizer so that deleting a pod never waits for its Job. */
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
@@ -17,36 +18,36 @@
 #define TRIES   "batch.kubernetes.io/job-index-failure-count"
 
 enum {
-    CHANGES_MAX = 50,           /* pods created or deleted in one pass */
-    COUNT_MAX = 50,             /* pods marked in one pass */
-    COUNT_SIZE_MAX = 256 << 10, /* bytes of them, about: the status has to fit, too */
+    CHANGES_MAX = 50,           /* pods created or deleted per pass */
+    COUNT_MAX = 50,             /* pods counted per pass */
+    COUNT_SIZE_MAX = 256 << 10, /* approximate bytes of those; the status must fit too */
     PODS_MAX = 1 << 17,
-    FAILURES_MAX = 8, /* more do not make the wait longer */
+    FAILURES_MAX = 8, /* more do not lengthen the backoff */
     REFUSED_AGAIN_MS = 5000
 };
 
 struct job_plan {
     struct tt_pass *pass;                     /* borrowed */
-    struct tt_view job;                       /* at hand */
-    yyjson_val *spec;                         /* its spec */
-    const struct tt_label_selector *selector; /* of its pods; in the arena */
-    bool is_indexed;                          /* each of its completions has a number */
-    int64_t completions;                      /* wanted; -1: one is enough, when all have ended */
-    const struct tt_item **active;            /* pods that run or wait; in the arena */
-    size_t active_count, active_cap;          /* of active: in use, and room */
-    size_t ending, ready;                     /* pods that are being deleted, and ready ones */
-    size_t counted;                           /* pods marked in this pass */
-    size_t surplus;                           /* pods deleted since their index is no more */
-    int64_t succeeded, failed, restarts;      /* pods that ended, and restarts of those that run */
-    struct indexes done, lost, busy;          /* indexes: succeeded, failed, with a pod */
-    uint32_t *tries;                          /* failures of each index so far; in the arena */
-    uint64_t failures[FAILURES_MAX];          /* when the newest failed pods ended */
-    uint64_t success_ms;                      /* when the newest successful one did */
-    bool moved;        /* pods were adopted or let go: the rest waits for the commit */
-    bool has_more;     /* pods that are not counted yet: likewise */
-    const char *end;   /* "Complete", "Failed"; NULL: it goes on */
-    const char *why;   /* the reason, in one word */
-    const char *words; /* and for people */
+    struct tt_view job;
+    yyjson_val *spec;
+    const struct tt_label_selector *selector; /* in the arena */
+    bool is_indexed;                          /* completionMode Indexed */
+    int64_t completions;                      /* -1: one success suffices once all pods finish */
+    const struct tt_item **active;            /* pending and running pods; in the arena */
+    size_t active_count, active_cap;
+    size_t ending, ready;                     /* terminating and ready pods */
+    size_t counted;                           /* pods counted in this pass */
+    size_t surplus;                           /* pods deleted because their index is out of range */
+    int64_t succeeded, failed, restarts;      /* finished pods, and restarts of active ones */
+    struct indexes done, lost, busy;          /* succeeded, failed and active indexes */
+    uint32_t *tries;                          /* failures per index; in the arena */
+    uint64_t failures[FAILURES_MAX];          /* finish times of the latest failed pods */
+    uint64_t success_ms;                      /* finish time of the latest succeeded pod */
+    bool moved;        /* pods were adopted or released: continue after the commit */
+    bool has_more;     /* uncounted pods remain: continue after the commit */
+    const char *end;   /* "Complete" or "Failed"; NULL: still running */
+    const char *why;   /* of the outcome */
+    const char *words;
 };
 
 /* ---- pods ---- */
@@ -69,14 +70,15 @@ static int mark(struct job_plan *plan, const struct tt_view *pod, struct tt_err 
 
 static void end(struct job_plan *plan, const char *how, const char *why, const char *words)
 {
-    if (plan->end == NULL) { /* the first reason stays */
+    if (plan->end == NULL) { /* the first outcome wins */
         plan->end = how;
         plan->why = why;
         plan->words = words;
     }
 }
 
-/* Failures of the pod's index, with this one; 0: it has none. */
+/* Records and returns the number of failures of the pod's index, including this one. Returns 0 if
+ * the pod has no valid index. */
 static uint32_t note_try(struct job_plan *plan, const struct tt_view *pod)
 {
     uint64_t index;
@@ -84,7 +86,7 @@ static uint32_t note_try(struct job_plan *plan, const struct tt_view *pod)
     if (!tt_str_to_u64(mark_of(pod, INDEX), &index) || index >= plan->done.size) {
         return 0;
     }
-    (void)tt_str_to_u64(mark_of(pod, TRIES), &before); /* none: it is the first */
+    (void)tt_str_to_u64(mark_of(pod, TRIES), &before); /* absent on the first attempt */
     uint32_t tries = (uint32_t)(before < INT32_MAX ? before : INT32_MAX) + 1;
     plan->tries[index] = tries > plan->tries[index] ? tries : plan->tries[index];
     return tries;
@@ -96,7 +98,7 @@ static int count_ended(struct job_plan *plan, const struct tt_view *pod, bool is
     uint64_t index = UINT64_MAX;
     int64_t tries_max = tt_json_get_i64(plan->spec, "backoffLimitPerIndex", INT64_MAX);
     enum job_verdict verdict = is_good ? JOB_COUNT : job_judge(plan->spec, pod);
-    (void)tt_str_to_u64(mark_of(pod, INDEX), &index); /* none: it has no number */
+    (void)tt_str_to_u64(mark_of(pod, INDEX), &index); /* absent unless the Job is indexed */
     plan->failed += !is_good && verdict != JOB_IGNORE;
     if (is_good) {
         indexes_add(&plan->done, index);
@@ -110,7 +112,7 @@ static int count_ended(struct job_plan *plan, const struct tt_view *pod, bool is
     return mark(plan, pod, err);
 }
 
-/* Keeps the newest ones. */
+/* Records a failure time, keeping the latest FAILURES_MAX. */
 static void remember_failure(struct job_plan *plan, uint64_t at)
 {
     size_t oldest = 0;
@@ -128,7 +130,7 @@ static int see_ended(struct job_plan *plan, const struct tt_view *pod, struct tt
         plan->success_ms = at > plan->success_ms ? at : plan->success_ms;
     } else {
         remember_failure(plan, at);
-        (void)note_try(plan, pod); /* for the pod that takes its place */
+        (void)note_try(plan, pod); /* for the replacement pod */
     }
     if (mark_of(pod, COUNTED).len > 0) {
         return TT_OK;
@@ -140,8 +142,8 @@ static int see_ended(struct job_plan *plan, const struct tt_view *pod, struct tt
     return count_ended(plan, pod, is_good, err);
 }
 
-/* Where failed containers are not started anew, only sidecars are: that is no failure of the Job.
- */
+/* Counts container restarts for restartPolicy OnFailure. With Never, only sidecars restart, which
+ * is not a Job failure. */
 static void count_restarts(struct job_plan *plan, const struct tt_view *pod)
 {
     static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses"};
@@ -182,7 +184,7 @@ static int see_running(struct job_plan *plan, const struct tt_view *pod, struct 
     return TT_OK;
 }
 
-/* The job was made smaller. */
+/* Reports whether the pod's index is out of range after the Job was scaled down. */
 static bool is_surplus(const struct job_plan *plan, const struct tt_view *pod)
 {
     uint64_t index;
@@ -230,7 +232,7 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return see_running(plan, pod, err);
 }
 
-/* ---- how it stands ---- */
+/* ---- outcome ---- */
 
 static void look_at_failures(struct job_plan *plan)
 {
@@ -271,7 +273,7 @@ static void look_at_successes(struct job_plan *plan)
     }
 }
 
-/* What was decided before stays. */
+/* Restores an outcome that an earlier pass decided. */
 static void recall(struct job_plan *plan)
 {
     static const char *const targets[][2] = {{"FailureTarget", "Failed"},
@@ -279,27 +281,27 @@ static void recall(struct job_plan *plan)
     for (size_t i = 0; i < 2; i++) {
         yyjson_val *condition = tt_view_condition(&plan->job, targets[i][0]);
         if (tt_view_condition_true(&plan->job, targets[i][0], NULL)) {
-            /* Stored text ends with a NUL. */
+            /* Stored strings are NUL-terminated. */
             end(plan, targets[i][1], yyjson_get_str(yyjson_obj_get(condition, "reason")),
                 yyjson_get_str(yyjson_obj_get(condition, "message")));
         }
     }
 }
 
-/* ---- pods to make ---- */
+/* ---- scaling ---- */
 
-/* Pods that should run now. */
+/* Returns the number of pods that should be active. */
 static int64_t wanted_pods(const struct job_plan *plan)
 {
     int64_t at_a_time = tt_json_get_i64(plan->spec, "parallelism", 1);
     int64_t left = plan->completions - plan->succeeded - (int64_t)plan->lost.count;
     if (plan->completions < 0) {
-        return plan->succeeded > 0 ? (int64_t)plan->active_count : at_a_time; /* they may end */
+        return plan->succeeded > 0 ? (int64_t)plan->active_count : at_a_time; /* let them finish */
     }
     return left < at_a_time ? left : at_a_time;
 }
 
-/* After failures it waits before it tries again. */
+/* Reports whether the Job is backing off after failures, and if so requeues it. */
 static bool has_to_wait(struct job_plan *plan)
 {
     size_t failures = 0;
@@ -319,7 +321,7 @@ static bool has_to_wait(struct job_plan *plan)
     return true;
 }
 
-/* Its number, in all the places where a pod's programs look for it. */
+/* Sets the completion index in the pod's annotations, labels, hostname and environment. */
 static bool number_pod(struct job_plan *plan, yyjson_mut_doc *doc, size_t index)
 {
     static const char *const lists[] = {"spec.initContainers", "spec.containers"};
@@ -389,7 +391,7 @@ static int create_pods(struct job_plan *plan, int64_t count, struct tt_err *err)
                             : TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
         plan->active_count += r == TT_OK;
     }
-    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
+    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* pod_create has recorded an Event */
         plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         tt_err_init(err);
         return TT_OK;
@@ -397,7 +399,7 @@ static int create_pods(struct job_plan *plan, int64_t count, struct tt_err *err)
     return r;
 }
 
-/* Until so many are left. */
+/* Deletes active pods until `left` remain. */
 static int delete_pods(struct job_plan *plan, size_t left, struct tt_err *err)
 {
     int r = TT_OK;
@@ -419,7 +421,7 @@ static int scale(struct job_plan *plan, struct tt_err *err)
         return delete_pods(plan, (size_t)wanted, err);
     }
     if (tt_str_eq_c(tt_json_get_str(plan->spec, "podReplacementPolicy"), "Failed")) {
-        there += (int64_t)plan->ending; /* they keep their place until they have ended */
+        there += (int64_t)plan->ending; /* replace pods only when fully terminated */
     }
     return create_pods(plan, wanted - there, err);
 }
@@ -454,12 +456,12 @@ static bool set_end(struct job_plan *plan, struct tt_object *object)
            (!is_over || !is_good || put_now(plan, object, "status.completionTime"));
 }
 
-/* Its time begins when it runs, and anew after a rest. */
+/* Updates the Suspended condition and status.startTime, which restarts on resume. */
 static bool set_start(struct job_plan *plan, struct tt_object *object)
 {
     bool rested = tt_view_condition_true(&plan->job, "Suspended", NULL);
     if (yyjson_is_true(yyjson_obj_get(plan->spec, "suspend"))) {
-        (void)tt_json_remove_path(object->root, "status.startTime"); /* absent is fine */
+        (void)tt_json_remove_path(object->root, "status.startTime"); /* may be absent */
         return rested ||
                set_condition(plan, object, "Suspended", "True", "JobSuspended", "Job suspended");
     }
@@ -474,7 +476,7 @@ static bool put_count(struct tt_object *object, const char *name, int64_t count,
 {
     yyjson_mut_val *status = yyjson_mut_obj_get(object->root, "status");
     if (count == 0 && !with_zero) {
-        (void)tt_json_remove(status, tt_str_c(name)); /* absent is fine */
+        (void)tt_json_remove(status, tt_str_c(name)); /* may be absent */
         return true;
     }
     return tt_json_put_i64(object->doc, status, tt_str_c(name), count);
@@ -486,7 +488,7 @@ static bool put_indexes(struct tt_object *object, const char *name, const struct
     yyjson_mut_val *status = yyjson_mut_obj_get(object->root, "status");
     tt_buf_init(&text, 1 << 20);
     if (set->count == 0) {
-        (void)tt_json_remove(status, tt_str_c(name)); /* absent is fine */
+        (void)tt_json_remove(status, tt_str_c(name)); /* may be absent */
         return true;
     }
     indexes_write(set, &text);
@@ -517,7 +519,8 @@ static int write_status(struct job_plan *plan, struct tt_err *err)
 
 /* ---- the pass ---- */
 
-/* spec.ttlSecondsAfterFinished; the garbage collector takes its pods. */
+/* Deletes a finished Job after spec.ttlSecondsAfterFinished. The garbage collector deletes its
+ * pods. */
 static int end_of_life(struct job_plan *plan, struct tt_err *err)
 {
     uint64_t ended_ms = 0;
@@ -565,7 +568,7 @@ static bool is_others(const struct job_plan *plan)
 
 static int run(struct job_plan *plan, struct tt_err *err)
 {
-    if (plan->moved || plan->has_more || plan->surplus > 0) { /* one write a key a pass */
+    if (plan->moved || plan->has_more || plan->surplus > 0) { /* a pass writes each key only once */
         return TT_FAIL(err, TT_EBUSY, "the rest follows the commit");
     }
     recall(plan);
@@ -597,7 +600,7 @@ static int reconcile_job(struct tt_controller *self, struct tt_pass *pass,
         return r;
     }
     int status = write_status(&plan, err);
-    if (status == TT_EBUSY && plan.counted > 0) { /* marks without their counts must not commit */
+    if (status == TT_EBUSY && plan.counted > 0) { /* the annotations must not commit without the counts */
         return TT_FAIL(err, TT_ETOOLARGE, "the status finds no room beside the pods it counts");
     }
     return status != TT_OK ? status : r;

@@ -17,7 +17,7 @@ static bool has_value(yyjson_val *values, int64_t code)
     return false;
 }
 
-/* A container that ended well fits no rule. */
+/* Reports whether an onExitCodes rule matches. Containers that exited with 0 never match. */
 static bool fits_exit_codes(yyjson_val *rule, const struct tt_view *pod)
 {
     static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses"};
@@ -94,7 +94,7 @@ uint64_t job_pod_ended_ms(const struct tt_view *pod)
             newest = at;
         }
     }
-    if (newest == 0) { /* it never ran */
+    if (newest == 0) { /* no container ran */
         (void)tt_time_parse(tt_view_str(pod, "metadata.creationTimestamp"), &newest);
     }
     return newest;

@@ -1,13 +1,10 @@
-/* ReplicaSet, and ReplicationController, its older form: as many active pods as spec.replicas says,
- * made from its template.
+/* The ReplicaSet and ReplicationController controllers keep spec.replicas active pods.
  *
- *   pods it controls, and orphans that match its selector (adopted); what it controls and no longer
- *   matches is let go, for whoever relabelled it to look at
- *   too few → create (at most CREATE_MAX a pass)    too many → delete the least useful ones
- *   always → status
- * A pod that is being deleted counts as gone, so that its replacement starts at once. All writes of
- * a pass commit together with the ReplicaSet's own revision. When pods are not admitted, the
- * condition ReplicaFailure says why, and they are tried again every few seconds. */
+ * A pass adopts matching orphans and releases owned pods that no longer match. It then creates
+ * missing pods (at most CREATE_MAX) or deletes the lowest-ranked surplus pods, and writes the
+ * status. A terminating pod does not count, so its replacement starts immediately. All writes
+ * commit against the set's own revision. If admission rejects pods, the ReplicaFailure condition
+ * gives the reason and creation is retried every few seconds. */
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 
@@ -16,27 +13,27 @@
 
 enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, REFUSED_AGAIN_MS = 5000 };
 
-/* A pod of the set: what remains of it while others are looked at. */
+/* The data kept about one pod during a scan. */
 struct member {
     const struct tt_item *item; /* borrowed from the version */
     int usefulness;             /* lower is deleted first */
 };
-/* What one pass knows. */
 struct replicaset_plan {
     struct tt_pass *pass;                     /* borrowed */
-    struct tt_view set;                       /* the ReplicaSet */
+    struct tt_view set;
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
-    struct member *pods;                      /* active and controlled by it; in the arena */
-    size_t pod_count;                         /* of pods in use: status.replicas */
-    size_t pod_cap;                           /* pods there is room for; at most PODS_MAX */
-    int64_t ready;                            /* those of pods with condition Ready */
-    int64_t available;                        /* those of pods ready for min_ready_seconds */
-    int64_t min_ready_seconds;                /* spec.minReadySeconds; 0: at once */
-    struct tt_str refusal;                    /* why a pod was not admitted; "": none was refused */
-    bool moved; /* pods were adopted or let go in this pass: scaling waits for the commit */
+    struct member *pods;                      /* active owned pods; in the arena */
+    size_t pod_count;                         /* status.replicas */
+    size_t pod_cap;                           /* at most PODS_MAX */
+    int64_t ready;                            /* pods with condition Ready */
+    int64_t available;                        /* pods ready for min_ready_seconds */
+    int64_t min_ready_seconds;
+    struct tt_str refusal;                    /* why admission rejected a pod; "": no rejection */
+    bool moved; /* pods were adopted or released: scale after the commit */
 };
 
-/* Lower is deleted first: unassigned, not running, not ready; then the youngest. */
+/* Ranks a pod for deletion, lowest first: unscheduled, not running, not ready, ready. compare_rank
+ * breaks ties by deleting the youngest. */
 static int usefulness(const struct tt_view *pod)
 {
     if (tt_view_str(pod, "spec.nodeName").len == 0) {
@@ -130,7 +127,8 @@ static int by_usefulness(const void *left, const void *right)
     return tt_str_cmp(a->item->key, b->item->key);
 }
 
-/* Nothing is wrong with the plan: the status tells of it. */
+/* Saves an admission error for the ReplicaFailure condition and clears it, so that the pass
+ * succeeds. */
 static int keep_refusal(struct replicaset_plan *plan, struct tt_err *err)
 {
     const char *cause = tt_err_cause(err);
@@ -180,7 +178,7 @@ static int write_status(struct replicaset_plan *plan, struct tt_err *err)
                                          .message = plan->refusal};
     bool has_failed = plan->refusal.len > 0;
     bool is_told =
-        tt_view_condition_true(&plan->set, failure.type, NULL); /* each try has its words */
+        tt_view_condition_true(&plan->set, failure.type, NULL); /* keep it: the message varies per attempt */
     int64_t count = (int64_t)plan->pod_count;
     yyjson_mut_val *status =
         TT_JSON_BUILD(object.doc,
@@ -225,7 +223,7 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
     if (r == TT_OK) {
         r = tt_controller_each_owned(self, pass, &plan.set, see_pod, &plan, err);
     }
-    if (r == TT_OK && plan.moved) { /* one write a key a pass */
+    if (r == TT_OK && plan.moved) { /* a pass writes each key only once */
         r = tt_pass_rely(pass, &plan.set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "scaling follows the adoption");
     }

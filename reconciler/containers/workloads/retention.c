@@ -1,5 +1,5 @@
-/* Claims are known by their names, TEMPLATE-SET-NUMBER, as the set finds them again itself. Only
- * references to the set and to its pods are changed; others belong to whoever made them. */
+/* Claims are identified by their names, TEMPLATE-SET-ORDINAL. Only owner references to the set and
+ * its pods are changed. */
 #include "reconciler/containers/workloads/retention.h"
 
 #include <stdio.h>
@@ -38,8 +38,8 @@ bool retention_begin(const struct retention *retention, yyjson_mut_doc *claim)
             tt_json_set(claim, yyjson_mut_doc_get_root(claim), "metadata.ownerReferences", list));
 }
 
-/* "data-web-3" of the template "data" and the set "web": its pod is "web-3". False: it is of
- * somebody else. */
+/* Parses a claim name: "data-web-3" of template "data" and set "web" belongs to pod "web-3".
+ * Returns false if the claim is not the set's. */
 static bool read_name(const struct retention *retention, struct tt_str name, struct tt_str *ret_pod,
                       int64_t *ret_number)
 {
@@ -63,7 +63,7 @@ static bool read_name(const struct retention *retention, struct tt_str name, str
     return false;
 }
 
-/* Is it one of ours to change? */
+/* Reports whether an owner reference points to the set or to the claim's pod. */
 static bool is_ours(const struct retention *retention, struct tt_str pod, struct tt_str kind,
                     struct tt_str name, struct tt_str uid)
 {
@@ -71,7 +71,8 @@ static bool is_ours(const struct retention *retention, struct tt_str pod, struct
            (tt_str_eq_c(kind, "Pod") && tt_str_eq(name, pod));
 }
 
-/* Is `owner` the only one of ours? NULL: there is to be none. */
+/* Reports whether `owner` is the claim's only managed owner or, if owner is NULL, whether it has
+ * none. */
 static bool is_settled(const struct retention *retention, const struct tt_view *claim,
                        struct tt_str pod, const struct tt_view *owner)
 {
@@ -108,7 +109,7 @@ static int give(const struct retention *retention, const struct tt_view *claim, 
     bool ok =
         owner == NULL || yyjson_mut_arr_append(list, reference(retention->pass, object.doc, owner));
     if (yyjson_mut_arr_size(list) == 0) {
-        (void)tt_json_remove_path(object.root, "metadata.ownerReferences"); /* it was there */
+        (void)tt_json_remove_path(object.root, "metadata.ownerReferences"); /* may be absent */
     } else {
         ok = ok && tt_json_set(object.doc, object.root, "metadata.ownerReferences", list);
     }
@@ -116,7 +117,7 @@ static int give(const struct retention *retention, const struct tt_view *claim, 
               : TT_FAIL(err, TT_ETOOLARGE, "no room for a claim's owner");
 }
 
-/* Does it go with a pod of this name? It is about to follow when that one is gone. */
+/* Reports whether a pod of this name owns the claim, so that the claim is deleted after it. */
 static bool goes_with(const struct tt_view *claim, struct tt_str pod)
 {
     size_t i, n;
@@ -131,7 +132,7 @@ static bool goes_with(const struct tt_view *claim, struct tt_str pod)
     return false;
 }
 
-/* Is it there, and the set's? Somebody else may have made one of such a name. */
+/* Reports whether the pod exists and the set controls it. */
 static bool has_pod(const struct retention *retention, const struct tt_view *pod)
 {
     struct tt_str kind, name, uid;
@@ -139,8 +140,8 @@ static bool has_pod(const struct retention *retention, const struct tt_view *pod
            tt_str_eq(uid, tt_view_uid(retention->set));
 }
 
-/* A claim with a higher number than the set's pods should have may be what a former set of its name
- * left: it gets an owner only while the set has its pod. */
+/* Reconciles one claim. A claim beyond the desired ordinals may be left from an earlier set of the
+ * same name, so it gets an owner only while this set has its pod. */
 static int see_claim(void *ctx, const struct tt_view *claim, struct tt_err *err)
 {
     const struct retention *retention = ctx;
@@ -152,7 +153,7 @@ static int see_claim(void *ctx, const struct tt_view *claim, struct tt_err *err)
     if (tt_view_is_deleting(claim) || !read_name(retention, claim->ref.name, &ref.name, &number)) {
         return TT_OK;
     }
-    if (number < retention->first || number >= retention->end) { /* one too many */
+    if (number < retention->first || number >= retention->end) { /* condemned */
         r = tt_pass_get(retention->pass, &ref, &pod, err);
         bool is_held = r == TT_OK && has_pod(retention, &pod);
         if (r != TT_OK || (!is_held && (retention->ends_with_set || goes_with(claim, ref.name)))) {

@@ -1,18 +1,18 @@
-/* data is {"spec":{"template":{…,"$patch":"replace"}}}: a strategic merge patch that brings the
- * template back, as clients expect it. */
+/* A revision's data is {"spec":{"template":{...,"$patch":"replace"}}}, the strategic merge patch
+ * that clients apply to restore the template. */
 #include "reconciler/containers/workloads/revisions.h"
 
 #include "lib/json/build.h"
 #include "reconciler/containers/pods.h"
 
-enum { HASH_SIZE = 10, LIMIT_DEFAULT = 10, TRIM_MAX = 10 /* deleted in one pass */ };
+enum { HASH_SIZE = 10, LIMIT_DEFAULT = 10, TRIM_MAX = 10 /* deleted per pass */ };
 
 struct look {
     struct tt_pass *pass;        /* borrowed */
     const struct tt_view *owner; /* borrowed */
-    struct revisions *found;     /* filled */
-    struct tt_str data;          /* of the template now, as text with its members in order */
-    yyjson_val *wanted;          /* the same, parsed */
+    struct revisions *found;     /* the output */
+    struct tt_str data;          /* revision data of the current template */
+    yyjson_val *wanted;          /* `data`, parsed */
 };
 
 static struct tt_str keep(struct tt_pass *pass, struct tt_str text)
@@ -21,8 +21,8 @@ static struct tt_str keep(struct tt_pass *pass, struct tt_str text)
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
-/* Letters that spell nothing, as in generated names. A DaemonSet and a StatefulSet may have the
- * same name and template, so the owner's kind counts. */
+/* Hashes the template in the alphabet of generated names. The owner's resource is included, because
+ * a DaemonSet and a StatefulSet may share a name and template. */
 static struct tt_str hash_of(const struct look *look)
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
@@ -50,7 +50,7 @@ static int see_revision(void *ctx, const struct tt_view *view, struct tt_err *er
     }
     yyjson_val *data = yyjson_obj_get(view->root, "data");
     yyjson_val *labels = tt_json_get(view->root, "metadata.labels");
-    int r = tt_json_mutable(look->pass->arena, data, &copy, err); /* a view does not last */
+    int r = tt_json_mutable(look->pass->arena, data, &copy, err); /* must outlive the peek */
     if (r != TT_OK) {
         return r;
     }
@@ -63,7 +63,7 @@ static int see_revision(void *ctx, const struct tt_view *view, struct tt_err *er
         .hash = keep(look->pass, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
         .number = tt_json_get_i64(view->root, "revision", 0),
         .template = tt_json_get(kept, "spec.template")};
-    if (revision->hash.len == 0) { /* somebody else made it */
+    if (revision->hash.len == 0) { /* created by another client */
         revision->hash = revision->name;
     }
     if (yyjson_equals(data, look->wanted) && revision->number >= found->newest.number) {
@@ -106,7 +106,8 @@ static int view_revision(const struct look *look, const struct revision *revisio
     return tt_pass_get(look->pass, &ref, ret, err);
 }
 
-/* An owner of the same name left it behind, as `delete --cascade=orphan` does. */
+/* Adopts a revision that an earlier owner of the same name left behind, as `delete
+ * --cascade=orphan` does. */
 static int take_over(struct look *look, const struct tt_view *orphan, struct tt_err *err)
 {
     struct tt_str kind, name, uid;
@@ -149,7 +150,7 @@ static int create(struct look *look, int64_t number, struct tt_err *err)
     return tt_pass_create(pass, kind_of(pass), owner->ref.ns, doc, err);
 }
 
-/* A template that came back is the newest again. */
+/* Makes the revision of a restored template the newest. */
 static int renumber(struct look *look, int64_t number, struct tt_err *err)
 {
     struct tt_view view;

@@ -1,33 +1,37 @@
-/* ControllerRevisions: what the templates of a DaemonSet or StatefulSet were, so that its pods can
- * be told apart and it can go back (`kubectl rollout undo`).
+/* ControllerRevisions record the templates of a DaemonSet or StatefulSet, to identify outdated pods
+ * and to support `kubectl rollout undo`.
  *
- * A revision is found by what it says, so a template that comes back gets its old one again, as the
- * newest. Ownership: texts lie in the pass's arena. Thread: the plan's. Errors: as of the pass. */
+ * Revisions are matched by content, so a restored template reuses its revision, which becomes the
+ * newest.
+ *
+ * Ownership: strings are in the pass's arena.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (pass.h). */
 #ifndef RECONCILER_CONTAINERS_WORKLOADS_REVISIONS_H
 #define RECONCILER_CONTAINERS_WORKLOADS_REVISIONS_H
 
 #include "reconciler/engine/pass.h"
 
-#define REVISION_LABEL "controller-revision-hash" /* of revisions and pods */
+#define REVISION_LABEL "controller-revision-hash" /* on revisions and pods */
 
 struct revision {
     struct tt_str name;   /* "<owner>-<hash>" */
-    struct tt_str hash;   /* its label */
-    int64_t number;       /* the newest has the highest */
-    yyjson_val *template; /* of pods */
+    struct tt_str hash;   /* value of REVISION_LABEL */
+    int64_t number;       /* highest for the newest */
+    yyjson_val *template; /* the pod template */
 };
 enum { REVISIONS_MAX = 128 };
 struct revisions {
-    struct revision items[REVISIONS_MAX]; /* those that were there, in no order */
-    size_t count;                         /* of items */
-    struct revision newest;               /* of the owner's template now */
+    struct revision items[REVISIONS_MAX]; /* existing revisions, in no order */
+    size_t count;
+    struct revision newest;               /* matches the owner's current template */
 };
-/* Reads them; makes the one of the template when there is none, or the newest when it is not; and
- * deletes the oldest beyond spec.revisionHistoryLimit, but none that is_used says pods have. */
+/* Reads the owner's revisions and creates or renumbers the one for its current template. Deletes
+ * the oldest beyond spec.revisionHistoryLimit, except those for which is_used returns true. */
 int revisions_settle(struct tt_pass *pass, const struct tt_view *owner,
                      bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
                      struct revisions *ret, struct tt_err *err) TT_MUST_USE;
-/* NULL: there is none of that name. */
+/* Returns the revision with this name, or NULL. */
 const struct revision *revisions_find(const struct revisions *revisions, struct tt_str name);
 
 #endif

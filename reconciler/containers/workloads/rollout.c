@@ -1,9 +1,9 @@
 /* One step of a rolling update.
  *
- *   total = Σ replicas may reach desired + surge_max           → the new set grows into that room
- *   available must not fall below desired - unavailable_max    → the old sets shrink within that
- * Unavailable old pods are dropped first: they cost no availability. Each step only uses what is
- * observed now; the sequence of steps ends with the new set at desired and the old ones at 0. */
+ * The new set grows until all sets together have desired + surge_max replicas. The old sets shrink
+ * while at least desired - unavailable_max pods stay available; their unavailable pods are removed
+ * first. Each step uses only the current state, and the steps converge on the new set at `desired`
+ * and the old sets at 0. */
 #include "reconciler/containers/workloads/rollout.h"
 
 #include "base/err.h"
@@ -32,7 +32,7 @@ static void grow_new(const struct rollout_limits *limits, struct rollout_set *se
 {
     struct rollout_set *fresh = &sets[0];
     if (fresh->replicas >= limits->desired) {
-        fresh->next = limits->desired; /* scaled down: at once */
+        fresh->next = limits->desired; /* scale down immediately */
         return;
     }
     int64_t room = limits->desired + limits->surge_max - total(sets, count, false);
@@ -50,7 +50,7 @@ static void shrink_old(const struct rollout_limits *limits, struct rollout_set *
 {
     int64_t available_min = limits->desired - limits->unavailable_max;
     int64_t fresh_missing = not_negative(sets[0].next - sets[0].available);
-    /* Pods of the new set that are not there yet count as missing, so that old ones stay. */
+    /* Unavailable pods of the new set reduce the budget, so that old pods stay. */
     int64_t budget = total(sets, count, true) - available_min - fresh_missing;
     for (size_t i = 1; i < count && budget > 0; i++) {
         budget -= take(&sets[i], least(budget, not_negative(sets[i].next - sets[i].available)));
@@ -65,17 +65,19 @@ static void shrink_old(const struct rollout_limits *limits, struct rollout_set *
     }
 }
 
-/* The larger one first; of equal ones the newer when there is something to give. */
+/* Orders sets for proportional scaling: larger first, then newer when growing and older when
+ * shrinking. */
 static bool goes_before(const struct rollout_set *sets, size_t a, size_t b, bool grows)
 {
     if (sets[a].replicas != sets[b].replicas) {
         return sets[a].replicas > sets[b].replicas;
     }
-    bool is_newer = a == 0 || (b != 0 && a > b); /* the first is the newest, then the oldest */
+    bool is_newer = a == 0 || (b != 0 && a > b); /* index 0 is the newest; the others are oldest first */
     return is_newer == grows;
 }
 
-/* The largest set that was not served yet; count: none is left. Served ones have next below 0. */
+/* Returns the next set to scale, or `count` if none is left. Unprocessed sets have a negative
+ * `next`. */
 static size_t next_in_turn(const struct rollout_set *sets, size_t count, bool grows)
 {
     size_t found = count;
@@ -88,8 +90,8 @@ static size_t next_in_turn(const struct rollout_set *sets, size_t count, bool gr
     return found;
 }
 
-/* What each set has of the whole it keeps, rounded; the largest one takes what that leaves over.
- * Source: Kubernetes, proportional scaling of Deployments. */
+/* Scales the sets proportionally, with rounding; the largest set takes the remainder. Source:
+ * proportional scaling of Kubernetes Deployments. */
 static void scale_in_proportion(const struct rollout_limits *limits, struct rollout_set *sets,
                                 size_t count)
 {
@@ -113,7 +115,7 @@ static void scale_in_proportion(const struct rollout_limits *limits, struct roll
     }
 }
 
-/* One set alone has the whole size; several share it. */
+/* Handles a scaling event. A single active set gets the full size; several share it. */
 static void scale(const struct rollout_limits *limits, struct rollout_set *sets, size_t count)
 {
     size_t active = 0, last = 0;

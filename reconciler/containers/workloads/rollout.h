@@ -1,7 +1,9 @@
-/* The arithmetic of a rolling update, apart from all objects: how many replicas each ReplicaSet of
- * a Deployment should have next. Pure and exhaustively tested.
+/* Computes the next size of each ReplicaSet in a Deployment's rollout. The functions are pure and
+ * exhaustively tested.
  *
- * Ownership: plain values. Thread: any. Errors: none; inputs are non-negative. */
+ * Ownership: plain values.
+ * Thread: any.
+ * Errors: none; inputs are non-negative. */
 #ifndef RECONCILER_CONTAINERS_WORKLOADS_ROLLOUT_H
 #define RECONCILER_CONTAINERS_WORKLOADS_ROLLOUT_H
 
@@ -10,25 +12,26 @@
 #include <stdint.h>
 
 struct rollout_set {
-    int64_t replicas;  /* spec.replicas now */
-    int64_t available; /* of its pods */
-    int64_t next;      /* result: spec.replicas wanted */
+    int64_t replicas;  /* current spec.replicas */
+    int64_t available; /* available pods */
+    int64_t next;      /* output: the new spec.replicas */
 };
 struct rollout_limits {
     int64_t desired;         /* spec.replicas of the Deployment */
-    int64_t surge_max;       /* pods beyond desired, absolute */
-    int64_t unavailable_max; /* pods below desired that may be missing, absolute */
-    bool recreate;           /* strategy Recreate: old pods first, then new ones */
-    int64_t old_pods;        /* pods of old sets that still exist (for Recreate) */
-    bool paused;             /* only scale, in proportion of what is there */
-    /* It was given another size since the sets got theirs, when all of them together could have so
-     * many pods; 0: no. Each then keeps its share, before the rollout goes on. */
+    int64_t surge_max;       /* maxSurge, in pods */
+    int64_t unavailable_max; /* maxUnavailable, in pods */
+    bool recreate;           /* strategy Recreate */
+    int64_t old_pods;        /* remaining pods of old sets, for Recreate */
+    bool paused;             /* only scale, proportionally */
+    /* After a scaling event, the previous desired + surge_max; otherwise 0. The sets are then
+     * scaled proportionally before the rollout continues. */
     int64_t max_before;
 };
-/* sets[0] is the new one, the rest old ones, oldest first. */
+/* Sets `next` in every set. sets[0] is the new set; the old sets follow, oldest first. */
 void rollout_next(const struct rollout_limits *limits, struct rollout_set *sets, size_t count);
-/* "25%" or "2" of desired; surge rounds up, unavailability down. Both zero would never progress:
- * then unavailable_max is 1. False: neither a number nor a percentage. */
+/* Resolves maxSurge (rounded up) and maxUnavailable (rounded down) against limits->desired. If both
+ * are 0, unavailable_max becomes 1 so that the rollout can progress. Returns false if either is not
+ * a number or percentage. */
 bool rollout_resolve(const char *surge, const char *unavailable, struct rollout_limits *limits);
 
 #endif

@@ -1,13 +1,13 @@
-/* StatefulSet: pods with names of their own, "web-0", "web-1", …, in order.
+/* The StatefulSet controller manages pods with stable, ordered names: "web-0", "web-1" and so on.
  *
- *   from the first: a pod that is missing → create; one that ended → delete
- *   beyond spec.replicas, from the last → delete
- *   of an older revision, from the last down to spec.updateStrategy.rollingUpdate.partition
- *     → delete, as many at a time as maxUnavailable says
- * OrderedReady does one thing at a time and waits for each pod to be available, or gone; Parallel
- * waits for renewed pods only. A name belongs to one pod: the next of that name is made when the
- * row of the old one is gone, so there are never two. Its claims of volumes stay, unless the set
- * says otherwise (retention.h). */
+ *   lowest ordinal first     create missing pods and delete finished ones
+ *   highest ordinal first    delete condemned pods (those beyond spec.replicas)
+ *   highest to `partition`   delete pods of old revisions, within maxUnavailable
+ *
+ * OrderedReady changes one pod at a time and waits until it is available or deleted. Parallel waits
+ * only during updates. A pod is recreated only after its predecessor is removed from the store, so
+ * a name never has two pods. Claims are retained unless the set's policy deletes them
+ * (retention.h). */
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
@@ -21,28 +21,28 @@
 enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, REFUSED_AGAIN_MS = 5000 };
 
 struct member {
-    const struct tt_item *item; /* borrowed from the version; NULL: there is none */
-    int64_t number;             /* in its name */
-    struct tt_str revision;     /* its label; in the arena */
-    bool is_unplaced;           /* has no node yet */
-    bool is_ending;             /* is being deleted */
-    bool has_ended;             /* for good or bad */
-    bool is_ready;              /* its condition says so */
-    bool is_available;          /* for long enough */
+    const struct tt_item *item; /* borrowed from the version; NULL: missing */
+    int64_t number;
+    struct tt_str revision;     /* its revision label; in the arena */
+    bool is_unplaced;           /* it has no node yet */
+    bool is_ending;
+    bool has_ended;             /* Succeeded or Failed */
+    bool is_ready;
+    bool is_available;          /* Ready for minReadySeconds */
 };
 struct statefulset_plan {
     struct tt_pass *pass;                     /* borrowed */
-    struct tt_view set;                       /* the StatefulSet */
-    const struct tt_label_selector *selector; /* of its pods */
-    struct revisions revisions;               /* of its template */
-    struct retention retention;               /* of its claims */
-    struct member *pods;                      /* by number from first on; in the arena */
-    struct member *others;                    /* beyond them; in the arena, the last first */
-    size_t pod_count, other_count;            /* of these */
+    struct tt_view set;
+    const struct tt_label_selector *selector;
+    struct revisions revisions;
+    struct retention retention;
+    struct member *pods;                      /* indexed by ordinal - first; in the arena */
+    struct member *others;                    /* outside the desired ordinals; in the arena */
+    size_t pod_count, other_count;
     int64_t first;                            /* spec.ordinals.start */
     bool is_ordered;                          /* podManagementPolicy OrderedReady */
-    bool moved;                               /* pods were adopted or let go */
-    bool waits;                               /* for a pod: nothing more in this pass */
+    bool moved;                               /* pods were adopted or released */
+    bool waits;                               /* waiting for a pod: no more changes in this pass */
     size_t changes;                           /* pods created or deleted in this pass */
 };
 
@@ -54,7 +54,8 @@ static struct tt_str keep(const struct statefulset_plan *plan, struct tt_str tex
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
-/* "web-3" of "web": 3; -1: no name that the set gives. */
+/* Returns the ordinal in a pod name (3 for "web-3" of set "web"), or -1 if the name is not the
+ * set's. */
 static int64_t number_of(const struct statefulset_plan *plan, struct tt_str name)
 {
     struct tt_str set = plan->set.ref.name;
@@ -114,9 +115,10 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return owned && matches ? remember(plan, pod, number, err) : TT_OK;
 }
 
-/* ---- a pod of its own ---- */
+/* ---- creating a pod ---- */
 
-/* "data-web-0" of the template "data" and the pod "web-0"; NULL: the arena is full. */
+/* Returns the claim name, such as "data-web-0" for template "data" and pod "web-0", or NULL if the
+ * arena is full. */
 static const char *claim_name(const struct statefulset_plan *plan, yyjson_val *template,
                               struct tt_str pod_name)
 {
@@ -156,8 +158,8 @@ static int create_claim(const struct statefulset_plan *plan, yyjson_val *templat
     return r;
 }
 
-/* A pod has its claims from the beginning. They stay when it goes, and the next pod of its name
- * finds them; one that is being deleted is waited for, to be made anew. */
+/* Creates a pod's missing claims. Claims outlive the pod and are reused by its successor. Clears
+ * *ret_ready while one is being deleted; it is recreated afterwards. */
 static int settle_claims(struct statefulset_plan *plan, struct tt_str pod_name, bool *ret_ready,
                          struct tt_err *err)
 {
@@ -197,8 +199,7 @@ static void drop_volume(yyjson_mut_val *volumes, struct tt_str name)
     }
 }
 
-/* Each pod mounts a claim of its own for each template of claims, instead of a volume of that name.
- */
+/* Adds a volume for each claim template, replacing any volume of the same name. */
 static bool add_claims(const struct statefulset_plan *plan, yyjson_mut_doc *pod,
                        struct tt_str pod_name)
 {
@@ -224,7 +225,7 @@ static bool add_claims(const struct statefulset_plan *plan, yyjson_mut_doc *pod,
     return ok;
 }
 
-/* The revision that a new pod of this number gets: the old one where an update has not come yet. */
+/* Returns the revision for a new pod: the current one below the partition, otherwise the newest. */
 static const struct revision *revision_for(const struct statefulset_plan *plan, int64_t number)
 {
     const struct revision *old =
@@ -259,7 +260,7 @@ static int create(struct statefulset_plan *plan, int64_t number, struct tt_err *
               : TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
 }
 
-/* Somebody else's pod may have the name. */
+/* Creates a pod and its claims, unless a pod that the set does not own has the name. */
 static int create_if_free(struct statefulset_plan *plan, int64_t number, struct tt_err *err)
 {
     char *name = tt_arena_printf(plan->pass->arena, "%.*s-%lld", TT_STR_ARG(plan->set.ref.name),
@@ -280,7 +281,7 @@ static int create_if_free(struct statefulset_plan *plan, int64_t number, struct 
     }
     r = r == TT_OK ? settle_claims(plan, tt_str_c(name), &has_claims, err) : r;
     r = r == TT_OK && has_claims ? create(plan, number, err) : r;
-    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
+    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event has been recorded */
         plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         tt_err_init(err);
         return TT_OK;
@@ -288,7 +289,7 @@ static int create_if_free(struct statefulset_plan *plan, int64_t number, struct 
     return r;
 }
 
-/* ---- the three walks ---- */
+/* ---- scaling and updating ---- */
 
 static int end(struct statefulset_plan *plan, struct member *pod, struct tt_err *err)
 {
@@ -302,7 +303,8 @@ static bool is_well(const struct member *pod)
     return pod->item != NULL && pod->is_available && !pod->is_ending && !pod->has_ended;
 }
 
-/* Somebody deleted a claim before its pod had a node: the pod would wait for it for ever. */
+/* Recreates claims that were deleted before their pod was scheduled, because the pod would wait for
+ * them forever. */
 static int renew_claims(struct statefulset_plan *plan, const struct member *pod, struct tt_err *err)
 {
     const char *name = tt_arena_printf(plan->pass->arena, "%.*s-%lld",
@@ -314,7 +316,7 @@ static int renew_claims(struct statefulset_plan *plan, const struct member *pod,
     plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
     int r = name != NULL ? settle_claims(plan, tt_str_c(name), &ready, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
-    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event says why */
+    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event has been recorded */
         tt_err_init(err);
         return TT_OK;
     }
@@ -349,8 +351,8 @@ static int last_first(const void *left, const void *right)
     return (a->number < b->number) - (a->number > b->number);
 }
 
-/* Of those that go, one that is not well goes only when none before it is in trouble: somebody may
- * have to look at them together. */
+/* Reports whether an unhealthy condemned pod must wait because a lower condemned ordinal is also
+ * unhealthy; the user may need to repair them together. */
 static bool has_to_stay(const struct statefulset_plan *plan, size_t at)
 {
     bool others_unwell = false;
@@ -376,16 +378,16 @@ static int shrink(struct statefulset_plan *plan, struct tt_err *err)
     return r;
 }
 
-/* How many pods of the old revision may go, from the last down. */
+/* How many pods of old revisions a rolling update may delete. */
 struct renewals {
-    int64_t left;     /* of them */
-    bool is_counted;  /* pods that are not well have been taken from left, all of them */
-    bool spares_well; /* too many are missing: only one that is not well may go */
+    int64_t left;
+    bool is_counted;  /* all unhealthy pods are already deducted from `left` */
+    bool spares_well; /* over the limit: only an unhealthy pod may be deleted */
 };
 
-/* With a limit of one the next goes when all after it are well, whatever those before it are. With
- * a higher one all that are not well count, wherever they are; yet one that the old revision keeps
- * from being well may always go, or nothing would mend it. */
+/* Computes the update budget. With a limit of 1, a pod is updated when all higher ordinals are
+ * healthy. With a higher limit every unhealthy pod counts, but an unhealthy pod of an old revision
+ * may always be replaced, because the update may be its fix. */
 static struct renewals count_renewals(const struct statefulset_plan *plan)
 {
     yyjson_val *limit =
@@ -401,7 +403,8 @@ static struct renewals count_renewals(const struct statefulset_plan *plan)
                     : (struct renewals){.left = 1, .spares_well = true};
 }
 
-/* From the last, whatever the policy. */
+/* Deletes the pods of old revisions from the highest ordinal down, under either management
+ * policy. */
 static int renew(struct statefulset_plan *plan, struct tt_err *err)
 {
     int64_t from = tt_view_i64(&plan->set, "spec.updateStrategy.rollingUpdate.partition", 0);
@@ -427,7 +430,7 @@ static int renew(struct statefulset_plan *plan, struct tt_err *err)
 /* ---- status ---- */
 
 struct counts {
-    int64_t all, ready, available; /* pods, and what they are */
+    int64_t all, ready, available;
     int64_t old, updated;          /* by revision */
 };
 
@@ -458,7 +461,7 @@ static int write_status(struct statefulset_plan *plan, struct tt_err *err)
     bool is_rolling =
         tt_str_eq_c(tt_view_str(&plan->set, "spec.updateStrategy.type"), "RollingUpdate");
     if (is_rolling && counts.updated == counts.all && counts.ready == counts.all &&
-        counts.all == (int64_t)plan->pod_count) { /* the update is over */
+        counts.all == (int64_t)plan->pod_count) { /* the update is complete */
         old = newest;
         counts.old = counts.updated;
     }
@@ -467,8 +470,8 @@ static int write_status(struct statefulset_plan *plan, struct tt_err *err)
         return r;
     }
     const struct {
-        const char *name; /* of a member of the status */
-        int64_t count;    /* its value */
+        const char *name;
+        int64_t count;
     } fields[] = {{"observedGeneration", tt_view_i64(&plan->set, "metadata.generation", 0)},
                   {"replicas", counts.all},
                   {"readyReplicas", counts.ready},
@@ -477,7 +480,7 @@ static int write_status(struct statefulset_plan *plan, struct tt_err *err)
                   {"updatedReplicas", counts.updated},
                   {"collisionCount", 0}};
     yyjson_mut_val *status = yyjson_mut_obj_get(object.root, "status");
-    bool ok = status != NULL && /* it has defaults */
+    bool ok = status != NULL && /* created by defaulting */
               tt_json_put_str(object.doc, status, TT_STR("currentRevision"), old) &&
               tt_json_put_str(object.doc, status, TT_STR("updateRevision"), newest);
     for (size_t i = 0; ok && i < sizeof fields / sizeof fields[0]; i++) {
@@ -524,7 +527,7 @@ static int read_set(struct statefulset_plan *plan, struct tt_err *err)
 static int run(const struct tt_controller *self, struct statefulset_plan *plan, struct tt_err *err)
 {
     int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
-    if (r == TT_OK && plan->moved) { /* one write a key a pass */
+    if (r == TT_OK && plan->moved) { /* a pass writes each key only once */
         r = tt_pass_rely(plan->pass, &plan->set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
     }

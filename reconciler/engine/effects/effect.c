@@ -1,10 +1,10 @@
-/* Rows are small JSON documents under t/effects/<uid of the object>.<name>: a uid is never used
- * again, so an effect of an object that is gone cannot be taken for one of its successor. */
+/* Effect rows are small JSON documents under t/effects/<object uid>.<name>. Uids are never reused,
+ * so the effect of a deleted object cannot be mistaken for that of a recreated one. */
 #include "reconciler/engine/effects/effect.h"
 
 #include "base/json.h"
 
-enum { FAILURES_MAX = 5 }; /* that are counted */
+enum { FAILURES_MAX = 5 }; /* the failure count saturates here */
 
 static int row_id(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_str *ret_id, struct tt_err *err)
@@ -93,7 +93,7 @@ int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char 
     return r;
 }
 
-/* The request as an immutable value, which is what rows hold. */
+/* Converts the request to the immutable value that a row holds. */
 static int freeze(struct tt_pass *pass, yyjson_mut_val *request, yyjson_val **ret,
                   struct tt_err *err)
 {

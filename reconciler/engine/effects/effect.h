@@ -1,14 +1,18 @@
-/* Effects as a plan sees them: things to be done outside of the store, once.
+/* Effects as a controller sees them. An effect is an external side effect, recorded as a row.
  *
- *   plan → intent, a row that commits with the plan → done by an effector of its class (effects.h)
- *        → result in the same row → the key that wanted it is planned again
+ *   reconcile → intent row, committed with the pass → executed by an effector (effects.h)
+ *             → result in the same row → the requesting key is reconciled again
  *
- * A plan stays pure: what the world said is in the store when it runs. An object has at most one
- * effect of a name; begun again, it takes the place of the one that is done. Whoever asks for
- * effects gives its objects a finalizer and forgets their effects when it lets go of them; those of
- * an object that went without being let go are forgotten by the garbage collector.
- * A row holds no secrets: requests name them, and effectors read them when they need them.
- * Ownership: rows borrow from the pass. Thread: the plan's. Errors: those of passes (pass.h). */
+ * The reconcile function stays pure, because it reads the result from the store. An object has at
+ * most one effect per name; beginning it again replaces the finished one. A controller that uses
+ * effects adds a finalizer to its objects and removes their effects together with the finalizer.
+ * The garbage collector removes the effects of an object that was deleted without that cleanup.
+ *
+ * A row never holds secrets: a request names them, and the effector reads them when needed.
+ *
+ * Ownership: rows borrow from the pass.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (pass.h). */
 #ifndef RECONCILER_ENGINE_EFFECTS_EFFECT_H
 #define RECONCILER_ENGINE_EFFECTS_EFFECT_H
 
@@ -16,62 +20,64 @@
 
 #define TT_EFFECT_TABLE "effects"
 
-/* The largest payload of a workflow (256 KiB), and what stands around it. */
+/* The largest workflow payload (256 KiB) plus its envelope. */
 enum { TT_EFFECT_REQUEST_SIZE_MAX = 272 << 10, TT_EFFECT_RESULT_SIZE_MAX = 272 << 10 };
 
 struct tt_effect {
-    const char *name;        /* static; what it is to its object: "write" */
-    const char *class;       /* static; of the effector that does it */
-    yyjson_mut_val *request; /* what the effector is told; in the pass's arena */
-    uint32_t timeout_ms;     /* of one try */
+    const char *name;        /* static; unique per object, such as "write" */
+    const char *class;       /* static; selects the effector */
+    yyjson_mut_val *request; /* the effector's input; in the pass's arena */
+    uint32_t timeout_ms;     /* per attempt */
 };
 
 enum tt_effect_state {
-    TT_EFFECT_NONE, /* none of that name, or its row cannot be read */
-    TT_EFFECT_OPEN, /* wanted; somebody may be doing it */
-    TT_EFFECT_DONE, /* `code` says how it went */
+    TT_EFFECT_NONE, /* no such effect, or its row is unreadable */
+    TT_EFFECT_OPEN, /* requested; may be running */
+    TT_EFFECT_DONE, /* finished with `code` */
 };
 struct tt_effect_row {
-    const struct tt_item *item; /* NULL: there is none */
-    enum tt_effect_state state; /* how far it is */
+    const struct tt_item *item; /* NULL: no row */
+    enum tt_effect_state state;
     struct tt_str
-        token; /* one per intent, the same for every try: what a target may be asked for */
-    struct tt_str class;      /* of the effector */
-    struct tt_str controller; /* whose plan wanted it */
-    struct tt_str key;        /* of that controller */
-    uint64_t term;            /* of the leader that answers for it */
-    bool is_repeated;         /* an earlier leader may have done it */
-    uint32_t timeout_ms;      /* of one try */
-    uint32_t failures;        /* of the same request before this one, without a success between */
-    yyjson_val *request;      /* as it was given */
-    yyjson_val *result;       /* done: what the effector said; may be NULL */
-    int code;              /* done: 0 or TT_E…; TT_ETIMEOUT: whether it happened is not known */
-    struct tt_str message; /* done: why, for people */
-    uint64_t ended_ms;     /* done: wall clock of the leader then */
+        token; /* idempotency token, the same for every attempt */
+    struct tt_str class;      /* selects the effector */
+    struct tt_str controller; /* the requesting controller */
+    struct tt_str key;        /* its key to reconcile on completion */
+    uint64_t term;            /* Raft term of the responsible leader */
+    bool is_repeated;         /* an earlier leader may have executed it */
+    uint32_t timeout_ms;      /* per attempt */
+    uint32_t failures;        /* consecutive earlier failures of the same request */
+    yyjson_val *request;
+    yyjson_val *result;       /* when done: the effector's output; may be NULL */
+    int code;              /* when done: 0 or an error; TT_ETIMEOUT: outcome unknown */
+    struct tt_str message; /* when done: human-readable explanation */
+    uint64_t ended_ms;     /* when done: the leader's wall clock at the end */
 };
 
-/* What there is of this name for the object; TT_EFFECT_NONE when there is nothing. */
+/* Reads the object's effect of this name. The state is TT_EFFECT_NONE if there is none. */
 int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_effect_row *ret_row, struct tt_err *err) TT_MUST_USE;
-/* Wants it done once this plan is committed. An open one of that name must have ended before. */
+/* Requests an effect, which runs after the pass commits. The object must not have an open effect of
+ * the same name. */
 int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                     const struct tt_effect *effect, struct tt_err *err) TT_MUST_USE;
-/* How long to wait after a failure: first_ms, then twice as long each time, up to 32 times. */
+/* Returns the backoff after a failure: first_ms, doubled for each earlier failure, up to 32 times
+ * first_ms. */
 uint64_t tt_effect_pause_ms(const struct tt_effect_row *row, uint64_t first_ms);
-/* Nobody waits for it any more. An open one is told to end; what it has begun may still be done.
- * Fine when there is none. */
+/* Removes the effect's row, if it exists. An open effect is cancelled, but work that it has started
+ * may still complete. */
 int tt_effect_forget(struct tt_pass *pass, const struct tt_view *about, const char *name,
                      struct tt_err *err) TT_MUST_USE;
-/* The same for all that an object had which is gone. */
+/* Removes all effects of the deleted object with this uid. */
 int tt_effect_forget_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err) TT_MUST_USE;
-/* Whose effect lies under this key, by uid; false: none does. */
+/* Extracts the object's uid from the key of an effect row. Returns false for any other key. */
 bool tt_effect_about(struct tt_str key, struct tt_str *ret_uid);
 
-/* The row behind an item of the table, in the arena; false when it cannot be read. For the engine
- * and its dispatcher. */
+/* Parses an item of the effects table in the arena. Returns false if it is unreadable. Used by the
+ * engine and the effect dispatcher. */
 bool tt_effect_read(struct tt_arena *arena, const struct tt_item *item,
                     struct tt_effect_row *ret_row);
-/* Its stored form. */
+/* Appends the stored form of a row to `buf`. */
 void tt_effect_write(const struct tt_effect_row *row, struct tt_str result, struct tt_buf *buf);
 
 #endif

@@ -1,10 +1,10 @@
-/* What effectors may read that rows do not hold: entries of Secrets, and what they sealed for their
- * next call. */
+/* Gives effectors the sensitive data that rows do not hold in plain text: Secret values, and state
+ * that an effector encrypted for its next call. */
 #include "reconciler/engine/effects/effects.h"
 
 /* ---- Secrets for effectors ---- */
 
-/* The entry of a stored object's data, decoded into the arena. */
+/* Decodes one key of a Secret's `data` into the arena. */
 static int decode_entry(struct tt_arena *arena, yyjson_val *root, struct tt_str entry,
                         struct tt_str *ret_value)
 {
@@ -45,7 +45,7 @@ int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_st
                                 TT_STR_ARG(name), TT_STR_ARG(entry));
 }
 
-/* ---- what effectors remember ---- */
+/* ---- encrypted effector state ---- */
 
 enum { REMEMBERED_SIZE_MAX = TT_EFFECT_RESULT_SIZE_MAX };
 

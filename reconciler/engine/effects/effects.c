@@ -1,19 +1,18 @@
-/* One run per intent:
+/* Each intent has one run:
  *
  *   WAITING ──▶ CLAIMING ──▶ CONFIRMING ──▶ RUNNING ──▶ RECORDING ──▶ ENDED
  *      ▲ └──────────────────────▲  │            │           │  ▲
- *      └── no answer ──────────────┘            │           ▼  │
+ *      └── no response ────────────┘            │           ▼  │
  *                                               │         DELAYED
  *   any state ── leadership lost, row changed ──┴──────────────▶ ENDED
  *
- * An intent is done by who answers for it: its row names a term, and a new leader writes its own
- * there before it acts. The read that confirms comes right before the call, so that a leader that
- * was paused, or cut off, finds that it leads no more or that the row is another's. What can still
- * happen twice is a call that was under way when its leader died; the next one is told to ask the
- * target first.
+ * Only the leader whose term is in the row executes an intent, so a new leader first writes its own
+ * term there. A linearizable read immediately before the call lets a paused or partitioned leader
+ * notice that it has lost leadership or the row. A call that was running when its leader died can
+ * still run twice; is_repeated makes the next effector check the target first.
  *
- * A timer looks at what waits, is overdue or could not be recorded; it runs while there are runs.
- */
+ * While there are runs, a timer starts queued calls, cancels overdue ones and retries failed result
+ * writes. */
 #include "reconciler/engine/effects/effects.h"
 
 #include <stdatomic.h>
@@ -27,68 +26,68 @@
 #include "store/txn.h"
 
 enum {
-    RUNS_MAX = 65536, /* intents known here; others are looked up when there is room again */
-    LANE_MAX = 4096,  /* of a class: what is slow, or stands, leaves room for the others */
+    RUNS_MAX = 65536, /* intents in memory; a later scan finds the others */
+    LANE_MAX = 4096,  /* per class, so a slow class cannot starve the others */
     SCAN_EVERY_MS = 1000,
-    SCAN_STEP = 1024, /* rows looked at in one turn of the loop */
+    SCAN_STEP = 1024, /* rows per loop iteration */
     MAILBOX_MAX = 16384,
     TICK_MS = 20,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
     MESSAGE_SIZE_MAX = 2048,
-    CANCEL_MS = 2000, /* how long a cancelled call may take to end before it is logged */
+    CANCEL_MS = 2000, /* a cancelled call that takes longer is logged */
 };
 
 enum run_state { WAITING, CLAIMING, CONFIRMING, RUNNING, RECORDING, DELAYED, ENDED };
 
 struct class_lane {
     struct tt_effector *effector; /* owned */
-    struct lane turns;            /* of runs */
-    uint64_t next_start_ms;       /* monotonic: no call begins earlier */
+    struct lane turns;            /* its queued and running runs */
+    uint64_t next_start_ms;       /* monotonic; earliest start of the next call */
 };
 
 struct run {
-    struct tt_list link;          /* effects.runs */
-    struct lane_entry turn;       /* waits in state WAITING, runs from CLAIMING to RUNNING */
+    struct tt_list link;          /* in effects->runs */
+    struct lane_entry turn;       /* queued in WAITING; running from CLAIMING to RUNNING */
     struct tt_sm sm;              /* enum run_state */
     struct tt_effects *effects;   /* borrowed */
-    struct class_lane *lane;      /* borrowed; NULL: nobody does this class */
-    struct tt_arena *arena;       /* owned: the row, and what the effector needs; empty: it waits */
-    struct tt_str key;            /* of the row; the map's own, once it has waited */
-    uint64_t mod_revision;        /* of the row as we know it: what claim and result compare */
-    struct tt_effect_row row;     /* in the arena; its item is not used */
-    uint64_t term;                /* ours, when it was offered */
-    bool is_offered_again;        /* the row changed meanwhile: look at it once more at the end */
-    bool is_cancelled;            /* the effector was told to end it */
-    uint64_t deadline_ms;         /* monotonic, of the call */
-    struct tt_effect_call call;   /* the effector's, in state RUNNING */
-    struct tt_msg ended;          /* the effector said done */
-    atomic_bool is_ended;         /* it did, maybe on a thread of its own */
-    int code;                     /* that it said; the loop's once `ended` has come */
-    struct tt_str message;        /* likewise; in the arena */
-    struct tt_buf result;         /* likewise */
-    struct tt_propose_op propose; /* of the claim, then of the result */
-    struct tt_read_op read;       /* that confirms */
+    struct class_lane *lane;      /* borrowed; NULL: no effector for this class */
+    struct tt_arena *arena;       /* owned; the row and effector data; empty while queued */
+    struct tt_str key;            /* of the row; the map's copy once queued */
+    uint64_t mod_revision;        /* compared by the claim and the result */
+    struct tt_effect_row row;     /* in the arena; its item is unused */
+    uint64_t term;                /* the leader's term when it was offered */
+    bool is_offered_again;        /* the row changed: read it again when the run ends */
+    bool is_cancelled;            /* `cancel` was called */
+    uint64_t deadline_ms;         /* monotonic; of the call */
+    struct tt_effect_call call;   /* lent to the effector while RUNNING */
+    struct tt_msg ended;          /* posted by tt_effect_done */
+    atomic_bool is_ended;         /* set by tt_effect_done, on any thread */
+    int code;                     /* the loop may read it after `ended` has run */
+    struct tt_str message;        /* like `code`; in the arena */
+    struct tt_buf result;         /* like `code` */
+    struct tt_propose_op propose; /* the claim, then the result */
+    struct tt_read_op read;       /* confirms leadership */
 };
 
 struct tt_effects {
-    struct tt_effects_config config;           /* as given */
+    struct tt_effects_config config;           /* immutable */
     struct tt_loop *loop;                      /* owned */
-    struct class_lane lanes[TT_EFFECTORS_MAX]; /* one per effector, in the config's order */
-    struct tt_list runs;                       /* all that have not ended */
-    struct tt_map *by_key;                     /* owned: key → run */
+    struct class_lane lanes[TT_EFFECTORS_MAX]; /* one per effector, in config order */
+    struct tt_list runs;                       /* all runs that have not ended */
+    struct tt_map *by_key;                     /* owned; key to run */
     uint64_t term;                             /* 0: not leading */
-    bool is_scan_due;           /* intents may lie in the store that nobody looks after */
-    uint64_t next_scan_ms;      /* monotonic: not before */
-    struct tt_buf scanned;      /* the first key that a look has not reached; empty: none goes on */
-    bool is_stopping;           /* ends when no call is left */
-    struct tt_timer tick;       /* while there are runs */
-    bool is_ticking;            /* tick is started */
-    atomic_size_t running;      /* calls, for others */
-    struct questions questions; /* about what would happen */
+    bool is_scan_due;           /* the store may hold open intents without a run */
+    uint64_t next_scan_ms;      /* monotonic; earliest next scan */
+    struct tt_buf scanned;      /* next key of the current scan; empty: no scan */
+    bool is_stopping;           /* stops when the last call has ended */
+    struct tt_timer tick;       /* runs while there is work */
+    bool is_ticking;            /* `tick` is started */
+    atomic_size_t running;      /* running calls, for other threads */
+    struct questions questions;
 };
 
-/* Whose part it is now. */
+/* Checks the invariant that a run holds a slot of its lane exactly from CLAIMING to RUNNING. */
 static bool run_is_sane(const struct tt_sm *sm, uint32_t state)
 {
     const struct run *run = TT_CONTAINER_OF(sm, const struct run, sm);
@@ -121,7 +120,7 @@ static bool is_ours(const struct run *run)
     return run->term == run->effects->term;
 }
 
-/* ---- life of a run ---- */
+/* ---- run lifecycle ---- */
 
 static void keep_ticking(struct tt_effects *effects)
 {
@@ -131,7 +130,7 @@ static void keep_ticking(struct tt_effects *effects)
     }
 }
 
-/* "ns" of "ns/name"; all of a key without a namespace. */
+/* Returns the namespace of "ns/name", or the whole key if it has none. */
 static struct tt_str namespace_of(const struct run *run)
 {
     ptrdiff_t slash = tt_str_find(run->row.key, '/');
@@ -148,7 +147,7 @@ static void end(struct run *run)
     tt_sm_move(&run->sm, ENDED);
     tt_sm_fini(&run->sm);
     tt_list_remove(&run->link);
-    (void)tt_map_remove(effects->by_key, run->key); /* it is there */
+    (void)tt_map_remove(effects->by_key, run->key); /* always present */
     tt_buf_fini(&run->result);
     tt_arena_free(run->arena);
     tt_free(run);
@@ -170,7 +169,7 @@ static struct class_lane *lane_of(struct tt_effects *effects, struct tt_str clas
 
 /* ---- the row: claims and results ---- */
 
-/* Writes the row as it is in `run` now; `done` hears how that went. */
+/* Proposes the row as `run` holds it. `done` receives the outcome. */
 static int put_row(struct run *run, void (*done)(struct tt_propose_op *op), struct tt_err *err)
 {
     struct tt_effects *effects = run->effects;
@@ -202,7 +201,7 @@ static int put_row(struct run *run, void (*done)(struct tt_propose_op *op), stru
     return r != TT_OK ? TT_FAIL(err, r, "propose: %s", tt_err_name(r)) : TT_OK;
 }
 
-/* The row is another's now, or so is the leadership: there is nothing left to say here. */
+/* Reports whether `code` means that the row or the leadership was lost, so a retry is pointless. */
 static bool is_final(int code)
 {
     return code == TT_ECONFLICT || code == TT_ENOTLEADER || code == TT_ECLOSED;
@@ -215,7 +214,7 @@ static void recorded(struct tt_propose_op *op)
         end(run);
         return;
     }
-    tt_sm_move(&run->sm, DELAYED); /* a full disk, an overdue commit: the next tick tries again */
+    tt_sm_move(&run->sm, DELAYED); /* full disk or commit timeout: the next tick retries */
 }
 
 static void record(struct run *run)
@@ -256,7 +255,7 @@ static void said(struct tt_effect_call *call, const struct tt_effect_end *how)
 {
     struct run *run = TT_CONTAINER_OF(call, struct run, call);
     TT_ASSERT(tt_sm_state(&run->sm) == RUNNING);
-    TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* said once */
+    TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* tt_effect_done is called once */
     bool fits = how->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
     struct tt_str message =
         fits ? tt_str_head(how->message, MESSAGE_SIZE_MAX) : TT_STR("the answer is too large");
@@ -268,7 +267,7 @@ static void said(struct tt_effect_call *call, const struct tt_effect_end *how)
     }
     run->ended.run = call_ended;
     int r = tt_mailbox_post_answer(tt_loop_mailbox(run->effects->loop), &run->ended);
-    TT_ASSERT(r == TT_OK); /* the loop stays while a call runs */
+    TT_ASSERT(r == TT_OK); /* the loop outlives running calls */
 }
 
 static void start(struct run *run)
@@ -288,9 +287,9 @@ static void start(struct run *run)
     run->lane->effector->start(run->lane->effector, &run->call);
 }
 
-/* ---- may it be done, and by us? ---- */
+/* ---- claiming and confirming ---- */
 
-/* The row as it is now; false: it needs nobody. */
+/* Reads the current row. Returns false unless it is open. */
 static bool read_row(struct run *run)
 {
     TT_AUTO(tt_version) version = tt_store_version(run->effects->config.store);
@@ -299,7 +298,8 @@ static bool read_row(struct run *run)
     return tt_effect_read(run->arena, item, &run->row) && run->row.state == TT_EFFECT_OPEN;
 }
 
-/* Thousands may wait and rows be large: only the key is kept, and the row read again. */
+/* Queues the run. Thousands of large rows may be queued, so only the key is kept and the row is
+ * read again later. */
 static void wait_for_turn(struct run *run)
 {
     run->key = tt_map_key(run->effects->by_key, run->key);
@@ -319,7 +319,8 @@ static void give_back(struct run *run)
     }
 }
 
-/* The newest version holds everything that was committed before we asked. */
+/* Starts the call if this server still leads and the row is unchanged. After the read index, the
+ * newest version contains everything committed before it. */
 static void confirmed(struct tt_read_op *op)
 {
     struct run *run = op->ctx;
@@ -360,11 +361,12 @@ static void claimed(struct tt_propose_op *op)
     } else if (is_final(op->code) || !is_ours(run)) {
         end(run);
     } else {
-        give_back(run); /* it may commit yet: claimed anew, or found to be changed */
+        give_back(run); /* it may still commit; the retry reads the row again */
     }
 }
 
-/* An earlier leader may have begun: from now on it is ours, and the effector asks first. */
+/* Writes this leader's term to the row and marks it as repeated, because an earlier leader may have
+ * started the call. */
 static void claim(struct run *run)
 {
     struct tt_err err;
@@ -389,7 +391,7 @@ static void pump(struct tt_effects *effects, struct class_lane *lane)
             continue;
         }
         uint64_t pause_ms = 1000 / lane->effector->starts_per_s;
-        /* What might have begun since the last tick may begin now. */
+        /* Starts that were allowed since the last tick may be used now. */
         lane->next_start_ms =
             tt_u64_max(lane->next_start_ms, now - tt_u64_min(now, TICK_MS)) + pause_ms;
         if (run->row.term == run->term) {
@@ -400,7 +402,7 @@ static void pump(struct tt_effects *effects, struct class_lane *lane)
     }
 }
 
-/* Its time is over, or nobody waits for it any more: it is to end soon. */
+/* Cancels the running call of a run, at most once. */
 static void cancel(struct run *run)
 {
     if (tt_sm_state(&run->sm) == RUNNING && !atomic_load(&run->is_ended) && !run->is_cancelled) {
@@ -410,7 +412,7 @@ static void cancel(struct run *run)
     }
 }
 
-/* ---- what there is to do ---- */
+/* ---- finding work ---- */
 
 static struct run *new_run(struct tt_effects *effects, const struct tt_item *item)
 {
@@ -429,7 +431,7 @@ static struct run *new_run(struct tt_effects *effects, const struct tt_item *ite
     return run;
 }
 
-/* Nobody here can do it: told at once, or its object would wait for ever. */
+/* Fails an effect whose class has no effector, so that its object does not wait forever. */
 static void refuse(struct run *run)
 {
     char *text = tt_arena_printf(run->arena, "this server does no effects of class %.*s",
@@ -443,7 +445,7 @@ static void refuse(struct run *run)
     record(run);
 }
 
-/* Too many at once: it stays in the store, and a tick looks again. */
+/* Drops a run that exceeds the limits. The row stays in the store, and a later scan finds it. */
 static void put_off(struct run *run)
 {
     run->effects->is_scan_due = true;
@@ -479,7 +481,7 @@ static void offer(struct tt_effects *effects, struct tt_str key)
         return;
     }
     int r = tt_map_set(effects->by_key, run->key, run, NULL);
-    TT_ASSERT(r == TT_OK); /* there is room */
+    TT_ASSERT(r == TT_OK); /* the limit was checked above */
     tt_list_push_back(&effects->runs, &run->link);
     if (run->lane == NULL) {
         refuse(run);
@@ -491,18 +493,19 @@ static void offer(struct tt_effects *effects, struct tt_str key)
     pump(effects, run->lane);
 }
 
-/* A step of a look at all rows, which goes on later where it was when there is no room for more. */
+/* Scans the next chunk of effect rows. The scan pauses at RUNS_MAX and later resumes at the same
+ * key. */
 static void scan(struct tt_effects *effects)
 {
     TT_AUTO(tt_version) version = tt_store_version(effects->config.store);
     TT_AUTO(tt_scan) rows = NULL;
     if (effects->scanned.len == 0) {
-        effects->is_scan_due = false; /* who is put off from here on asks for another look */
+        effects->is_scan_due = false; /* a run deferred from now on requests another scan */
         tt_buf_c(&effects->scanned, "t/" TT_EFFECT_TABLE "/");
     }
     int r = tt_scan_new(version, tt_buf_view(&effects->scanned), TT_STR("t/" TT_EFFECT_TABLE "0"),
                         0, &rows, NULL);
-    TT_ASSERT(r == TT_OK); /* the version's own revision is always there */
+    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
     tt_loop_mark(effects->loop, "effects: look for open ones");
     for (size_t i = 0; i < SCAN_STEP && tt_map_count(effects->by_key) < RUNS_MAX; i++) {
         const struct tt_item *item = tt_scan_next(rows);
@@ -511,7 +514,7 @@ static void scan(struct tt_effects *effects)
             return;
         }
         tt_buf_str(&effects->scanned, item->key);
-        tt_buf_char(&effects->scanned, '\0'); /* the smallest key behind it */
+        tt_buf_char(&effects->scanned, '\0'); /* the smallest key after it */
         offer(effects, item->key);
     }
 }
@@ -525,7 +528,7 @@ static void look_after(struct run *run, uint64_t now)
     if (is_called && now >= run->deadline_ms && !run->is_cancelled) {
         cancel(run);
     } else if (is_called && run->is_cancelled && now > run->deadline_ms + CANCEL_MS) {
-        run->deadline_ms = now; /* said once in a while */
+        run->deadline_ms = now; /* rate-limits the warning */
         TT_LOG(TT_LOG_WARN, "effects", "a cancelled call does not end",
                TT_F_C("class", run->lane->effector->class), TT_F_STR("name", run->key));
     } else if (state == DELAYED) {
@@ -562,7 +565,7 @@ static void on_tick(struct tt_timer *timer)
 
 /* ---- leadership ---- */
 
-/* What waits is somebody else's now; what runs ends soon, and says so. */
+/* Ends the queued and delayed runs and cancels the running calls, after a change of leadership. */
 static void let_go(struct tt_effects *effects)
 {
     struct tt_list *next;
@@ -580,7 +583,7 @@ static void let_go(struct tt_effects *effects)
 }
 
 struct lead_msg {
-    struct tt_msg msg;          /* runs on_lead, which frees it */
+    struct tt_msg msg;          /* runs on_leadership, which frees it */
     struct tt_effects *effects; /* borrowed */
     uint64_t term;              /* 0: lost */
 };
@@ -604,7 +607,7 @@ void tt_effects_lead(struct tt_effects *effects, uint64_t term)
     lead->effects = effects;
     lead->term = term;
     if (tt_mailbox_post_answer(tt_loop_mailbox(effects->loop), &lead->msg) != TT_OK) {
-        tt_free(lead); /* it stops */
+        tt_free(lead); /* the dispatcher is stopping */
     }
 }
 
@@ -612,7 +615,7 @@ struct offer_msg {
     struct tt_msg msg;          /* runs on_offer, which frees it */
     struct tt_effects *effects; /* borrowed */
     size_t key_size;            /* bytes */
-    char key[];                 /* of the row, without a NUL */
+    char key[];                 /* of the row; not NUL-terminated */
 };
 
 static void on_offer(struct tt_msg *msg)
@@ -630,7 +633,7 @@ void tt_effects_offer(struct tt_effects *effects, struct tt_str key)
     offered->key_size = key.len;
     memcpy(offered->key, key.ptr, key.len);
     if (tt_mailbox_post_answer(tt_loop_mailbox(effects->loop), &offered->msg) != TT_OK) {
-        tt_free(offered); /* it stops */
+        tt_free(offered); /* the dispatcher is stopping */
     }
 }
 
@@ -649,7 +652,7 @@ size_t tt_effects_running(const struct tt_effects *effects)
     return atomic_load(&effects->running);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void loop_started(void *ctx)
 {
@@ -665,7 +668,8 @@ static void loop_started(void *ctx)
     }
 }
 
-/* Calls end first: what they hold may keep the loop alive. */
+/* Closes the effectors once the dispatcher is stopping and every call has ended, because calls may
+ * hold loop handles. */
 static void maybe_close(struct tt_effects *effects)
 {
     if (!effects->is_stopping || atomic_load(&effects->running) > 0 || !effects->is_ticking ||

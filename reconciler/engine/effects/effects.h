@@ -1,12 +1,14 @@
-/* The dispatcher of effects: does what plans have committed, on a loop of its own.
+/* The effect dispatcher executes committed effects on its own loop.
  *
- *   offered → waits for room in its class → claimed (a row of an earlier leader) → confirmed (this
- *   server still leads, the row still stands) → the effector's → result committed
+ *   offered → queued in its class → claimed (if an earlier leader owned the row) → confirmed
+ *   (still the leader, row unchanged) → executed by the effector → result committed
  *
- * A leader first takes over every intent that an earlier one has left open, and tells effectors
- * that those may have been done. Losing the leadership ends what runs; the next leader goes on.
- * Ownership: keeps everything in the config but the effectors, which it frees. Thread: new and free
- * from the owner; the rest from any. Errors: told in the effects' rows. */
+ * A new leader claims every intent that an earlier leader left open and marks it as possibly
+ * executed. Losing leadership cancels running calls; the next leader resumes them.
+ *
+ * Ownership: keeps everything in the config except the effectors, which it frees.
+ * Thread: new and free on the owner's thread; the other functions on any thread.
+ * Errors: recorded in the effect rows. */
 #ifndef RECONCILER_ENGINE_EFFECTS_EFFECTS_H
 #define RECONCILER_ENGINE_EFFECTS_EFFECTS_H
 
@@ -18,27 +20,28 @@ enum { TT_EFFECTORS_MAX = 32 };
 
 struct tt_effects;
 struct tt_effects_config {
-    const char *name;                /* of the thread, at most 15 bytes */
-    struct tt_store *store;          /* keeps, as the others */
+    const char *name;                /* thread name, at most 15 bytes */
+    struct tt_store *store;          /* kept, like all pointers here */
     struct tt_proposer *proposer;    /* commits claims and results */
-    struct tt_cluster *cluster;      /* asked whether this server still leads */
-    const struct tt_clock *clock;    /* of deadlines */
-    const struct tt_pass_seal *seal; /* opens Secrets for effectors; NULL: there are none */
-    const struct tt_sealer *sealer;  /* of what effectors remember; NULL: there is no key */
+    struct tt_cluster *cluster;      /* confirms that this server still leads */
+    const struct tt_clock *clock;    /* for deadlines */
+    const struct tt_pass_seal *seal; /* decrypts Secrets for effectors; may be NULL */
+    const struct tt_sealer *sealer;  /* encrypts effector state; NULL: no key */
     struct tt_str actor;             /* SPIFFE identity that commits */
-    struct tt_effector *effectors[TT_EFFECTORS_MAX]; /* taken, on failure as well */
-    size_t effector_count;                           /* of effectors */
+    struct tt_effector *effectors[TT_EFFECTORS_MAX]; /* taken, even on failure */
+    size_t effector_count;
 };
 int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **ret_effects,
                    struct tt_err *err) TT_MUST_USE;
-void tt_effects_free(struct tt_effects *effects); /* NULL is fine */
-/* This server leads in `term` (0: no more). */
+void tt_effects_free(struct tt_effects *effects); /* accepts NULL */
+/* Notifies the dispatcher that this server leads in `term`, or no longer leads if term is 0. */
 void tt_effects_lead(struct tt_effects *effects, uint64_t term);
-/* A row of the table has changed in a version that is published: does it need anybody? When it is
- * gone, its call is cancelled. */
+/* Notifies the dispatcher that an effect row changed in a published version. An open effect is
+ * queued; the call of a deleted row is cancelled. */
 void tt_effects_offer(struct tt_effects *effects, struct tt_str key);
-/* Says what they would do, for plans of the API: leader or not, and without a row. */
+/* Returns the previewer that the API uses for plans. It works on followers too and writes no
+ * rows. */
 struct tt_forecaster *tt_effects_forecaster(struct tt_effects *effects);
-size_t tt_effects_running(const struct tt_effects *effects); /* calls of effectors, for metrics */
+size_t tt_effects_running(const struct tt_effects *effects); /* running calls, for metrics */
 
 #endif

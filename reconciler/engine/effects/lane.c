@@ -1,15 +1,16 @@
-/* A share stands in the lane's turns exactly while it has something waiting and room of its own. */
+/* A share is in the lane's ready list exactly while it has a waiting entry and is below its
+ * limit. */
 #include "reconciler/engine/effects/lane.h"
 
 #include "base/mem.h"
 
 struct lane_share {
-    struct tt_list link;    /* lane.ready */
+    struct tt_list link;    /* in lane->ready */
     struct lane *lane;      /* borrowed */
     char *name;             /* owned */
     struct tt_list waiting; /* entries, oldest first */
     uint32_t running;       /* entries taken and not ended */
-    uint32_t count;         /* of all entries; the share goes with the last one */
+    uint32_t count;         /* all entries; the share is freed with the last */
 };
 
 static void share_free(void *value)
@@ -59,7 +60,7 @@ bool lane_join(struct lane *lane, struct lane_entry *entry, struct tt_str ns)
         tt_list_init(&share->link);
         tt_list_init(&share->waiting);
         int r = tt_map_set(lane->shares, ns, share, NULL);
-        TT_ASSERT(r == TT_OK); /* there are no more shares than entries */
+        TT_ASSERT(r == TT_OK); /* there are never more shares than entries */
     }
     if (share->count == LANE_SHARE_ENTRIES_MAX) {
         return false;

@@ -1,8 +1,9 @@
-/* Turns in a class of effects: so many at a time, so many of them for one namespace, and namespaces
- * take turns. Whose targets hang waits for itself, not others for it.
+/* A lane is the fair queue of one effect class. It limits concurrent calls in total and per
+ * namespace and serves namespaces round-robin, so hung targets delay only their own namespace.
  *
- * Ownership: entries are the caller's, embedded in what waits. Thread: one. Errors: false when the
- * lane, or a namespace in it, has too many entries. */
+ * Ownership: the caller owns the entries and embeds them in its own structs.
+ * Thread: one.
+ * Errors: lane_join returns false if the lane or the namespace has too many entries. */
 #ifndef RECONCILER_ENGINE_EFFECTS_LANE_H
 #define RECONCILER_ENGINE_EFFECTS_LANE_H
 
@@ -11,29 +12,30 @@
 
 enum { LANE_SHARE_ENTRIES_MAX = 1024 };
 
-struct lane_share; /* the part that one namespace has */
+struct lane_share; /* the queue of one namespace */
 struct lane {
-    struct tt_map *shares; /* owned: namespace → share */
-    struct tt_list ready;  /* shares with something that may begin, in turns */
-    size_t count;          /* of all entries */
-    size_t entries_max;    /* of these */
+    struct tt_map *shares; /* owned; namespace to share */
+    struct tt_list ready;  /* shares that can start an entry, round-robin */
+    size_t count;          /* all entries */
+    size_t entries_max;    /* limit of `count` */
     uint32_t running;      /* entries taken and not ended */
-    uint32_t running_max;  /* at a time */
-    uint32_t share_max;    /* of these for one namespace */
+    uint32_t running_max;  /* limit of `running` */
+    uint32_t share_max;    /* running entries per namespace */
 };
 struct lane_entry {
-    struct tt_list place;     /* in its share while it waits */
-    struct lane_share *share; /* from join to quit */
+    struct tt_list place;     /* in its share while waiting */
+    struct lane_share *share; /* set from lane_join to lane_leave */
     bool is_running;          /* taken and not ended */
 };
 
 void lane_init(struct lane *lane, size_t entries_max, uint32_t running_max, uint32_t share_max);
-void lane_fini(struct lane *lane); /* no entry is left */
+void lane_fini(struct lane *lane); /* the lane must be empty */
 bool lane_join(struct lane *lane, struct lane_entry *entry, struct tt_str ns);
-void lane_quit(struct lane_entry *entry); /* whatever it does just now */
-void lane_wait(struct lane_entry *entry); /* behind the others of its namespace */
-/* The next that may begin, which runs from now on; NULL: none, or there is no room. */
+void lane_quit(struct lane_entry *entry); /* in any state */
+void lane_wait(struct lane_entry *entry); /* queues it last in its namespace */
+/* Returns the next entry and marks it as running. Returns NULL if none is waiting or the limits are
+ * reached. */
 struct lane_entry *lane_take(struct lane *lane);
-void lane_ended(struct lane_entry *entry); /* it runs no more */
+void lane_ended(struct lane_entry *entry); /* releases its slot */
 
 #endif

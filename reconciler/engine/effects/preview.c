@@ -1,44 +1,45 @@
-/*   ask ──▶ some of its parts are with effectors ──▶ … ──▶ answered: all, or what time has allowed
+/* A submitted preview sends its items to the effectors and completes when all have finished or its
+ * deadline has passed.
  *
- * Users who ask much leave room for others: each has half of the forecasts and of the calls at a
- * time. A tick ends those that take too long. */
+ * One user gets at most half of the concurrent previews and calls, so a busy user cannot starve the
+ * others. A timer cancels overdue previews. */
 #include "reconciler/engine/effects/preview.h"
 
 #include "reconciler/engine/effects/effects.h"
 
 enum {
-    CALLS_MAX = 32,    /* at a time */
-    USER_PART = 2,     /* one user gets half of them, and of the forecasts */
-    ANSWER_MS = 20000, /* after this a forecast is answered, whatever is missing */
+    CALLS_MAX = 32,    /* concurrent */
+    USER_PART = 2,     /* one user gets half of the calls and previews */
+    ANSWER_MS = 20000, /* then a preview completes with partial results */
     TICK_MS = 100,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
 };
 
 struct asked {
-    struct tt_list link;           /* questions->forecasts */
-    struct tt_forecast *forecast;  /* owned until it is answered */
-    struct tt_forecast_part *next; /* to be asked; NULL: none is left */
-    uint32_t call_count;           /* under way */
+    struct tt_list link;           /* in runner->previews */
+    struct tt_forecast *forecast;  /* owned until it completes */
+    struct tt_forecast_part *next; /* next item to start; NULL: none left */
+    uint32_t call_count;           /* in progress */
     uint64_t deadline_ms;          /* monotonic */
 };
 struct question {
-    struct tt_list link;           /* questions->calls */
+    struct tt_list link;           /* in runner->calls */
     struct questions *to;          /* borrowed */
-    struct asked *asked;           /* borrowed: what it belongs to */
+    struct asked *asked;           /* borrowed */
     struct tt_forecast_part *part; /* borrowed */
-    struct tt_effect_call call;    /* the effector's */
-    bool is_cancelled;             /* the effector was told to end it */
-    atomic_bool is_ended;          /* it did, maybe on a thread of its own */
-    int code;                      /* that it said */
-    char *text;                    /* owned: likewise */
+    struct tt_effect_call call;    /* lent to the effector */
+    bool is_cancelled;             /* `cancel` was called */
+    atomic_bool is_ended;          /* set by tt_effect_done, on any thread */
+    int code;                      /* the effector's result code */
+    char *text;                    /* owned; its result or error message */
     size_t text_size;              /* bytes */
-    struct tt_msg ended;           /* the effector said done */
+    struct tt_msg ended;           /* posted by tt_effect_done */
 };
 
 static void go_on(struct questions *questions);
 
-/* ---- answers ---- */
+/* ---- completion ---- */
 
 static void answer(struct questions *questions, struct asked *asked)
 {
@@ -50,7 +51,7 @@ static void answer(struct questions *questions, struct asked *asked)
         tt_timer_stop(&questions->tick);
     }
     if (tt_mailbox_post_answer(forecast->reply, &forecast->msg) != TT_OK) {
-        tt_forecast_free(forecast); /* whoever asked has stopped */
+        tt_forecast_free(forecast); /* the requester has stopped */
     }
 }
 
@@ -83,16 +84,16 @@ static void said(struct tt_effect_call *call, const struct tt_effect_end *end)
 {
     struct question *question = TT_CONTAINER_OF(call, struct question, call);
     struct tt_str text = end->code == TT_OK ? end->result : end->message;
-    TT_ASSERT(!atomic_exchange(&question->is_ended, true)); /* said once */
+    TT_ASSERT(!atomic_exchange(&question->is_ended, true)); /* tt_effect_done is called once */
     question->code = end->code;
     question->text = tt_str_xdup(text);
     question->text_size = text.len;
     question->ended.run = call_ended;
     int r = tt_mailbox_post_answer(tt_loop_mailbox(question->to->loop), &question->ended);
-    TT_ASSERT(r == TT_OK); /* the loop stays while there are calls */
+    TT_ASSERT(r == TT_OK); /* the loop outlives running calls */
 }
 
-/* ---- questions ---- */
+/* ---- calls ---- */
 
 static void begin(struct questions *questions, struct asked *asked)
 {
@@ -123,10 +124,10 @@ static void begin(struct questions *questions, struct asked *asked)
     effector->start(effector, &question->call);
 }
 
-/* What one user has under way. */
+/* The work in progress for one user. */
 struct share {
-    uint32_t forecasts; /* not answered yet */
-    uint32_t calls;     /* of effectors */
+    uint32_t forecasts;
+    uint32_t calls;
 };
 
 static struct share share_of(const struct questions *questions, struct tt_str user)
@@ -142,7 +143,7 @@ static struct share share_of(const struct questions *questions, struct tt_str us
     return share;
 }
 
-/* Each forecast in turn: what there is room for begins, and what is complete is answered. */
+/* Starts as many calls as the limits allow and completes the finished previews. */
 static void go_on(struct questions *questions)
 {
     struct tt_list *next;
@@ -159,7 +160,7 @@ static void go_on(struct questions *questions)
     }
 }
 
-/* What has not begun does not, and what runs ends soon. */
+/* Skips the remaining items of overdue previews and cancels their running calls. */
 static void end_overdue(struct questions *questions, uint64_t now_ms)
 {
     struct tt_list *next;
@@ -187,7 +188,7 @@ static void on_tick(struct tt_timer *timer)
     go_on(questions);
 }
 
-/* ---- asking ---- */
+/* ---- submission ---- */
 
 static void on_asked(struct tt_msg *msg)
 {
@@ -221,7 +222,8 @@ static int ask(struct tt_forecaster *forecaster, struct tt_forecast *forecast)
     return r;
 }
 
-/* The question as text, which the effectors' thread parses when its turn has come. */
+/* Serializes a request into a new preview item. The effectors' thread parses it when the call
+ * starts. */
 static int keep(struct tt_forecast *forecast, const struct tt_effect_question *question,
                 struct tt_forecast_part **ret_part, struct tt_err *err)
 {
@@ -279,7 +281,7 @@ static int add(struct tt_forecaster *forecaster, struct tt_forecast *forecast,
     return TT_OK;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void questions_init(struct questions *questions, const struct tt_effects_config *config,
                     struct tt_loop *loop)

@@ -1,7 +1,8 @@
-/* What effectors say would happen, for forecasts (api/admission/preview.h): calls without a row.
+/* Runs previews (api/admission/preview.h): effector calls that have no row and no side effects.
  *
- * Ownership: a value inside of whoever has the effectors. Thread: the effectors' loop, but for the
- * forecaster, which any may call. Errors: each part of a forecast has its own. */
+ * Ownership: embedded in the owner of the effectors.
+ * Thread: the effectors' loop; any thread may call the previewer.
+ * Errors: each item of a preview has its own result code. */
 #ifndef RECONCILER_ENGINE_EFFECTS_PREVIEW_H
 #define RECONCILER_ENGINE_EFFECTS_PREVIEW_H
 
@@ -9,25 +10,25 @@
 
 #include "reconciler/engine/effects/effector.h"
 
-enum { QUESTIONS_FORECASTS_MAX = 32 }; /* at a time: each may hold a large plan for seconds */
+enum { QUESTIONS_FORECASTS_MAX = 32 }; /* concurrent; each may hold a large plan for seconds */
 
 struct questions {
-    struct tt_forecaster forecaster;        /* what others ask */
-    const struct tt_effects_config *config; /* kept: who the effectors are, and what they read */
-    struct tt_loop *loop;                   /* kept; theirs */
-    struct tt_list forecasts;               /* that are not answered yet */
-    atomic_uint held;                       /* forecasts that were taken and not given back */
-    struct tt_list calls;                   /* of effectors, under way */
-    uint32_t call_count;                    /* of calls */
-    struct tt_timer tick;                   /* while there are forecasts */
-    bool is_stopping;                       /* nothing begins any more */
+    struct tt_forecaster forecaster;        /* the public interface */
+    const struct tt_effects_config *config; /* kept; provides the effectors */
+    struct tt_loop *loop;                   /* kept; the effectors' loop */
+    struct tt_list forecasts;               /* previews in progress */
+    atomic_uint held;                       /* previews accepted and not yet returned */
+    struct tt_list calls;                   /* effector calls in progress */
+    uint32_t call_count;
+    struct tt_timer tick;                   /* runs while there are previews */
+    bool is_stopping;                       /* no new calls start */
 };
-/* Before anybody asks. */
+/* Initializes the runner. Call it before the previewer is used. */
 void questions_init(struct questions *questions, const struct tt_effects_config *config,
                     struct tt_loop *loop);
-void questions_open(struct questions *questions); /* once the loop runs */
-void questions_stop(struct questions *questions); /* what is asked ends soon */
+void questions_open(struct questions *questions); /* on the running loop */
+void questions_stop(struct questions *questions); /* cancels all previews */
 bool questions_are_done(const struct questions *questions);
-void questions_close(struct questions *questions); /* all are done */
+void questions_close(struct questions *questions); /* requires preview_runner_is_idle */
 
 #endif

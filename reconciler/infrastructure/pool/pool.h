@@ -1,6 +1,8 @@
-/* One pass over a ServerPool: what it has found; shared by the files pool_*.c.
+/* The state of one pass over a ServerPool, shared by the pool_*.c files.
  *
- * Ownership: lies in the pass's arena. Thread: the plan's. Errors: those of passes (pass.h). */
+ * Ownership: allocated in the pass's arena.
+ * Thread: the reconciling thread.
+ * Errors: see pass.h. */
 #ifndef RECONCILER_INFRASTRUCTURE_POOL_POOL_H
 #define RECONCILER_INFRASTRUCTURE_POOL_POOL_H
 
@@ -8,82 +10,87 @@
 #include "reconciler/infrastructure/pool/pool_decide.h"
 
 #define POOL_GROUP "infra.tutti.dev"
-#define POOL_LABEL "infra.tutti.dev/pool" /* of all that a pool makes: its name */
+#define POOL_LABEL "infra.tutti.dev/pool" /* on a pool's objects: the pool's name */
 enum { POOL_MEMBERS_MAX = 256, POOL_MANNERS = 2 };
-/* Fields that say how a server or its software is looked after: a pool changes them in place. */
+/* Server and Software fields that a pool updates in place, without replacing the member. */
 extern const char *const pool_manners[POOL_MANNERS];
 
-/* What is asked of a member, to know whether it works. */
+/* A member's health check. */
 struct member_check {
-    int64_t port;       /* 0: none */
-    struct tt_str path; /* at that port; may be empty */
-    bool has_agent;     /* its node must be ready */
+    int64_t port;       /* 0: no port check */
+    struct tt_str path; /* HTTP path; may be empty */
+    bool has_agent;     /* its Node must be ready */
 };
-/* A server of the pool with what belongs to it, all of one name. */
+/* A Server of the pool and its dependent objects, which share its name. */
 struct member {
-    struct tt_view server;     /* the Server: there is one */
-    struct tt_view software;   /* the Software; its item is NULL when there is none */
-    struct tt_view backend;    /* the LoadBalancerBackend; likewise */
-    struct tt_str name;        /* of all three */
-    struct tt_str address;     /* "": not known yet */
-    struct tt_str message;     /* what it waits for, or what is wrong; may be empty */
-    struct tt_str since;       /* when its step began: a time as text */
-    struct tt_str health;      /* of its port, as found last: Healthy, Unhealthy; may be empty */
+    struct tt_view server;     /* always exists */
+    struct tt_view software;   /* item is NULL if there is no Software */
+    struct tt_view backend;    /* item is NULL if there is no LoadBalancerBackend */
+    struct tt_str name;
+    struct tt_str address;     /* "" until known */
+    struct tt_str message;     /* progress or error; may be empty */
+    struct tt_str since;       /* start of the current step, as text */
+    struct tt_str health;      /* last port check: Healthy, Unhealthy or empty */
     struct tt_str failure;     /* why its health check fails; may be empty */
-    bool is_well;              /* it answers its health checks, if it has any */
-    bool is_health_known;      /* the last is certain */
-    bool is_new_step;          /* it was at another one before */
-    uint64_t unnamed_ms;       /* since when no record names it, as it is to leave; 0: one may */
-    int64_t place;             /* which of the pool's templates it is made from; POOL_NOWHERE */
-    struct member_check check; /* the pool's; of one that is outdated, the one that it had */
-    struct pool_member is;     /* what is decided by */
+    bool is_well;              /* passes its health checks, if any */
+    bool is_health_known;      /* is_healthy is certain */
+    bool is_new_step;          /* the step changed in this pass */
+    uint64_t unnamed_ms;       /* when it was removed from DNS; 0: not yet */
+    int64_t place;             /* index of its template, or POOL_NO_LOCATION */
+    struct member_check check; /* the pool's; an outdated member keeps its old one */
+    struct pool_member is;     /* input of pool_decide */
 };
 struct pool {
     struct tt_pass *pass;    /* borrowed */
     struct tt_view view;     /* the ServerPool */
-    struct tt_object object; /* its copy, for status and finalizers */
-    yyjson_val *spec;        /* of view */
-    struct tt_view records;  /* the DNSRecordSet of its name; its item is NULL when there is none */
-    bool are_records_stale;  /* this pass changes them, or was refused to */
-    yyjson_val *checked;     /* what a health check has just found out; NULL: nothing new */
-    struct member *members;  /* by name */
-    size_t count;            /* of members */
+    struct tt_object object; /* mutable copy, for status and finalizers */
+    yyjson_val *spec;        /* borrowed from view */
+    struct tt_view records;  /* the DNSRecordSet; item is NULL if there is none */
+    bool are_records_stale;  /* this pass changed them, or failed to */
+    yyjson_val *checked;     /* new health check results, or NULL */
+    struct member *members;  /* sorted by name */
+    size_t count;
 };
 enum { POOL_NOWHERE = -1 };
 
-/* pool_members.c: finds the members, and where each is. */
+/* pool_members.c: Loads the members and determines the step of each. */
 int pool_see_members(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 bool pool_owns(const struct pool *pool, const struct tt_view *view);
-bool pool_is_behind(const struct tt_view *view);          /* its status is of an earlier spec */
-bool pool_has_ip(const struct member *member);            /* rather than a name, or nothing */
-struct tt_str pool_farewell(const struct member *member); /* what one that leaves waits for */
-/* As text, to the millisecond, since patience is counted from it; "": 0. */
+bool pool_is_behind(const struct tt_view *view);          /* the status is for an older spec */
+bool pool_has_ip(const struct member *member);            /* not a host name, and not empty */
+struct tt_str pool_farewell(const struct member *member); /* what a leaving member waits for */
+/* Formats a time with millisecond precision, because grace periods are measured from it. Returns ""
+ * for 0. */
 struct tt_str pool_time(const struct pool *pool, uint64_t ms);
-extern const char *const pool_step_names[]; /* by enum pool_step, as the status tells them */
-void pool_look_again(const struct pool *pool, uint64_t after_ms); /* at the latest */
+extern const char *const pool_step_names[]; /* status names, by enum pool_step */
+void pool_look_again(const struct pool *pool, uint64_t after_ms); /* keeps an earlier requeue */
 
-/* The templates of its servers: spec.server, and those of spec.elsewhere. NULL behind the last. */
+/* Returns a Server template: spec.server for index 0, then spec.additionalLocations, then NULL. */
 yyjson_val *pool_place(const struct pool *pool, size_t index);
-/* The one with the fewest servers, as long as it can make them; NULL: all have failed to. */
+/* Returns the template with the fewest Servers among those that can create machines, or NULL if all
+ * have failed. */
 yyjson_val *pool_best_place(const struct pool *pool);
 
-/* pool_check.c: whether members answer. What an ended check has told; what is known of a member, of
- * which `known` is the last status; that those are asked who should answer. */
+/* pool_check.c: pool_load_checks loads the results of a completed health check. pool_load_health
+ * determines a member's health, given its last status entry `known`. pool_sync_checks keeps a check
+ * running for the members that should respond. */
 int pool_see_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_see_health(struct pool *pool, struct member *member, yyjson_val *known,
                     struct tt_err *err) TT_MUST_USE;
 int pool_keep_checking(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 
-/* pool_make.c: objects of the pool. A new server; what a member lacks for its next step; the
- * records of those that serve, but for the member at `but` (POOL_NOBODY: all). */
+/* pool_create.c: pool_create_server adds a Server. pool_advance creates or updates the objects for
+ * a member's next step. pool_sync_records publishes the serving members in DNS, except the one at
+ * index `excluded` (or POOL_NO_MEMBER). */
 int pool_make_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
 int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err) TT_MUST_USE;
 bool pool_wants_records(const struct pool *pool);
-/* The name server leads to all that serve, and not to the member that is to leave. */
+/* Reports whether DNS resolves to all serving members and no longer to the one at index
+ * `leaving`. */
 bool pool_names_others(const struct pool *pool, int64_t leaving);
-/* Others may still have its address from when it was named, and ask it. Told first when no record
- * names it any more: that time counts from then. */
+/* Reports whether clients may still have the member's address cached. The TTL counts from the first
+ * call, so call this only once the address has been removed from DNS. */
 bool pool_is_remembered(const struct pool *pool, struct member *member);
 
 #endif

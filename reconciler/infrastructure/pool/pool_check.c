@@ -1,9 +1,9 @@
-/* Health checks of a pool: one effect asks all servers that can be expected to answer, and ends
- * when the health of one changes (reconciler/provider/check.c). What it found out stays in the
- * pool's status, for the next one begins with it. Agents report by themselves, as nodes of their
- * server's name; they are looked at once a period.
+/* Health checks of a ServerPool. One effect probes all Servers that should respond and completes
+ * when the health of one changes (reconciler/provider/check.c). The results are stored in the
+ * pool's status and seed the next check. Agents report as Nodes named after their Server; those
+ * Nodes are read once per period.
  *
- * Doubt fails nobody: who has not been checked yet counts as it was. */
+ * A member that has not been checked yet keeps its previous state. */
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -17,7 +17,7 @@ static yyjson_val *wish_of(const struct pool *pool)
     return yyjson_obj_get(pool->spec, "healthCheck");
 }
 
-/* ---- what is known ---- */
+/* ---- results ---- */
 
 int pool_see_checks(struct pool *pool, struct tt_err *err)
 {
@@ -54,8 +54,9 @@ static int see_agent(struct pool *pool, const struct member *member, bool *ret_i
     return r;
 }
 
-/* One that is outdated is asked what it was before, since what is new may take the new software.
- * But a port or an agent that the pool does not ask for any more is asked of nobody. */
+/* Returns the member's health check. An outdated member keeps its previous check, because the new
+ * one may require the new software. A port or agent check that the pool has removed applies to no
+ * member. */
 static struct member_check check_of(const struct pool *pool, const struct member *member,
                                     yyjson_val *known)
 {
@@ -89,7 +90,7 @@ int pool_see_health(struct pool *pool, struct member *member, yyjson_val *known,
     return r;
 }
 
-/* ---- asking ---- */
+/* ---- probing ---- */
 
 static bool is_asked(const struct member *member)
 {
@@ -114,7 +115,7 @@ static yyjson_mut_val *servers_of(const struct pool *pool, yyjson_mut_doc *doc)
     return servers;
 }
 
-/* NULL in *ret: nobody is to be asked. */
+/* Builds the check request. *ret is NULL if there is nothing to probe. */
 static int request_of(const struct pool *pool, yyjson_mut_val **ret, struct tt_err *err)
 {
     yyjson_val *wish = wish_of(pool);
@@ -136,15 +137,15 @@ static int request_of(const struct pool *pool, yyjson_mut_val **ret, struct tt_e
     return *ret != NULL ? TT_OK : TT_TOO_LARGE(err, "the health check list");
 }
 
-/* Each check counts from the beginning: it lasts until it can have found out that somebody fails,
- * or works. */
+/* Returns the effect's timeout. Each check counts from zero, so it must last long enough to reach
+ * either threshold. */
 static uint32_t lasting_ms(const struct pool *pool)
 {
     int64_t failures = tt_json_get_i64(wish_of(pool), "failureThreshold", 1);
     int64_t successes = tt_json_get_i64(wish_of(pool), "successThreshold", 1);
     int64_t rounds = 1 + (failures > successes ? failures : successes);
     int64_t all_ms = rounds * tt_json_get_i64(wish_of(pool), "periodSeconds", 1) * 1000;
-    return (uint32_t)(all_ms > CHECK_MS ? all_ms : CHECK_MS); /* at most 101 hours: the schema */
+    return (uint32_t)(all_ms > CHECK_MS ? all_ms : CHECK_MS); /* the schema limits this to 101 hours */
 }
 
 int pool_keep_checking(struct pool *pool, struct tt_err *err)
@@ -165,6 +166,6 @@ int pool_keep_checking(struct pool *pool, struct tt_err *err)
         tt_json_equal(check.request, yyjson_val_mut_copy(pool->object.doc, row.request))) {
         return TT_OK;
     }
-    pool_look_again(pool, AGAIN_MS); /* others are to be asked: it ends first */
+    pool_look_again(pool, AGAIN_MS); /* the request changed: cancel the check first */
     return tt_effect_forget(pool->pass, &pool->view, CHECK, err);
 }

@@ -1,16 +1,15 @@
-/* ServerPool: keeps as many servers at work as it should have, and replaces those that fail:
+/* The ServerPool controller keeps the desired number of Servers serving and replaces failed ones:
  *
- *   Server made → Software installed → LoadBalancerBackend up → DNS records changed, and forgotten
- *   by others if the old one still works → only then it leaves: no new requests, its connections
- *   end → its Server is deleted
+ *   Server created → Software installed → LoadBalancerBackend up → DNS records updated
+ *   → TTL expired, if the old member still works → old member drained → its Server deleted
  *
- * Each arrow is a pass that reads what the objects say and writes the next ones (pool_make.c). All
- * that a pass must know of earlier ones lies in the pool's status, which it writes in the same
- * transaction: whoever leads goes on from there, and never does a step twice. pool_decide.c says
- * who is made and who leaves.
+ * Each arrow is a pass that reads the objects' status and writes the next objects (pool_create.c).
+ * All state between passes is in the pool's status, written in the same transaction, so a new
+ * leader resumes there and never repeats a step. pool_decide.c chooses when to add a member and
+ * which one to remove.
  *
- * Failure: a step that fails is told by the object that it waits for, which tries again; the pool
- * repeats its words. Nobody leaves meanwhile. */
+ * Failure: the object that a step waits for reports the error and retries; the pool copies its
+ * message. No member is removed in the meantime. */
 #include "lib/json/build.h"
 #include "model/object/deletion.h"
 #include "reconciler/engine/condition.h"
@@ -20,7 +19,7 @@
 enum { REFUSED_AGAIN_MS = 5000 };
 #define FINALIZER "infra.tutti.dev/serverpool"
 
-/* ---- who leaves ---- */
+/* ---- removing members ---- */
 
 static int take_away(struct pool *pool, const struct tt_view *view, struct tt_err *err)
 {
@@ -29,7 +28,7 @@ static int take_away(struct pool *pool, const struct tt_view *view, struct tt_er
                : tt_pass_delete(pool->pass, view, -1, err);
 }
 
-/* Its requests end first; then it goes with what is installed. */
+/* Drains the member by deleting its backend, then deletes its Software and Server. */
 static int see_off(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     if (member->backend.item != NULL) {
@@ -78,7 +77,7 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
                       TT_IN(member->check.has_agent)));
 }
 
-/* What their status says is not about what the pool wants of them now. */
+/* Reports whether the DNSRecordSet's status does not yet reflect the pool's desired records. */
 static bool are_records_behind(const struct pool *pool)
 {
     const struct tt_view *records = &pool->records;
@@ -86,7 +85,7 @@ static bool are_records_behind(const struct pool *pool)
            (records->item != NULL && tt_view_is_deleting(records));
 }
 
-/* All servers are as they should be, which `ready` says; but nobody may find them. */
+/* Sets `ready` to False if the Servers are ready but their DNS records are not. */
 static void heed_records(const struct pool *pool, struct tt_condition *ready)
 {
     const struct tt_view *records = &pool->records;
@@ -105,7 +104,8 @@ static void heed_records(const struct pool *pool, struct tt_condition *ready)
     *ready = (struct tt_condition){"Ready", "False", reason, text != NULL ? tt_str_c(text) : why};
 }
 
-/* The pool is ready when as many serve as should, nobody else is left, and its records hold. */
+/* Sets the Ready condition: true if exactly the desired members exist and serve, and their records
+ * are ready. */
 static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
     int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
@@ -147,21 +147,21 @@ static int tell(struct pool *pool, struct tt_err *err)
               : TT_TOO_LARGE(err, "the pool status");
 }
 
-/* ---- the plan ---- */
+/* ---- reconciling ---- */
 
 static int let_go(struct pool *pool, struct tt_err *err)
 {
     return tt_pass_remove_finalizer(pool->pass, &pool->view, &pool->object, FINALIZER, err);
 }
 
-/* The name server leads to others first, and nobody remembers that it led to this one; from then on
- * the status says that it leaves. */
+/* Moves the chosen member to the Leaving step once DNS resolves only to the others and cached
+ * responses have expired. */
 static void let_leave(struct pool *pool, int64_t leaving)
 {
     struct member *member = leaving != POOL_NOBODY ? &pool->members[leaving] : NULL;
     for (size_t i = 0; i < pool->count; i++) {
         if ((int64_t)i != leaving) {
-            pool->members[i].unnamed_ms = 0; /* it stays, or is named again */
+            pool->members[i].unnamed_ms = 0; /* not leaving, or published again */
         }
     }
     if (member != NULL && !pool_names_others(pool, leaving)) {
@@ -176,7 +176,8 @@ static void let_leave(struct pool *pool, int64_t leaving)
     }
 }
 
-/* The status names it in the same transaction: a plan that has not seen it yet cannot commit. */
+/* Creates a Server and lists it in the status in the same transaction, so a pass that has not seen
+ * it cannot commit. */
 static int make_another(struct pool *pool, struct tt_err *err)
 {
     int r = pool_make_server(pool, err);
@@ -190,7 +191,7 @@ static int make_another(struct pool *pool, struct tt_err *err)
     return r;
 }
 
-/* What it wants to make is refused, by a quota or a rule: that is told, and the rest goes on. */
+/* Turns a rejection by a quota or by validation into an Event, so that the pass continues. */
 static int see_refusal(struct pool *pool, int r, struct tt_err *err)
 {
     if (r != TT_EINVALID && r != TT_EFORBIDDEN) {
@@ -232,7 +233,7 @@ static int plan_pool(struct pool *pool, struct tt_err *err)
 {
     bool is_going = tt_view_is_deleting(&pool->view);
     if (is_going && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
-        return TT_OK; /* all stays; after the garbage collector the pool owns nothing, and goes */
+        return TT_OK; /* the garbage collector orphans the members first */
     }
     int r = pool_see_checks(pool, err);
     if (r == TT_OK) {
@@ -260,7 +261,7 @@ static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass,
     return r == TT_OK ? plan_pool(&pool, err) : r;
 }
 
-/* What a pool makes has its label. */
+/* Enqueues the pool named in the label of a changed object. */
 static void pool_observe(struct tt_controller *self, const struct tt_change *change,
                          const struct tt_object_ref *ref, struct tt_observer *observer)
 {

@@ -1,11 +1,10 @@
-/* The objects that a pool makes. A Server belongs to the pool, and its Software and its
- * LoadBalancerBackend belong to it: should somebody delete the Server, the garbage collector takes
- * them along. */
+/* Creates and updates a pool's objects. The pool owns each Server, and the Server owns its Software
+ * and LoadBalancerBackend, so the garbage collector deletes them with the Server. */
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
-/* Named `name`, or after the pool where that is empty. */
+/* Builds an object's metadata. If `name` is empty, the name is generated from the pool's. */
 static yyjson_mut_val *metadata_of(const struct pool *pool, yyjson_mut_doc *doc, struct tt_str name,
                                    const struct tt_view *owner, const char *owner_kind)
 {
@@ -70,8 +69,8 @@ static int join(struct pool *pool, const struct member *member, struct tt_err *e
     return create(pool, POOL_GROUP, "loadbalancerbackends", doc, root, err);
 }
 
-/* A machine that was made anew may have another address, and the pool another port. One that is
- * outdated listens where it did: the new port is that of its successor. */
+/* Updates the backend, because a recreated machine may have a new address and the pool a new port.
+ * An outdated member keeps its port: the new one applies to its replacement. */
 static int stay_joined(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     struct tt_object object;
@@ -91,24 +90,24 @@ static int stay_joined(struct pool *pool, const struct member *member, struct tt
     return tt_pass_update(pool->pass, &member->backend, &object, TT_PART_MAIN, err);
 }
 
-/* Neither has the field, or both have it alike. */
+/* Reports whether both values are absent or equal. */
 static bool is_same(yyjson_val *a, yyjson_val *b)
 {
     return a == b || yyjson_equals(a, b);
 }
 
-/* What the template says no more goes, too: then the default counts again. */
+/* Copies a field from the template, or removes it so that the default applies. */
 static bool put_manner(struct tt_object *object, yyjson_mut_val *spec, const char *name,
                        yyjson_val *wanted)
 {
     if (wanted == NULL) {
-        (void)tt_json_remove(spec, tt_str_c(name)); /* absent is fine */
+        (void)tt_json_remove(spec, tt_str_c(name)); /* may be absent */
         return true;
     }
     return tt_json_put(object->doc, spec, tt_str_c(name), yyjson_val_mut_copy(object->doc, wanted));
 }
 
-/* Of a Server or a Software that is made from the template. */
+/* Copies the template's mutable fields to a Server or Software. */
 static int keep_manners(struct pool *pool, const struct tt_view *view, yyjson_val *template,
                         struct tt_err *err)
 {
@@ -145,7 +144,7 @@ int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err 
         return r;
     }
     bool may_join = member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING;
-    /* Never on one that has served: that would change all of them at once. */
+    /* Never install on a member that has served: that would change all members simultaneously. */
     if (member->is.step == POOL_INSTALLING && member->software.item == NULL) {
         return make_software(pool, member, err);
     }
@@ -157,14 +156,13 @@ int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err 
 
 /* ---- records ---- */
 
-/* The records are of type A. */
+/* Reports whether the member has an IPv4 address, as A records require. */
 static bool has_v4(const struct member *member)
 {
     return pool_has_ip(member) && tt_str_find(member->address, ':') < 0;
 }
 
-/* The addresses of those that serve, or may again in a moment; an empty list when there are none.
- */
+/* Lists the addresses of the Serving and Failing members. The list may be empty. */
 static yyjson_mut_val *addresses(const struct pool *pool, int64_t but, yyjson_mut_doc *doc)
 {
     yyjson_mut_val *list = yyjson_mut_arr(doc);
@@ -184,7 +182,7 @@ static int make_records(struct pool *pool, int64_t but, struct tt_err *err)
     yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
     yyjson_mut_val *values = doc != NULL ? addresses(pool, but, doc) : NULL;
     if (values != NULL && yyjson_mut_arr_size(values) == 0) {
-        return TT_OK; /* nobody serves yet */
+        return TT_OK; /* no member serves yet */
     }
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: %, spec: %}",
@@ -197,7 +195,8 @@ static int make_records(struct pool *pool, int64_t but, struct tt_err *err)
     return create(pool, "dns.tutti.dev", "dnsrecordsets", doc, root, err);
 }
 
-/* The last address stays: a name that leads to a server that may come back is better than none. */
+/* Updates the records, but never removes the last address: a server that may recover is better than
+ * none. */
 static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
 {
     struct tt_object object;
@@ -208,13 +207,13 @@ static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
     yyjson_mut_val *values = addresses(pool, but, object.doc);
     yyjson_mut_val *ttl = yyjson_val_mut_copy(object.doc, tt_json_get(pool->spec, "records.ttl"));
     yyjson_val *key = tt_json_get(pool->spec, "records.tsigSecretRef");
-    yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* the zone is the same */
+    yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* same zone */
     if (aws != NULL &&
         !tt_json_set(object.doc, object.root, "spec.aws", yyjson_val_mut_copy(object.doc, aws))) {
         return TT_TOO_LARGE(err, "an object of the pool");
     }
     if (key == NULL) {
-        (void)tt_json_remove_path(object.root, "spec.tsigSecretRef"); /* absent is fine */
+        (void)tt_json_remove_path(object.root, "spec.tsigSecretRef"); /* may be absent */
     } else if (!tt_json_set(object.doc, object.root, "spec.tsigSecretRef",
                             yyjson_val_mut_copy(object.doc, key))) {
         return TT_TOO_LARGE(err, "an object of the pool");
@@ -228,7 +227,8 @@ static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
                : TT_TOO_LARGE(err, "an object of the pool");
 }
 
-/* A DNSRecordSet keeps its place: the old one goes, and a later pass makes another. */
+/* Reports whether an immutable field differs. The DNSRecordSet is then deleted, and a later pass
+ * recreates it. */
 static bool have_records_moved(const struct pool *pool)
 {
     static const char *const fields[] = {"server", "aws.hostedZoneId", "zone", "name"};
@@ -261,7 +261,8 @@ int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err)
                                                : change_records(pool, but, err);
 }
 
-/* "spec.values": the name server may have it any moment; "status.values": it has it. */
+/* Reports whether the member's address is in `values`: "spec.values" (may be published at any time)
+ * or "status.values" (published). */
 static bool is_named(const struct pool *pool, const char *values, const struct member *member)
 {
     size_t i, count;
@@ -281,9 +282,9 @@ bool pool_names_others(const struct pool *pool, int64_t leaving)
     if (!pool_owns(pool, &pool->records) || !member->is.has_served) {
         return true;
     }
-    bool is_wanted = !tt_view_is_deleting(&pool->records); /* else it never names the new ones */
+    bool is_wanted = !tt_view_is_deleting(&pool->records); /* otherwise it never gets the new ones */
     if (is_wanted && pool_is_behind(&pool->records)) {
-        return false; /* what is being written now may name it */
+        return false; /* a pending write may include the member */
     }
     for (size_t i = 0; is_wanted && i < pool->count; i++) {
         const struct member *other = &pool->members[i];
@@ -296,7 +297,7 @@ bool pool_names_others(const struct pool *pool, int64_t leaving)
            tt_view_condition_true(&pool->records, "Ready", NULL);
 }
 
-/* One that has failed answers nobody; and where no record leads to others, nobody takes over. */
+/* There is no wait for a failed member, which serves no clients, or for a pool without records. */
 bool pool_is_remembered(const struct pool *pool, struct member *member)
 {
     uint64_t now_ms = pool->pass->now_ms;

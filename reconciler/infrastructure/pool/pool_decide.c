@@ -24,12 +24,12 @@ enum pool_step pool_step(const struct pool_sight *is)
 }
 
 struct sums {
-    size_t all;       /* members that are not leaving */
-    size_t good;      /* of them, those to keep: not failed, of the template */
-    size_t preparing; /* likewise, those that have yet to serve */
-    size_t serving;   /* likewise, whatever their template, for certain */
-    size_t served;    /* likewise, once at least */
-    size_t stuck;     /* whose machines cannot be made */
+    size_t all;       /* members not leaving; the others are subsets */
+    size_t good;      /* up to date, neither failed nor stuck */
+    size_t preparing; /* have not served yet */
+    size_t serving;   /* known to serve, up to date or not */
+    size_t served;    /* have served at least once */
+    size_t stuck;     /* machine cannot be created */
 };
 
 static bool serves(const struct pool_member *member)
@@ -54,7 +54,8 @@ static struct sums add_up(const struct pool_member *members, size_t count)
     return sums;
 }
 
-/* The higher, the sooner it should go; 0: it should stay unless there are too many. */
+/* Ranks a member for removal, highest first. 0 means that it is removed only if there are too
+ * many. */
 static unsigned badness(const struct pool_member *member)
 {
     if (member->step == POOL_FAILED) {
@@ -66,8 +67,9 @@ static unsigned badness(const struct pool_member *member)
     return member->has_served ? 0 : 1;
 }
 
-/* Do enough others do its work? For one that serves they must serve now. For one that has failed it
- * is enough that its successor has served: if that fails as well, it is the next to be replaced. */
+/* Reports whether enough other members cover for this one. To replace a serving member, they must
+ * be serving now. To replace a failed one, they need only have served: if one fails too, it is
+ * replaced next. */
 static bool may_go(const struct pool_wish *wish, const struct pool_member *member,
                    const struct sums *sums)
 {
@@ -85,7 +87,8 @@ static bool may_go(const struct pool_wish *wish, const struct pool_member *membe
                                        : sums->serving - serves(member) >= wish->replicas;
 }
 
-/* Among equals the one that failed last, then the last by name. */
+/* Reports whether `a` is removed before `b`. Ties go to the latest failure, then to the last
+ * name. */
 static bool goes_first(const struct pool_member *a, const struct pool_member *b)
 {
     return badness(a) != badness(b) ? badness(a) > badness(b) : a->failed_ms >= b->failed_ms;

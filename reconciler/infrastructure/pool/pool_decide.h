@@ -1,11 +1,13 @@
-/* What a ServerPool does next, from what is known of its members: the core of its plan. Golden
- * cases: tests/unit/reconciler/infrastructure.
+/* Chooses a ServerPool's next action from the state of its members. The functions are pure; golden
+ * cases are in tests/unit/reconciler/infrastructure.
  *
- * A member that fails, or is not as the pool wants them now, goes only when others do its work: one
- * is made, gets its requests, and then the old one leaves. One whose machine cannot be made is not
- * given up either: another one is made elsewhere, and the first of them to serve counts. Doubt
- * keeps a member: while nobody knows how it is, it counts as it was. Ownership: plain values.
- * Thread: any. Errors: none. */
+ * A failed or outdated member is removed only after its replacement receives traffic. If a machine
+ * cannot be created, another is created in a different location and the first to serve is kept. A
+ * member of unknown health keeps its previous state.
+ *
+ * Ownership: plain values.
+ * Thread: any.
+ * Errors: none. */
 #ifndef RECONCILER_INFRASTRUCTURE_POOL_POOL_DECIDE_H
 #define RECONCILER_INFRASTRUCTURE_POOL_POOL_DECIDE_H
 
@@ -13,47 +15,47 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Where a member is, in the order in which it gets there. */
+/* A member's lifecycle steps, in order. */
 enum pool_step {
-    POOL_CREATING,   /* its server is being made */
-    POOL_INSTALLING, /* its software is being installed */
-    POOL_JOINING,    /* the load balancer has yet to find that it answers */
+    POOL_CREATING,   /* its Server is being created */
+    POOL_INSTALLING, /* its Software is being installed */
+    POOL_JOINING,    /* waiting for the load balancer's health check */
     POOL_SERVING,
-    POOL_FAILING, /* it served, and does not now: it may come back */
-    POOL_FAILED,  /* it did not in time; it still may, until it is replaced */
-    POOL_LEAVING, /* for good */
+    POOL_FAILING, /* stopped serving; may recover */
+    POOL_FAILED,  /* past the grace period; may recover until replaced */
+    POOL_LEAVING, /* irreversible */
 };
 
 struct pool_sight {
-    bool is_leaving;       /* it was told to, or its server is being deleted */
-    bool is_server_ready;  /* its machine can be used */
-    bool is_installed;     /* so can its software, if it has any */
-    bool is_joined;        /* it gets requests, if there is a load balancer */
-    bool is_known;         /* the last is certain */
-    bool was_failing;      /* when it last was: it was FAILING */
-    bool had_failed;       /* likewise, FAILED */
-    bool has_served;       /* once, at least */
-    bool is_patience_over; /* it has not served for as long as a failure may last */
+    bool is_leaving;       /* chosen for removal, or its Server is being deleted */
+    bool is_server_ready;  /* its machine is usable */
+    bool is_installed;     /* its Software, if any, is ready */
+    bool is_joined;        /* receives traffic, if there is a load balancer */
+    bool is_known;         /* is_joined is certain */
+    bool was_failing;      /* the previous step was FAILING */
+    bool had_failed;       /* the previous step was FAILED */
+    bool has_served;       /* at least once */
+    bool is_patience_over; /* not serving for longer than the grace period */
 };
 enum pool_step pool_step(const struct pool_sight *is);
 
 struct pool_member {
-    enum pool_step step; /* where it is */
-    bool is_outdated;    /* made from another template than the pool has now */
-    bool has_served;     /* once, at least */
-    bool is_doubtful;    /* nobody knows whether it serves */
-    bool is_stuck;       /* its machine cannot be made for long, and may be elsewhere */
-    uint64_t failed_ms;  /* when it began to fail, the last time; 0: never */
+    enum pool_step step;
+    bool is_outdated;    /* created from an older template */
+    bool has_served;     /* at least once */
+    bool is_doubtful;    /* unknown whether it serves */
+    bool is_stuck;       /* creation keeps failing; other locations exist */
+    uint64_t failed_ms;  /* start of its latest failure; 0: never */
 };
 struct pool_wish {
     size_t replicas;      /* members that should serve */
-    size_t preparing_max; /* members made at a time while there are as many as that */
-    bool has_other_place; /* where nothing is known to be stuck */
+    size_t preparing_max; /* concurrent replacements while the pool is full */
+    bool has_other_place; /* a location has no stuck member */
 };
 enum { POOL_NOBODY = -1 };
 struct pool_choice {
-    bool wants_new;  /* another member is to be made */
-    int64_t leaving; /* index of the one that may go now; POOL_NOBODY */
+    bool wants_new;  /* create another member */
+    int64_t leaving; /* index of the member to remove, or POOL_NO_MEMBER */
 };
 struct pool_choice pool_decide(const struct pool_wish *wish, const struct pool_member *members,
                                size_t count);

@@ -1,6 +1,6 @@
-/* A member is a Server with the pool's label and its owner reference; its Software and its
- * LoadBalancerBackend have the same name. What these objects cannot tell (that it has served, since
- * when it fails, that it is to leave) was written into the pool's status by an earlier pass. */
+/* Loads a pool's members. A member is a Server with the pool's label and owner reference, plus the
+ * Software and LoadBalancerBackend of the same name. Its history (whether it has served, when it
+ * began to fail, whether it is leaving) comes from the pool's status. */
 #include "model/schema/format.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
@@ -17,7 +17,7 @@ bool pool_owns(const struct pool *pool, const struct tt_view *view)
            tt_str_eq(uid, tt_view_uid(&pool->view));
 }
 
-/* What the last status said of it; NULL: nothing. */
+/* Returns the member's entry in the last status, or NULL. */
 static yyjson_val *known_of(const struct pool *pool, struct tt_str name)
 {
     size_t i, count;
@@ -36,7 +36,7 @@ static bool was_at(yyjson_val *known, enum pool_step step)
     return tt_str_eq_c(tt_json_get_str(known, "step"), pool_step_names[step]);
 }
 
-/* ---- as its objects say ---- */
+/* ---- observed state ---- */
 
 const char *const pool_manners[POOL_MANNERS] = {"driftPolicy", "timeoutSeconds"};
 
@@ -49,7 +49,7 @@ static bool is_manner(struct tt_str field)
     return is;
 }
 
-/* Fields that say which machine it is. */
+/* Counts the fields whose change requires a replacement. */
 static size_t count_fields(yyjson_val *spec)
 {
     size_t count = yyjson_obj_size(spec);
@@ -59,7 +59,7 @@ static size_t count_fields(yyjson_val *spec)
     return count;
 }
 
-/* Every field of the template is as the object has it, which has `more` further ones. */
+/* Reports whether `spec` has the template's immutable fields and exactly `more` others. */
 static bool is_made_from(yyjson_val *template, yyjson_val *spec, size_t more)
 {
     size_t i, count;
@@ -82,7 +82,7 @@ yyjson_val *pool_place(const struct pool *pool, size_t index)
                : yyjson_arr_get(yyjson_obj_get(pool->spec, "additionalLocations"), index - 1);
 }
 
-/* Members that fail count twice, those that are leaving not at all. */
+/* Failed members count twice, and leaving members do not count. */
 yyjson_val *pool_best_place(const struct pool *pool)
 {
     yyjson_val *best = NULL, *place;
@@ -123,11 +123,11 @@ static bool is_outdated(const struct pool *pool, const struct member *member)
     struct tt_str balancer = tt_json_get_str(pool->spec, "loadBalancer.name");
     if (member->backend.item != NULL &&
         !tt_str_eq(tt_view_str(&member->backend, "spec.loadBalancer"), balancer)) {
-        return true; /* a backend keeps its balancer */
+        return true; /* a backend's load balancer is immutable */
     }
     return member->place == POOL_NOWHERE ||
            (has_software && !is_made_from(software, yyjson_obj_get(member->software.root, "spec"),
-                                          1 /* the server's name */)) ||
+                                          1 /* spec.server */)) ||
            (!has_software && software != NULL && member->is.has_served);
 }
 
@@ -137,7 +137,7 @@ bool pool_is_behind(const struct tt_view *view)
                                      tt_view_i64(view, "metadata.generation", 0);
 }
 
-/* Ready, for what it asks for now. */
+/* Reports whether the object is ready for its current spec. */
 static bool is_ready(const struct tt_view *view)
 {
     return view->item != NULL && tt_view_condition_true(view, "Ready", NULL) &&
@@ -150,9 +150,9 @@ static struct tt_str said(const struct tt_view *view, const char *member)
     return tt_json_get_str(condition, member);
 }
 
-/* Nobody can say whether it works: the load balancer does not answer. Or there is none, its own
- * checks do not say that it fails, and its provider cannot ask, or its Server or Software was
- * changed and has yet to be looked at. */
+/* Reports whether it is unknown if the member works. With a load balancer, that is when the load
+ * balancer does not respond. Without one, the member passes its health checks, but its provider
+ * cannot be reached or its Server or Software has an unreconciled change. */
 static bool is_in_doubt(const struct member *member, bool has_balancer)
 {
     if (has_balancer) {
@@ -172,7 +172,7 @@ static struct pool_sight look_at(const struct pool *pool, const struct member *m
     bool has_served = member->is.has_served;
     bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
                         is_ready(&member->software) ||
-                        (has_served && member->software.item == NULL); /* its successor gets it */
+                        (has_served && member->software.item == NULL); /* its replacement gets it */
     return (struct pool_sight){
         .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
         .is_server_ready = is_server_ready,
@@ -202,7 +202,7 @@ struct tt_str pool_farewell(const struct member *member)
                : TT_STR("its machine is being deleted");
 }
 
-/* In the words of what it waits for. */
+/* Returns the message of the object that the member waits for. */
 static struct tt_str message_of(const struct member *member)
 {
     switch (member->is.step) {
@@ -229,7 +229,7 @@ static struct tt_str message_of(const struct member *member)
     return TT_STR("");
 }
 
-/* ---- in time ---- */
+/* ---- timing ---- */
 
 struct tt_str pool_time(const struct pool *pool, uint64_t ms)
 {
@@ -246,7 +246,8 @@ void pool_look_again(const struct pool *pool, uint64_t after_ms)
     }
 }
 
-/* Its provider has said for long that it cannot make the machine, and there are other places. */
+/* Reports whether machine creation has failed for the whole grace period and other locations
+ * exist. */
 static bool is_stuck(struct pool *pool, const struct member *member, uint64_t patience_ms)
 {
     uint64_t since_ms = 0;
@@ -263,8 +264,8 @@ static bool is_stuck(struct pool *pool, const struct member *member, uint64_t pa
     return true;
 }
 
-/* Nothing speaks against it, but the load balancer has yet to get it, or to check it: the pool had
- * none before, or it has lost its servers. A successor would have to wait for the same. */
+/* Reports whether a healthy member only waits for the load balancer to add or check it, because the
+ * load balancer is new or has lost its backends. A replacement would have to wait as well. */
 static bool awaits_balancer(const struct pool *pool, const struct member *member)
 {
     struct tt_str reason = said(&member->backend, "reason");
@@ -276,16 +277,16 @@ static bool awaits_balancer(const struct pool *pool, const struct member *member
            tt_str_eq_c(reason, "Joining") || tt_str_eq_c(reason, "Starting");
 }
 
-/* Since when it has not served, if it does not; how long that may last decides about it. */
+/* Determines the member's step, from its observed state and how long it has been failing. */
 static void judge(struct pool *pool, struct member *member, yyjson_val *known)
 {
     uint64_t now = pool->pass->now_ms, failed_ms = 0;
     uint64_t patience_ms = (uint64_t)tt_json_get_i64(pool->spec, "failureSeconds", 0) * 1000;
     struct pool_sight sight = look_at(pool, member, known);
     bool was_failing = sight.was_failing || sight.had_failed;
-    (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* none: never */
+    (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* absent: never */
     (void)tt_time_parse(tt_json_get_str(known, "dnsRemovalTime"),
-                        &member->unnamed_ms); /* likewise */
+                        &member->unnamed_ms); /* absent: never */
     uint64_t end_ms = (was_failing ? failed_ms : now) + patience_ms;
     sight.is_patience_over = now >= end_ms && (sight.had_failed || !awaits_balancer(pool, member));
     member->is.step = pool_step(&sight);

@@ -1,6 +1,8 @@
-/* One pass over a Stack: what it has found and decided so far; shared by the files stack_*.c.
+/* The state of one pass over a Stack, shared by the stack_*.c files.
  *
- * Ownership: lies in the pass's arena. Thread: the plan's. Errors: those of passes (pass.h). */
+ * Ownership: allocated in the pass's arena.
+ * Thread: the reconciling thread.
+ * Errors: see pass.h. */
 #ifndef RECONCILER_INFRASTRUCTURE_STACK_STACK_H
 #define RECONCILER_INFRASTRUCTURE_STACK_STACK_H
 
@@ -9,15 +11,15 @@
 #include "model/stack/retention.h"
 #include "reconciler/engine/drift.h"
 
-/* Where a resource is; status.resources tells it under these names. */
+/* A resource's step, as reported in status.resources. */
 enum stack_step {
-    STACK_WAITING,  /* for others to be ready, or for a value */
-    STACK_CREATING, /* in this very pass, as the next */
+    STACK_WAITING,  /* for a dependency or a value */
+    STACK_CREATING, /* in this pass, like UPDATING */
     STACK_UPDATING,
-    STACK_REPLACING,   /* the old object goes first */
-    STACK_PROGRESSING, /* it is as wanted and not ready yet */
+    STACK_REPLACING,   /* the old object is deleted first */
+    STACK_PROGRESSING, /* up to date but not ready yet */
     STACK_READY,
-    STACK_DRIFTED, /* somebody changed it, and that is only told */
+    STACK_DRIFTED, /* drift is only reported */
     STACK_FAILED,
     STACK_DELETING,
 };
@@ -25,68 +27,69 @@ struct stack_state {
     struct tt_str name;       /* of the resource */
     struct tt_str kind;       /* of its object */
     struct tt_object_ref ref; /* of its object */
-    enum stack_step step;     /* where it is */
-    struct tt_str message;    /* what it waits for, or what is wrong; may be empty */
-    struct tt_str waits_for;  /* the resource that is not ready; "": none */
-    bool is_complete;  /* written in this pass, and nothing is to follow: others may use it */
-    bool is_behind;    /* it is not as the spec wants it yet: what is read from it will change */
-    bool is_drifted;   /* somebody changed it; its turn to be put back has not come */
-    bool is_repairing; /* it was put back and is not ready again yet */
-    bool is_refused;   /* FAILED, by a rule or a quota, which may let it in in a moment */
+    enum stack_step step;
+    struct tt_str message;    /* progress or error; may be empty */
+    struct tt_str waits_for;  /* the dependency that is not ready, or "" */
+    bool is_complete;  /* written in this pass and usable immediately */
+    bool is_behind;    /* not up to date: values read from it will change */
+    bool is_drifted;   /* drifted, and waiting for a repair slot */
+    bool is_repairing; /* repaired but not ready again yet */
+    bool is_refused;   /* FAILED by admission or a quota; may be transient */
 };
 struct stack_pass {
     struct tt_pass *pass;        /* borrowed */
     struct tt_view view;         /* the Stack */
-    struct tt_str key;           /* of the Stack, as the engine has it */
-    struct tt_stack_id id;       /* its name */
-    yyjson_val *spec;            /* the one in force; NULL: none is, as while it is deleted */
-    struct tt_graph graph;       /* of that spec */
-    struct tt_stack_world world; /* of both; its arena holds one resource at a time */
-    struct tt_map *memories;     /* of the controller; borrowed; stack_memory.h */
-    bool *is_known;              /* by the index of parts; NULL: nothing is */
-    struct stack_state *states;  /* of parts by their index, then of what is taken down */
-    size_t state_count;          /* of states in use */
+    struct tt_str key;           /* the engine's queue key */
+    struct tt_stack_id id;
+    yyjson_val *spec;            /* the active spec; NULL if none, as during deletion */
+    struct tt_graph graph;       /* of the active spec */
+    struct tt_stack_world world; /* its arena holds one resource at a time */
+    struct tt_map *memories;     /* borrowed from the controller; stack_memory.h */
+    bool *is_known;              /* cached as ready, by resource index; may be NULL */
+    struct stack_state *states;  /* by resource index, then those being deleted */
+    size_t state_count;
     int64_t generation;          /* of the Stack */
-    int64_t good;                /* newest generation that was ready as a whole; 0: none */
-    struct tt_str failure;       /* of this generation: `good` is in force; "": it has not failed */
-    bool is_back;                /* that, or an outer stack is on such a way and has said so here */
-    bool has_moved;       /* a row names another object: what it left goes in the next pass */
-    bool is_awaiting;     /* something would go, and stays until an outer stack is up */
-    size_t ready_count;   /* parts that are READY */
-    size_t settled_count; /* parts that nothing is to be done about: those, and DRIFTED */
+    int64_t good;                /* last fully ready generation; 0: none */
+    struct tt_str failure;       /* why this generation was rolled back, or "" */
+    bool is_back;                /* this Stack or a parent Stack is rolling back */
+    bool has_moved;       /* a resource changed objects: prune the old one next pass */
+    bool is_awaiting;     /* deletions wait for a parent Stack */
+    size_t ready_count;   /* READY resources */
+    size_t settled_count; /* READY or DRIFTED resources */
 };
 
-extern const char *const stack_step_names[]; /* by enum stack_step */
-/* A message that lives as long as the pass. */
+extern const char *const stack_step_names[]; /* indexed by enum stack_step */
+/* Formats a message that is valid until the end of the pass. */
 struct tt_str stack_say(const struct stack_pass *plan, const char *fmt, ...) TT_PRINTF(2, 3);
-/* Room for one more object and its rows; TT_EBUSY: commit, then plan again. */
+/* Checks that the pass can write another object and its rows. TT_EBUSY makes the engine commit and
+ * reconcile again. */
 int stack_check_room(const struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
-/* As a DELETE that waits for what the object owns. *ret_gone: it goes with this very plan.
- * *ret_needed: why it stays for now, since others need it; "": it does not. */
+/* Deletes an object with foreground propagation. Sets *ret_deleted if this pass removes it. If
+ * other objects still need it, leaves it and sets *ret_needed to the reason, otherwise to "". */
 int stack_delete_object(struct stack_pass *plan, const struct tt_item *item, bool *ret_gone,
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 
-/* stack_up.c: makes the resources of the graph as they should be, those first that others need. */
+/* stack_up.c: Applies the graph's resources in dependency order. */
 int stack_bring_up(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
-/* stack_down.c: takes down what it has made and is not in the graph, those last that others
- * need. *ret_left: how many are not gone yet. */
+/* stack_down.c: Deletes inventory objects that are not in the graph, in reverse dependency order.
+ * Sets *ret_left to the number that remain. */
 int stack_take_down(struct stack_pass *plan, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
-/* stack_history.c: finds the spec that is in force, its generation, good and failure. */
+/* stack_history.c: Selects the active spec and sets `generation`, `last_ready` and `failure`. */
 int stack_choose_spec(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
-/* Keeps a spec that has come up as a whole, gives up one that has failed. */
+/* Saves a revision once the spec is fully ready, or starts a rollback if it has failed. */
 int stack_judge(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
-/* The stack goes: a later one of its name must not find the old specs. The garbage collector does
- * not take them when the stack is to leave what depends on it. */
+/* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
+ * them. The garbage collector would leave them after an orphan deletion. */
 int stack_forget_history(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
-/* What the last status told of the resource; NULL: nothing. */
+/* Returns the resource's entry in the last status, or NULL. */
 yyjson_val *stack_told(const struct stack_pass *plan, struct tt_str name);
-/* Since when the resource is in this step, or waits for this one, in wall clock; 0: since this
- * pass. */
+/* Returns the wall-clock time at which the resource entered its step or began to wait for its
+ * current dependency, or 0 if that was in this pass. */
 uint64_t stack_since(const struct stack_pass *plan, const struct stack_state *state);
-/* Since when this generation of the spec is worked on, in wall clock. */
+/* Returns the wall-clock time at which work on this generation began. */
 uint64_t stack_begun(const struct stack_pass *plan);
-/* stack_status.c: tells all of it. idle: why nothing is done, since the spec cannot be read, or is
- * suspended; "": something is. */
+/* stack_status.c: Writes the status. `idle` is the reason why nothing is reconciled (an invalid or
+ * suspended spec), or "". */
 int stack_write_status(struct stack_pass *plan, struct tt_str idle, struct tt_err *err) TT_MUST_USE;
 
 #endif

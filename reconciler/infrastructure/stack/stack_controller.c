@@ -1,14 +1,15 @@
-/* Stack: makes what it lists, in the order of needs, and keeps it so.
+/* The Stack controller applies a Stack's resources in dependency order and keeps them in their
+ * desired state.
  *
- *   finalizer → graph of the spec → bring up, needs first → once all is settled: take down what is
- *   not listed any more → status
- *   deleted: take everything down in reverse → let go of the finalizer
+ *   add finalizer → build graph → apply → once settled, prune unlisted objects → status
+ *   deleted: delete everything in reverse order → remove the finalizer
  *
- * Objects carry a mark that wakes the stack when they change. What it waits for beside them (an
- * object that is another's, a value outside of the stack) is looked at again after AGAIN_MS;
- * once all is ready, a value outside that has changed is found after KEPT_AGAIN_MS.
- * Failure: a pass that is full commits what it has and goes on; whoever leads next finds the rest
- * undone and does it, for each object commits together with the row that remembers it. */
+ * Managed objects carry an annotation that enqueues their Stack when they change. Other
+ * dependencies (an object with another owner, a value outside the Stack) are polled every POLL_MS,
+ * or every RESYNC_MS once everything is ready.
+ *
+ * Failure: a full pass commits its writes and continues in the next one. A new leader resumes the
+ * remaining work, because each object commits together with its inventory row. */
 #include <stdarg.h>
 
 #include "model/stack/settled.h"
@@ -17,17 +18,17 @@
 #include "reconciler/infrastructure/stack/stack_reading.h"
 
 enum { AGAIN_MS = 2000, KEPT_AGAIN_MS = 30000, WRITES_OF_ONE = 4, SAY_MAX = 1024 };
-enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* of one resource at a time */
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
-    struct tt_controller base;    /* what the engine sees; freed with it */
+    struct tt_controller base;    /* the embedded engine controller */
     struct tt_map *memories;      /* owned; stack_memory.h */
-    struct stack_reading reading; /* of the Stack that is being brought up */
-    size_t stack_count;           /* in the cluster */
+    struct stack_reading reading; /* the parsed Stack that is being applied */
+    size_t stack_count;           /* Stacks in the cluster */
 };
 
-/* ---- what its files share ---- */
+/* ---- shared helpers ---- */
 
 struct tt_str stack_say(const struct stack_pass *plan, const char *fmt, ...)
 {
@@ -49,18 +50,18 @@ int stack_check_room(const struct stack_pass *plan, struct tt_err *err)
     return is_full ? TT_FAIL(err, TT_EBUSY, "the rest follows in the next pass") : TT_OK;
 }
 
-/* Only what a controller looks after has made other objects that must go first. */
+/* Only objects that have a controller own dependents that must be deleted first. */
 static enum tt_propagation propagation_of(const struct tt_object *object)
 {
     return object->kind->has_generation ? TT_PROPAGATE_FOREGROUND : TT_PROPAGATE_BACKGROUND;
 }
 
-/* An inner stack that is about to be deleted has to know whether anybody has asked for that, and
- * what it says of its own resources by now. */
+/* Annotates a nested Stack that is about to be deleted with whether this is a rollback, and with
+ * the latest retention settings of its resources. */
 static int tell_inner(const struct stack_pass *plan, struct tt_object *inner, struct tt_err *err)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(inner->root, "metadata.annotations");
-    (void)tt_json_remove(annotations, TT_STR(TT_STACK_BACK)); /* absent is fine */
+    (void)tt_json_remove(annotations, TT_STR(TT_STACK_BACK)); /* may be absent */
     if (plan->is_back &&
         !tt_json_put_str(inner->doc, annotations, TT_STR(TT_STACK_BACK), TT_STR("true"))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
@@ -115,12 +116,12 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     return tt_item_json(pass->seal, item, arena, ret_text);
 }
 
-/* *ret_changed: the object was written, which wakes it again. */
+/* Adds the finalizer. Sets *ret_changed if it wrote the Stack, which requeues it. */
 static int hold(struct stack_pass *plan, bool *ret_changed, struct tt_err *err)
 {
     struct tt_object object;
     *ret_changed = false;
-    if (tt_view_has_finalizer(&plan->view, FINALIZER)) { /* without a copy of a large stack */
+    if (tt_view_has_finalizer(&plan->view, FINALIZER)) { /* avoids copying a large Stack */
         return TT_OK;
     }
     int r = tt_pass_edit(plan->pass, &plan->view, &object, err);
@@ -157,8 +158,9 @@ static int make_states(struct stack_pass *plan, struct tt_err *err)
     return TT_OK;
 }
 
-/* For plans (model/stack/settled.h); all is ready. That is not "as the spec wants it" where drift is
- * ignored or an earlier spec is in force. A pass that is full leaves it to the next. */
+/* Records for `tuttictl plan` that the Stack matches its spec (model/stack/settled.h). A ready
+ * Stack may not match if drift is ignored or during a rollback. A full pass leaves this to the next
+ * one. */
 static int note_settled(struct stack_pass *plan, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf id;
@@ -215,8 +217,8 @@ static int go_up(struct stack_pass *plan, struct tt_err *err)
     return r == TT_OK ? stack_write_status(plan, TT_STR(""), err) : r;
 }
 
-/* An earlier spec is in force, but what its user has said last of an object, that it is protected
- * or to stay, counts all the same. */
+/* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot
+ * delete those objects. */
 static void heed_last_wish(struct stack_pass *plan)
 {
     struct tt_issues issues;
@@ -227,7 +229,7 @@ static void heed_last_wish(struct stack_pass *plan)
                                            .spec = yyjson_obj_get(plan->view.root, "spec")};
     tt_issues_init(&issues, plan->pass->arena);
     if (tt_graph_read(&source, &issues, &last, NULL) != TT_OK) {
-        return; /* nothing has come of it */
+        return; /* an invalid spec was never applied */
     }
     for (uint32_t i = 0; i < plan->graph.part_count; i++) {
         struct tt_part *part = &plan->graph.parts[i];
@@ -237,7 +239,8 @@ static void heed_last_wish(struct stack_pass *plan)
     }
 }
 
-/* The same of what the newest spec does not list: rows know what was said of it before. */
+/* Keeps `protect` and `Retain` from the inventory during a rollback, for objects that the newest
+ * spec does not list. */
 static int heed_rows(struct stack_pass *plan, struct tt_err *err)
 {
     struct tt_inventory inventory = {0};
@@ -286,7 +289,7 @@ static int plan_spec(struct stack_pass *plan, struct tt_err *err)
     return go_up(plan, err);
 }
 
-/* Nobody is left to keep it: its rows go, its objects stay. */
+/* Removes the inventory of a Stack that no longer exists. Its objects remain. */
 static int forget_all(struct stack_pass *plan, struct tt_err *err)
 {
     struct tt_inventory inventory;
@@ -301,7 +304,7 @@ static int plan_view(struct stack_pass *plan, struct tt_err *err)
 {
     bool is_changed = false;
     if (plan->view.item == NULL) {
-        (void)tt_map_remove(plan->memories, plan->key); /* there may be none */
+        (void)tt_map_remove(plan->memories, plan->key); /* may be absent */
         return forget_all(plan, err);
     }
     if (plan->view.root == NULL) {
@@ -327,7 +330,7 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
                                 .resource = TT_STR(TT_STACK_PLURAL)};
-    TT_ASSERT(plan != NULL); /* a fresh arena has room for it */
+    TT_ASSERT(plan != NULL); /* fits in a fresh arena */
     *plan = (struct stack_pass){.pass = pass, .key = key, .memories = controller->memories};
     if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
         return TT_OK;
@@ -346,11 +349,11 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     if (r != TT_EBUSY || plan->view.item == NULL) {
         return r;
     }
-    int relied = tt_pass_rely(pass, &plan->view, err); /* what is there commits against this spec */
+    int relied = tt_pass_rely(pass, &plan->view, err); /* partial work commits against this spec */
     return relied != TT_OK ? relied : r;
 }
 
-/* ---- what wakes it ---- */
+/* ---- watches ---- */
 
 static void observe_marked(struct tt_observer *observer, const struct tt_item *item)
 {
@@ -374,13 +377,13 @@ static void stack_observe(struct tt_controller *self, const struct tt_change *ch
         controller->stack_count += change->prev == NULL;
         controller->stack_count -= change->item == NULL;
     }
-    if (controller->stack_count > 0) { /* a Stack that is seen later looks at all it has */
+    if (controller->stack_count > 0) { /* a new Stack checks all its objects anyway */
         observe_marked(observer, change->item);
         observe_marked(observer, change->prev);
     }
 }
 
-/* Memories say themselves which version they hold for. */
+/* The caches survive a reset, because each records the store version for which it is valid. */
 static void stack_reset(struct tt_controller *self)
 {
     ((struct stack_controller *)self)->stack_count = 0;

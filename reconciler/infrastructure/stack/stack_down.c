@@ -1,40 +1,42 @@
-/* What the stack has made and does not want any more goes in reverse: a resource once nothing is
- * left that needed it. What has nothing to wait for goes at once, and with the same plan what it
- * needed. An object that others took over meanwhile, or that is retained, stays and is
- * only forgotten. A row goes after its object is gone, so that nothing is forgotten early.
+/* Prunes the objects that a Stack no longer lists, in reverse dependency order. An object that
+ * needs no finalization is deleted immediately, and its dependencies in the same pass. An object
+ * that is retained, or that has a new owner, is only removed from the inventory. An inventory row
+ * is removed only once its object is deleted.
  *
- * When a spec has failed, nobody has asked for anything to be deleted: what it had taken over is
- * let go, and what it protects stays the stack's, for the next spec to list or to give up.
+ * A rollback is not a request to delete anything: objects that the failed spec adopted are
+ * released, and protected objects remain in the Stack until the next spec lists or removes them.
  *
- * An inner stack waits with all this as the outer one does: until that is up with its new spec, or
- * with an earlier one again, which may list what has left the inner one. */
+ * A nested Stack defers pruning until its parent has applied the new spec or has rolled back,
+ * because the earlier spec may list the objects again. */
 #include <stdlib.h>
 
 #include "reconciler/infrastructure/stack/stack.h"
 
 enum { STACKS_DEEP_MAX = 8 };
 
-/* One that is to go. */
+/* An inventory entry to prune. */
 struct leaving {
     struct tt_holding *holding; /* borrowed */
-    uint32_t dependents;        /* of those that are to go as well */
-    bool is_gone;               /* with this plan, or before */
-    bool is_kept;               /* it stays, and nothing waits for it */
-    bool is_held;               /* one that stays needs it */
-    struct tt_str needed;       /* why it stays; "": it does not */
+    uint32_t dependents;        /* among the entries to prune */
+    bool is_gone;               /* in this pass or earlier */
+    bool is_kept;               /* not deleted, and blocks nothing */
+    bool is_held;               /* a kept entry depends on it */
+    struct tt_str needed;       /* why it is not deleted, or "" */
 };
 
-/* Its object is wanted by a resource of another name: only the row goes. */
+/* Reports whether a resource of another name manages the object, so that only the row is
+ * removed. */
 static bool is_kept_elsewhere(const struct stack_pass *plan, const struct tt_holding *holding)
 {
     return tt_graph_part_of(&plan->graph, &holding->ref) != NULL;
 }
 
-/* The resource had moved on from its object, and has come back: its own row tells of it, too. */
+/* Checks whether the resource has returned to this former object, which its current row then tracks
+ * too. */
 static int check_taken_back(const struct stack_pass *plan, const struct tt_holding *holding,
                             bool *ret_taken, struct tt_err *err)
 {
-    ptrdiff_t at = tt_str_find(holding->name, '@'); /* as stack_up.c names them */
+    ptrdiff_t at = tt_str_find(holding->name, '@'); /* named by stack_up.c */
     struct tt_holding own = {.item = NULL};
     int r = at > 0 ? tt_holding_get(plan->pass->version, plan->world.arena, &plan->id,
                                     tt_str_head(holding->name, (size_t)at), &own, err)
@@ -51,7 +53,7 @@ static bool is_current(const struct stack_pass *plan, const struct tt_holding *h
 
 static int forget(struct stack_pass *plan, const struct tt_holding *holding, struct tt_err *err)
 {
-    if (tt_pass_has_written(plan->pass, holding->item->key)) { /* a resource has taken it over */
+    if (tt_pass_has_written(plan->pass, holding->item->key)) { /* a resource has adopted it */
         return TT_FAIL(err, TT_EBUSY, "a row has just been written: the next pass sees the rest");
     }
     return tt_pass_remove_row(plan->pass, TT_STR(TT_STACK_TABLE), holding->id, err);
@@ -68,21 +70,21 @@ static int release(struct stack_pass *plan, const struct tt_holding *holding,
         return r;
     }
     (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
-                         TT_STR(TT_STACK_MARK)); /* it is there */
+                         TT_STR(TT_STACK_MARK)); /* known to exist */
     tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Released", "%.*s %.*s stays",
                   TT_STR_ARG(holding->kind), TT_STR_ARG(holding->ref.name));
     r = tt_pass_update(plan->pass, &view, &object, TT_PART_MAIN, err);
     return r == TT_OK ? forget(plan, holding, err) : r;
 }
 
-/* The stack itself is deleted, and was told to leave everything in place. */
+/* Reports whether the Stack is being deleted with deletionPolicy: Retain. */
 static bool is_leaving_all(const struct stack_pass *plan)
 {
     return tt_view_is_deleting(&plan->view) &&
            tt_str_eq_c(tt_view_str(&plan->view, "spec.deletionPolicy"), "Retain");
 }
 
-/* As one that is protected: what it needs stays with it. */
+/* Keeps a dependency of a kept object, and in turn its own dependencies. */
 static int keep_held(struct leaving *leaving)
 {
     leaving->is_kept = true;
@@ -90,9 +92,9 @@ static int keep_held(struct leaving *leaving)
     return TT_OK;
 }
 
-/* ---- what an outer stack may want again ---- */
+/* ---- waiting for parent Stacks ---- */
 
-/* As far as it brings its resources: what it does not want any more goes then. */
+/* Reports whether all of the Stack's resources are Ready or Drifted, which is when it prunes. */
 static bool is_settled(const struct tt_view *stack)
 {
     yyjson_val *resource;
@@ -108,7 +110,7 @@ static bool is_settled(const struct tt_view *stack)
     return true;
 }
 
-/* It has not written yet what it wants of that inner one now. */
+/* Reports whether the Stack has not yet applied its current spec to the nested Stack. */
 static bool is_behind(const struct tt_view *stack, struct tt_str inner)
 {
     yyjson_val *resource;
@@ -130,7 +132,7 @@ static bool is_behind(const struct tt_view *stack, struct tt_str inner)
                tt_view_i64(stack, "metadata.generation", 0);
 }
 
-/* It may go back to an earlier spec, or is on its way there. */
+/* Reports whether the Stack may still roll back, or is rolling back. */
 static bool may_go_back(const struct tt_view *stack)
 {
     int64_t generation = tt_view_i64(stack, "metadata.generation", 0);
@@ -140,8 +142,8 @@ static bool may_go_back(const struct tt_view *stack)
            (tt_view_i64(stack, "status.failedGeneration", 0) != generation || !is_settled(stack));
 }
 
-/* Any of the outer stacks, from the next one outwards, may want again what is to go. Doubt says
- * yes; when this one itself goes, so does all. */
+/* Reports whether any ancestor Stack may need the pruned objects again. Returns true if uncertain,
+ * and false if this Stack is itself being deleted. */
 static bool has_undecided_outer(const struct stack_pass *plan)
 {
     struct tt_view stack = plan->view;
@@ -168,9 +170,9 @@ static bool has_undecided_outer(const struct stack_pass *plan)
     return true;
 }
 
-/* ---- what is protected in an inner stack ---- */
+/* ---- protection in nested Stacks ---- */
 
-/* Bounded by the documents' depth, in which inner stacks lie. */
+/* Reports whether the spec protects any resource. The document's depth bounds the recursion. */
 static bool says_protect(yyjson_val *stack)
 {
     yyjson_val *resource;
@@ -186,7 +188,8 @@ static bool says_protect(yyjson_val *stack)
     return false;
 }
 
-/* Of what it has made, whatever its spec says by now. Doubt says yes. */
+/* Reports whether the Stack's inventory has a protected object, regardless of its current spec.
+ * Returns true if uncertain. */
 static bool has_protected(const struct stack_pass *plan, const struct tt_object_ref *stack,
                           unsigned depth)
 {
@@ -205,7 +208,8 @@ static bool has_protected(const struct stack_pass *plan, const struct tt_object_
     return is_any;
 }
 
-/* The inner stack itself may not have heard yet what the spec that failed has last said of it. */
+/* Reports whether the entry is a nested Stack with a protected resource. Also checks the failed
+ * spec, which may not have reached the nested Stack yet. */
 static bool holds_protected(const struct stack_pass *plan, const struct tt_holding *holding,
                             yyjson_val *object)
 {
@@ -225,7 +229,7 @@ static bool holds_protected(const struct stack_pass *plan, const struct tt_holdi
     return says_protect(object) || has_protected(plan, &holding->ref, 0);
 }
 
-/* ---- one that is to go ---- */
+/* ---- pruning one entry ---- */
 
 enum fate { DELETED, RELEASED, KEPT };
 
@@ -239,7 +243,7 @@ static enum fate fate_of(const struct stack_pass *plan, const struct tt_holding 
     if (!plan->is_back || !(holding->is_protected || holds_protected(plan, holding, object))) {
         return DELETED;
     }
-    return tt_view_is_deleting(&plan->view) ? RELEASED : KEPT; /* nobody is left to keep it */
+    return tt_view_is_deleting(&plan->view) ? RELEASED : KEPT; /* a deleted Stack cannot keep it */
 }
 
 static int delete (struct stack_pass *plan, struct leaving *leaving, const struct tt_item *item,
@@ -257,7 +261,7 @@ static int delete (struct stack_pass *plan, struct leaving *leaving, const struc
     return r == TT_OK && is_gone ? forget(plan, holding, err) : r;
 }
 
-/* *ret_left: it is not gone yet. */
+/* Deletes, releases or keeps the entry's object. Sets *ret_left if deletion is still pending. */
 static int take_down(struct stack_pass *plan, struct leaving *leaving, bool *ret_left,
                      struct tt_err *err)
 {
@@ -302,15 +306,15 @@ static int by_name(const void *name, const void *leaving)
                       ((const struct leaving *)leaving)->holding->name);
 }
 
-/* Those that are to go, and the order in which they may. */
+/* The entries to prune, and their order. */
 struct departure {
     struct leaving *all;    /* sorted by name */
-    size_t count;           /* of all */
-    struct leaving **ready; /* those that nothing needs any more, as they come to be so */
-    size_t ready_count;     /* of ready */
+    size_t count;
+    struct leaving **ready; /* queue of entries without remaining dependents */
+    size_t ready_count;
 };
 
-/* Adds `change` to the dependents of what the resource needs. */
+/* Adds `change` to the dependent count of each of the entry's dependencies. */
 static void change_dependents(struct departure *departure, const struct leaving *leaving,
                               int change)
 {
@@ -343,7 +347,7 @@ static void tell(struct stack_pass *plan, const struct leaving *leaving)
                        : leaving->needed};
 }
 
-/* States of those that are to go follow those of the graph. */
+/* Extends stack->states for the pruned entries, which follow the graph's resources. */
 static bool make_states(struct stack_pass *plan, size_t count)
 {
     struct stack_state *states =
@@ -365,11 +369,11 @@ static int by_object(const void *a, const void *b)
     return order != 0 ? order : tt_str_cmp(x->group, y->group);
 }
 
-/* A row may be left of what was deleted, when another resource has made that object anew: what one
- * of them says to keep is kept. */
+/* Merges the retention settings of rows for the same object. A row can outlive its deleted object,
+ * which another resource may then recreate. */
 static void unite(struct departure *departure)
 {
-    struct leaving **sorted = departure->ready; /* which is filled later */
+    struct leaving **sorted = departure->ready; /* scratch space until the queue is filled */
     for (size_t i = 0; i < departure->count; i++) {
         sorted[i] = &departure->all[i];
     }
@@ -398,7 +402,7 @@ static int find_leaving(struct stack_pass *plan, struct departure *ret, struct t
     if (ret->all == NULL || ret->ready == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
-    for (size_t i = 0; i < inventory.count; i++) { /* stays sorted by name */
+    for (size_t i = 0; i < inventory.count; i++) { /* preserves the order by name */
         if (!is_current(plan, &inventory.items[i])) {
             tt_stay_heed(plan->view.root, &inventory.items[i]);
             ret->all[ret->count++] =

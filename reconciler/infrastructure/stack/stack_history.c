@@ -1,11 +1,12 @@
-/* Revisions of a stack: each spec that has once been ready as a whole is kept, the newest ones.
- * When a newer one fails, the last good one is in force again, until the spec is changed. Drift
- * that is only told does not count against a spec: what it made would go with the next failure.
+/* Stack revisions and rollback. The newest specs that were fully ready are saved as StackRevisions.
+ * If a newer spec fails, the last ready revision is active until the spec changes again. Reported
+ * drift does not keep a spec from being saved; otherwise the next failure would delete its objects.
  *
- * A spec has failed when one of its resources cannot be done, or is not ready in time, or waits
- * that long for a value or a namespace. What it has made by then is taken down like everything that
- * is not listed. Failure: without a good revision there is nothing to go back to: what is there
- * stays, and is tried again. */
+ * A spec fails if a resource fails, misses the progress deadline, or waits that long for a value or
+ * a namespace. The objects that it created are then pruned like any unlisted object.
+ *
+ * Failure: without a ready revision there is no rollback; existing objects remain and the spec is
+ * retried. */
 #include "model/object/ready.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
@@ -37,7 +38,7 @@ int stack_choose_spec(struct stack_pass *plan, struct tt_err *err)
     return r;
 }
 
-/* ---- keeping ---- */
+/* ---- saving revisions ---- */
 
 static bool own(const struct stack_pass *plan, yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
@@ -51,8 +52,9 @@ static bool own(const struct stack_pass *plan, yyjson_mut_doc *doc, yyjson_mut_v
            tt_json_set(doc, root, "metadata.ownerReferences", owners);
 }
 
-/* *ret_kept: it is there, or will be with this plan. One of an earlier stack of this name is not
- * ours: the garbage collector is about to take it. */
+/* Saves the spec as a revision. Sets *ret_kept if the revision exists or this pass creates it. A
+ * revision of an earlier Stack of the same name does not count: the garbage collector is about to
+ * delete it. */
 static int keep(struct stack_pass *plan, bool *ret_kept, struct tt_err *err)
 {
     const struct tt_object_ref ref = revision_ref(plan, plan->generation);
@@ -81,12 +83,12 @@ static int keep(struct stack_pass *plan, bool *ret_kept, struct tt_err *err)
     return tt_pass_create(plan->pass, kind, plan->id.ns, doc, err);
 }
 
-/* Generations of the revisions that are there, the newest last. */
+/* The revisions to keep, oldest first. */
 struct kept {
     struct stack_pass *plan;               /* borrowed */
     const struct tt_item *items[KEPT_MAX]; /* borrowed from the version; oldest first */
-    int64_t generations[KEPT_MAX];         /* of items */
-    size_t count;                          /* of items */
+    int64_t generations[KEPT_MAX];
+    size_t count;
 };
 
 static int drop(struct kept *kept, const struct tt_item *item, struct tt_err *err)
@@ -96,7 +98,7 @@ static int drop(struct kept *kept, const struct tt_item *item, struct tt_err *er
     return r == TT_OK ? tt_pass_remove(kept->plan->pass, &view, err) : r;
 }
 
-/* Puts it in its place; what is one too many goes, the oldest first. */
+/* Inserts a revision in order, deleting the oldest one if there are too many. */
 static int see_revision(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct kept *kept = ctx;
@@ -104,7 +106,7 @@ static int see_revision(void *ctx, const struct tt_view *view, struct tt_err *er
     if (!tt_str_eq(tt_view_str(view, "stack"), kept->plan->id.name)) {
         return TT_OK;
     }
-    if (kept->count == KEPT_MAX - 1) { /* the one made in this pass is the last */
+    if (kept->count == KEPT_MAX - 1) { /* reserves a slot for this pass's revision */
         if (generation < kept->generations[0]) {
             return drop(kept, view->item, err);
         }
@@ -141,9 +143,10 @@ int stack_forget_history(struct stack_pass *plan, struct tt_err *err)
     return tt_pass_each(plan->pass, &all, drop_ours, plan, err);
 }
 
-/* ---- judging ---- */
+/* ---- detecting failure ---- */
 
-/* How long the resource is in this step, as far as this generation has to answer for it. */
+/* Returns how long the resource has been in its step, counted from the start of this generation at
+ * the earliest. */
 static uint64_t time_in_step(const struct stack_pass *plan, const struct stack_state *state)
 {
     uint64_t since_ms = stack_since(plan, state), begun_ms = stack_begun(plan);
@@ -151,7 +154,8 @@ static uint64_t time_in_step(const struct stack_pass *plan, const struct stack_s
     return plan->pass->now_ms > since_ms ? plan->pass->now_ms - since_ms : 0;
 }
 
-/* Only so long may it be in this step. One that waits for another is not what is late. */
+/* Reports whether the progress deadline applies. A resource that waits for another one is
+ * exempt. */
 static bool has_deadline(const struct stack_state *state, const struct tt_kind *kind)
 {
     return state->step == STACK_PROGRESSING
@@ -159,7 +163,7 @@ static bool has_deadline(const struct stack_state *state, const struct tt_kind *
                : state->step == STACK_WAITING && state->waits_for.len == 0 && !state->is_drifted;
 }
 
-/* The resource because of which the spec has failed; NULL: none. */
+/* Returns the resource that makes the spec fail, or NULL. */
 static const struct stack_state *find_failed(const struct stack_pass *plan)
 {
     int64_t limit_s = tt_view_i64(&plan->view, "spec.progressDeadlineSeconds", 600);
@@ -167,7 +171,7 @@ static const struct stack_state *find_failed(const struct stack_pass *plan)
         const struct stack_state *state = &plan->states[i];
         bool is_late = has_deadline(state, plan->graph.parts[i].kind) &&
                        time_in_step(plan, state) > (uint64_t)limit_s * 1000;
-        /* A quota may not have been summed up yet since the object's predecessor went. */
+        /* Quota usage may not have been recalculated since the object's predecessor was deleted. */
         bool is_refused_yet = state->is_refused && time_in_step(plan, state) < REFUSED_MS;
         if ((state->step == STACK_FAILED && !is_refused_yet) || is_late) {
             return state;

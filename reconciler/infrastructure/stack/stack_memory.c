@@ -1,24 +1,24 @@
-/* What becomes of a resource follows from the spec, the kinds, its own object and row, and the
- * objects of what it needs. The spec and the kinds have numbers that change with them; the rest is
- * read from the store's history since the last pass. Resources that refer to objects beside the
- * stack are never remembered.
+/* A resource's state depends on the spec, the kinds, its own object and row, and the objects of its
+ * dependencies. Generations track the spec and the kinds; other changes are read from the store's
+ * history since the last pass. Resources with external references are never cached.
  *
- * Failure: where history is gone or longer than looking would take, everything is looked at. */
+ * Failure: if the history is compacted, or takes longer to read than a full check, all resources
+ * are checked. */
 #include "reconciler/infrastructure/stack/stack_memory.h"
 
 enum {
     STACKS_MAX = 10000,
-    CHANGES_PER_PART = 16, /* reading so many changes takes as long as looking at a resource */
+    CHANGES_PER_PART = 16, /* reading this many costs as much as one check */
 };
 
 struct stack_memory {
-    uint64_t created;   /* create revision of the Stack: a later one of its name is another */
-    int64_t generation; /* of its spec */
-    uint64_t kinds;     /* their generation */
-    bool is_back;       /* inner stacks are told so: with another spec of an outer one it changes */
-    uint64_t revision;  /* of the version that it holds for */
-    uint32_t count;     /* of is_settled */
-    bool is_settled[];  /* by the index of parts */
+    uint64_t created;   /* create revision; detects a recreated Stack */
+    int64_t generation; /* of the spec */
+    uint64_t kinds;     /* generation of the kinds */
+    bool is_back;       /* passed to nested Stacks; set by a parent too */
+    uint64_t revision;  /* store revision for which it is valid */
+    uint32_t count;
+    bool is_settled[];  /* by resource index */
 };
 
 struct tt_map *stack_memories_new(void)
@@ -34,7 +34,7 @@ static bool is_about(const struct stack_memory *memory, const struct stack_pass 
            memory->count == plan->graph.part_count;
 }
 
-/* The resource whose object or row lies there; NULL: none. */
+/* Returns the resource whose object or inventory row has this key, or NULL. */
 static const struct tt_part *part_at(const struct stack_pass *plan, struct tt_str rows,
                                      struct tt_str key)
 {
@@ -46,7 +46,8 @@ static const struct tt_part *part_at(const struct stack_pass *plan, struct tt_st
                                     : NULL;
 }
 
-/* False: it cannot be told. */
+/* Marks the resources written after `since`. Returns false if the history is unavailable or too
+ * long. */
 static bool find_touched(const struct stack_pass *plan, uint64_t since, bool *touched)
 {
     struct tt_version *version = plan->pass->version;
@@ -70,7 +71,8 @@ static bool find_touched(const struct stack_pass *plan, uint64_t since, bool *to
     return true;
 }
 
-/* False: all of it is in doubt. */
+/* Invalidates the changed resources and their dependents. Returns false if the whole cache is
+ * invalid. */
 static bool refresh(struct stack_memory *memory, const struct stack_pass *plan)
 {
     bool *touched = tt_arena_alloc(plan->pass->arena, memory->count + 1);
@@ -92,7 +94,7 @@ static bool refresh(struct stack_memory *memory, const struct stack_pass *plan)
     return true;
 }
 
-/* Nothing is known yet; NULL: there is no room for it. */
+/* Creates an empty cache for the Stack. Returns NULL if the map is full. */
 static struct stack_memory *begin(struct tt_map *memories, const struct stack_pass *plan)
 {
     uint32_t count = plan->graph.part_count;
@@ -112,8 +114,8 @@ static struct stack_memory *begin(struct tt_map *memories, const struct stack_pa
 void stack_recall(struct tt_map *memories, struct stack_pass *plan)
 {
     struct stack_memory *memory = tt_map_get(memories, plan->key);
-    if (plan->failure.len > 0) { /* an earlier spec is in force, which has no number here */
-        (void)tt_map_remove(memories, plan->key); /* there may be none */
+    if (plan->failure.len > 0) { /* `generation` does not identify a rollback's spec */
+        (void)tt_map_remove(memories, plan->key); /* may be absent */
         return;
     }
     if (!is_about(memory, plan) || !refresh(memory, plan)) {

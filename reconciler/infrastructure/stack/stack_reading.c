@@ -4,7 +4,7 @@
 
 enum { CHUNK_SIZE = 1 << 20 };
 
-/* It is of this very object, and read with these kinds. */
+/* Reports whether the cache holds this exact item, parsed with these kinds. */
 static bool holds(const struct stack_reading *reading, const struct tt_item *item,
                   const struct tt_kinds *kinds)
 {
@@ -37,7 +37,7 @@ void stack_reading_drop(struct stack_reading *reading)
     *reading = (struct stack_reading){0};
 }
 
-/* Once more, into memory that outlives the pass. */
+/* Parses the Stack again, into memory that outlives the pass. */
 static int read_again(struct stack_reading *reading, const struct stack_pass *plan)
 {
     struct tt_issues issues;
@@ -76,7 +76,7 @@ static void keep(struct stack_reading *reading, const struct stack_pass *plan)
 void stack_reading_end(struct stack_reading *reading, const struct stack_pass *plan,
                        bool is_cut_short)
 {
-    /* Of one that goes, or has gone back to an earlier spec, this is not the graph. */
+    /* During deletion or rollback, the pass's graph is not that of the Stack's spec. */
     bool is_worth_it = is_cut_short && plan->graph.part_count > 0 && plan->failure.len == 0;
     if (is_worth_it && !holds(reading, plan->view.item, plan->pass->kinds)) {
         keep(reading, plan);

@@ -1,5 +1,6 @@
-/* The status: a condition, a count, and a line per resource with the time since when it is so. A
- * stack that is large tells only what is not ready, so that its status always fits. */
+/* Writes a Stack's status: the Ready condition, a progress count, and each resource's step with its
+ * start time. A large Stack lists only the resources that are not ready, so that the status always
+ * fits. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
@@ -87,7 +88,7 @@ static bool put_states(const struct stack_pass *plan, struct tt_object *object)
     return ok && tt_json_set(object->doc, object->root, "status.resources", list);
 }
 
-/* What stands in the condition: the worst of all states, and the first resource that is so. */
+/* Returns the Ready condition, based on the first resource in the most severe step. */
 static struct tt_condition summary(const struct stack_pass *plan)
 {
     if (plan->failure.len > 0) {
@@ -117,7 +118,7 @@ static struct tt_condition summary(const struct stack_pass *plan)
                                : first->name};
 }
 
-/* One that cannot be made is told by the condition, unless that has worse to tell. */
+/* Writes the outputs. An invalid output sets `ready` to False, unless it already is. */
 static int put_outputs(const struct stack_pass *plan, struct tt_object *object,
                        struct tt_condition *ready, struct tt_err *err)
 {
@@ -130,7 +131,7 @@ static int put_outputs(const struct stack_pass *plan, struct tt_object *object,
                                        stack_say(plan, "%s", why)};
     }
     if (r == TT_OK && outputs == NULL) {
-        (void)tt_json_remove_path(object->root, "status.outputs"); /* absent is fine */
+        (void)tt_json_remove_path(object->root, "status.outputs"); /* may be absent */
         return TT_OK;
     }
     return r != TT_OK || tt_json_set(object->doc, object->root, "status.outputs", outputs)
@@ -138,14 +139,14 @@ static int put_outputs(const struct stack_pass *plan, struct tt_object *object,
                : TT_TOO_LARGE(err, "the stack status");
 }
 
-/* What the next pass has to know: which generation was good, and whether this one has failed. */
+/* Writes the rollback state: the last ready generation, and whether this one has failed. */
 static bool put_history(const struct stack_pass *plan, struct tt_object *object)
 {
     bool ok =
         plan->good == 0 || tt_json_set(object->doc, object->root, "status.lastReadyGeneration",
                                        yyjson_mut_sint(object->doc, plan->good));
     if (plan->failure.len == 0) {
-        (void)tt_json_remove_path(object->root, "status.failedGeneration"); /* absent is fine */
+        (void)tt_json_remove_path(object->root, "status.failedGeneration"); /* may be absent */
         (void)tt_json_remove_path(object->root, "status.failure");
         return ok;
     }

@@ -1,11 +1,12 @@
-/* Each resource in turn, in an order in which needs come first, so that what a need has come to is
- * known when its dependents are looked at. Nothing is changed while something it needs is not ready
- * or a value is missing; what is there already stays as it is meanwhile. What no controller looks
- * after is complete with the plan that writes it, so that what needs it can go into the same plan.
- * What somebody else changed is put back last, and only so many at once: a wrong hand in many
- * places is not answered by a change of all of them.
+/* Applies a Stack's resources in dependency order, so each sees the state of its dependencies. A
+ * resource is not changed while a dependency is not ready or a value is unknown. An object without
+ * a controller is complete as soon as it is written, so its dependents can be written in the same
+ * pass.
  *
- * Failure: what cannot be done is told as the resource's state, and the others go on. */
+ * Drift is repaired last, and only a limited number of resources at a time, so that a widespread
+ * external change does not cause an equally widespread repair.
+ *
+ * Failure: an error becomes the resource's state, and the other resources continue. */
 #include "model/object/ready.h"
 #include "model/object/renames.h"
 #include "reconciler/infrastructure/stack/stack.h"
@@ -23,9 +24,9 @@ static void say(struct stack_state *state, enum stack_step step, struct tt_str m
     state->message = message;
 }
 
-/* ---- the row ---- */
+/* ---- inventory rows ---- */
 
-/* It is of the same kind, and was called the same at first. */
+/* Reports whether the entry's object has the resource's kind and base name. */
 static bool is_predecessor(const struct tt_part *part, const struct tt_holding *holding)
 {
     struct tt_part old = *part;
@@ -33,9 +34,9 @@ static bool is_predecessor(const struct tt_part *part, const struct tt_holding *
     return tt_is_same_object(&old.ref, &holding->ref);
 }
 
-/* The resource is another object by now: the old one gets a row of its own, which nothing in the
- * spec names, so that it is taken down once everything else is ready. That it is to stay may have
- * been said by the very spec that replaces it. */
+/* Moves a resource's former object to its own row, which no resource names, so that it is pruned
+ * once everything else is ready. The spec that replaces the object may also be the first to retain
+ * it. */
 static int set_aside(struct stack_pass *plan, const struct tt_part *part,
                      const struct tt_holding *holding, struct tt_err *err)
 {
@@ -46,7 +47,7 @@ static int set_aside(struct stack_pass *plan, const struct tt_part *part,
     TT_ASSERT(row.len > 2 && row.ptr[row.len - 1] == '}');
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
-    tt_buf_printf(&id, "%.*s@%.*s.%.*s.%.*s.%.*s", TT_STR_ARG(holding->id), /* one per object */
+    tt_buf_printf(&id, "%.*s@%.*s.%.*s.%.*s.%.*s", TT_STR_ARG(holding->id), /* unique per object */
                   TT_STR_ARG(holding->ref.resource), TT_STR_ARG(holding->ref.group),
                   TT_STR_ARG(holding->ref.ns), TT_STR_ARG(holding->ref.name));
     tt_buf_str(&json, tt_str_head(row, row.len - 1));
@@ -54,7 +55,7 @@ static int set_aside(struct stack_pass *plan, const struct tt_part *part,
     return tt_pass_put_row(plan->pass, TT_STR(TT_STACK_TABLE), tt_buf_view(&id), &json, err);
 }
 
-/* What its row says by now; *ret_holding: item NULL when there is none. */
+/* Reads the resource's inventory entry. ret_entry->item is NULL if there is none. */
 static int get_row(const struct stack_pass *plan, const struct tt_part *part,
                    struct tt_holding *ret_holding, struct tt_err *err)
 {
@@ -62,7 +63,8 @@ static int get_row(const struct stack_pass *plan, const struct tt_part *part,
                           ret_holding, err);
 }
 
-/* The resource moves on from the object of its row, and no other resource is that one. */
+/* Reports whether the resource has moved to another object and no other resource manages the old
+ * one. */
 static bool is_left(const struct stack_pass *plan, const struct tt_part *part,
                     const struct tt_holding *holding)
 {
@@ -73,10 +75,9 @@ static bool is_left(const struct stack_pass *plan, const struct tt_part *part,
     return keeper == NULL || tt_str_eq(keeper->name, part->name);
 }
 
-/* The object may have been another resource's until now. That it was there before it was the
- * stack's still counts, and the row of a resource that is not listed any more has nothing left to
- * say. There is room to remove one of them: of several, the one that knows most stays for the next
- * pass. */
+/* Takes over an object from another resource of this Stack: inherits its ADOPTED flag and removes
+ * the rows of unlisted resources. Only one row can be removed per call; of several, the one with
+ * the flag remains for the next pass. */
 static int take_over(struct stack_pass *plan, const struct tt_part *part, unsigned *ret_past,
                      struct tt_err *err)
 {
@@ -103,8 +104,8 @@ static int take_over(struct stack_pass *plan, const struct tt_part *part, unsign
                                    : r;
 }
 
-/* Writes the row unless it is there already. past: what has become of the object now; with
- * TT_HOLDING_MADE it has no other. */
+/* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
+ * object; TT_INVENTORY_CREATED clears earlier flags. */
 static int remember(struct stack_pass *plan, const struct tt_part *part, unsigned past,
                     struct tt_err *err)
 {
@@ -119,7 +120,7 @@ static int remember(struct stack_pass *plan, const struct tt_part *part, unsigne
     }
     bool is_same = holding.item != NULL && tt_is_same_object(&holding.ref, &part->ref);
     unsigned before = is_same ? holding.past & TT_HOLDING_ADOPTED : 0;
-    if (!is_same && !(past & (TT_HOLDING_MADE | TT_HOLDING_ADOPTED))) { /* it was ours before */
+    if (!is_same && !(past & (TT_HOLDING_MADE | TT_HOLDING_ADOPTED))) { /* already managed by this Stack */
         r = stack_check_room(plan, err);
         r = r == TT_OK ? take_over(plan, part, &before, err) : r;
     }
@@ -138,8 +139,8 @@ static int remember(struct stack_pass *plan, const struct tt_part *part, unsigne
                : r;
 }
 
-/* The row of a resource that is not listed any more is about this one's object: it says from now on
- * what this one says. Only where there is such an object, for all rows are looked at. */
+/* Copies the resource's settings to the row of an unlisted resource for the same object. Reads all
+ * rows, so call it only if this Stack owns the object. */
 static int keep_row_of_other(struct stack_pass *plan, const struct tt_part *part,
                              struct tt_err *err)
 {
@@ -167,8 +168,8 @@ static int keep_row_of_other(struct stack_pass *plan, const struct tt_part *part
     return r;
 }
 
-/* Whether its object is to stay, and what it needs, counts at once, also while nothing is done
- * about the object: the resource may leave the list before that. */
+/* Updates the row's retention and dependencies even if the object is not written, because the
+ * resource may be removed from the spec before it is. */
 static int keep_row(struct stack_pass *plan, const struct tt_step *step, struct tt_err *err)
 {
     struct tt_holding holding;
@@ -184,7 +185,8 @@ static int keep_row(struct stack_pass *plan, const struct tt_step *step, struct 
 
 /* ---- changes ---- */
 
-/* The stack's own namespace is there; another may not be. */
+/* Reports whether the namespace exists and is not being deleted. Only the Stack's own is guaranteed
+ * to. */
 static bool has_namespace(const struct stack_pass *plan, struct tt_str ns, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), ns};
@@ -194,7 +196,7 @@ static bool has_namespace(const struct stack_pass *plan, struct tt_str ns, struc
                            item != NULL && tt_json_get(root, "metadata.deletionTimestamp") == NULL);
 }
 
-/* What was just written is all that there will be to it, unless a controller goes on from there. */
+/* Marks a newly written object as complete, unless it has a controller. */
 static int see_written(struct stack_pass *plan, const struct tt_part *part,
                        struct stack_state *state, struct tt_err *err)
 {
@@ -213,7 +215,7 @@ static int see_written(struct stack_pass *plan, const struct tt_part *part,
     return r;
 }
 
-/* Its object cannot be written so: r, because of `cause`. */
+/* Marks the resource as failed because its write returned `r` with `cause`. */
 static int see_refusal(struct stack_pass *plan, const struct tt_step *step, int r,
                        const struct tt_err *cause, struct tt_err *err)
 {
@@ -282,7 +284,7 @@ static int update(struct stack_pass *plan, struct tt_step *step, struct stack_st
 static int replace(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state,
                    struct tt_err *err)
 {
-    bool is_gone = false; /* then the new one is made next time */
+    bool is_gone = false; /* the next pass creates the replacement */
     struct tt_str needed = TT_STR("");
     struct tt_holding holding;
     int r = get_row(plan, step->part, &holding, err);
@@ -307,15 +309,15 @@ static int replace(struct stack_pass *plan, const struct tt_step *step, struct s
 
 /* ---- successors ---- */
 
-/* set_aside() has named it so. */
+/* Reports whether set_aside created the entry for this resource. */
 static bool is_set_aside(const struct tt_holding *holding, const struct tt_part *part)
 {
     return tt_str_starts(holding->name, part->name) && holding->name.len > part->name.len &&
            holding->name.ptr[part->name.len] == '@';
 }
 
-/* A change that is undone before it has come up left the object from before where it was: that one
- * is taken again. *ret_name is untouched when there is none. */
+/* Finds a former object of the resource that can be reused, as when a change is reverted before it
+ * becomes ready. Leaves *ret_name unchanged if there is none. */
 static int find_spare(struct stack_pass *plan, const struct tt_part *part, struct tt_str *ret_name,
                       struct tt_err *err)
 {
@@ -337,9 +339,9 @@ static int find_spare(struct stack_pass *plan, const struct tt_part *part, struc
     return r;
 }
 
-/* The row says where the resource lies from now on, and the next pass goes on there. The object
- * from before stays until all else is ready, like one that is not listed any more. *ret_moved: so
- * it is; else there is nothing to move to. */
+/* Points the resource's row at its successor, which the next pass applies. The old object remains
+ * until everything else is ready, like an unlisted one. *ret_moved is false if there is no
+ * successor. */
 static int move_on(struct stack_pass *plan, const struct tt_step *step, bool *ret_moved,
                    struct tt_err *err)
 {
@@ -368,7 +370,7 @@ static bool is_settled(const struct stack_state *state)
     return state->step == STACK_READY || state->step == STACK_DRIFTED;
 }
 
-/* Says what it waits for; false: nothing. */
+/* Reports whether the resource must wait for a dependency or a value, and records which. */
 static bool is_held(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state)
 {
     const struct tt_part *part = step->part;
@@ -386,8 +388,8 @@ static bool is_held(struct stack_pass *plan, const struct tt_step *step, struct 
     return step->unknown_count > 0;
 }
 
-/* Nothing that it needs is written in this pass, or about to be: values are those that are stored.
- */
+/* Reports whether no dependency is written in this pass or about to be, so that references resolve
+ * to stored values. */
 static bool has_stored_needs(const struct stack_pass *plan, const struct tt_part *part)
 {
     bool is_stored = true;
@@ -398,15 +400,15 @@ static bool has_stored_needs(const struct stack_pass *plan, const struct tt_part
     return is_stored;
 }
 
-/* It was ready and as wanted, and nothing has happened to it or to what it needs. */
+/* Reports whether the resource is cached as ready and neither it nor a dependency has changed. */
 static bool is_unchanged(const struct stack_pass *plan, const struct tt_part *part)
 {
     return plan->is_known != NULL && plan->is_known[part - plan->graph.parts] &&
            has_stored_needs(plan, part);
 }
 
-/* It is as wanted by what its needs say now, but one of them is about to say something else: what
- * needs this one must not go on from there. */
+/* Makes an up-to-date resource wait if a dependency is about to change, so that its dependents do
+ * not use stale values. */
 static bool is_ahead(struct stack_pass *plan, const struct tt_part *part, struct stack_state *state)
 {
     for (uint32_t i = 0; i < part->need_count; i++) {
@@ -463,7 +465,7 @@ static int act(struct stack_pass *plan, struct tt_step *step, struct stack_state
                                         : replace(plan, step, state, err);
 }
 
-/* Somebody else changed it, or deleted it, and nobody asked for a change here. */
+/* Handles an object that was changed or deleted externally, according to the drift policy. */
 static int see_drift(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state,
                      struct tt_err *err)
 {
@@ -487,7 +489,7 @@ static int see_drift(struct stack_pass *plan, const struct tt_step *step, struct
     return TT_OK;
 }
 
-/* is_due: it is put back now if somebody else changed it. */
+/* Applies one resource. Drift is repaired only if `may_repair` is set. */
 static int bring_up(struct stack_pass *plan, const struct tt_part *part, bool is_due,
                     struct tt_err *err)
 {
@@ -528,7 +530,7 @@ static int bring_up(struct stack_pass *plan, const struct tt_part *part, bool is
     return is_held(plan, &step, state) ? keep_row(plan, &step, err) : act(plan, &step, state, err);
 }
 
-/* ---- all of them ---- */
+/* ---- all resources ---- */
 
 static bool is_busy(const struct stack_state *state)
 {
@@ -536,7 +538,7 @@ static bool is_busy(const struct stack_state *state)
            state->step == STACK_REPLACING || state->step == STACK_PROGRESSING;
 }
 
-/* Those that were put back before and are not ready again. */
+/* Counts the resources that were repaired earlier and are not ready again yet. */
 static int64_t count_repairing(struct stack_pass *plan)
 {
     int64_t count = 0;
@@ -550,7 +552,7 @@ static int64_t count_repairing(struct stack_pass *plan)
     return count;
 }
 
-/* Those whose turn it is. */
+/* Repairs drifted resources, up to spec.driftLimit at a time. */
 static int put_back(struct stack_pass *plan, struct tt_err *err)
 {
     int64_t limit = tt_view_i64(&plan->view, "spec.driftLimit", TT_DRIFT_LIMIT);
@@ -560,7 +562,7 @@ static int put_back(struct stack_pass *plan, struct tt_err *err)
         const struct tt_part *part = &plan->graph.parts[plan->graph.order[i]];
         struct stack_state *state = state_of(plan, part);
         if (state->is_drifted && busy >= limit) {
-            const struct tt_step none = {.part = part}; /* it is its own row's object */
+            const struct tt_step none = {.part = part}; /* its row already names its object */
             r = keep_row(plan, &none, err);
         } else if (state->is_drifted) {
             r = bring_up(plan, part, true, err);

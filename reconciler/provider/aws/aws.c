@@ -1,11 +1,11 @@
-/* The effector of AWS: signed requests to its services (libcurl signs).
+/* The AWS effector sends requests that libcurl signs with SigV4.
  *
- *   READY ─▶ ASKING ─▶ READY ─▶ WAITING ─▶ READY … ─▶ CLOSING ─▶ done
+ *   READY ─▶ ASKING ─▶ READY ─▶ WAITING ─▶ READY ... ─▶ CLOSING ─▶ done
  *
- * Haste (throttling) is met here: the same request again after a pause, a few times. A request that
- * changes something and has no complete answer may have been carried out: the chain is begun again,
- * which looks first. When that does not help, the work ends with TT_ETIMEOUT, as every work that
- * fails after it has changed anything, and the next one looks first. */
+ * A throttled request is retried a few times with backoff. A mutating request without a complete
+ * response may have been executed, so the chain restarts, which reads the state first. Work that
+ * fails after it may have changed something ends with TT_ETIMEOUT, and the next attempt also reads
+ * first. */
 #include "reconciler/provider/aws/aws.h"
 
 #include <openssl/evp.h>
@@ -27,45 +27,45 @@ enum {
     TREE_SIZE_MAX = 8 << 20,
     PAUSE_MS = 200,
     PAUSE_MS_MAX = 4000,
-    WAITS_MAX = 16,   /* some half a minute when nothing happens */
-    LOSSES_MAX = 2,   /* answers that may get lost */
-    HASTES_MAX = 4,   /* requests again because AWS wants us to be slower */
-    REASON_MAX = 400, /* of what AWS says */
+    WAITS_MAX = 16,   /* about half a minute without progress */
+    LOSSES_MAX = 2,   /* restarts after a lost response */
+    HASTES_MAX = 4,   /* retries of a throttled request */
+    REASON_MAX = 400, /* of AWS's error message */
 };
 enum state { READY, ASKING, WAITING, CLOSING };
 
 struct account {
     struct tt_str region;   /* "eu-central-1" */
-    struct tt_str key_id;   /* of the access key */
-    struct tt_str key;      /* its secret */
-    struct tt_str session;  /* token of a temporary one; may be empty */
+    struct tt_str key_id;   /* access key ID */
+    struct tt_str key;      /* secret access key */
+    struct tt_str session;  /* session token; may be empty */
     struct tt_str endpoint; /* "https://host:port" for all services; empty: AWS's own */
-    struct tt_str ca_pem;   /* who vouches for it; empty: the system's authorities */
+    struct tt_str ca_pem;   /* the endpoint's CA; empty: the system's CAs */
 };
 struct aws_work {
     struct tt_web_effector *self;         /* borrowed */
-    struct tt_effect_call *call;          /* the dispatcher's, until we say done */
+    struct tt_effect_call *call;          /* the dispatcher's, until tt_effect_done */
     struct tt_sm sm;                      /* enum state */
     struct account account;               /* in the call's arena */
-    struct tt_web_call *web;              /* state ASKING */
-    struct tt_timer timer;                /* open until we say done */
-    struct tt_arena *tree;                /* of the answer */
+    struct tt_web_call *web;              /* while ASKING */
+    struct tt_timer timer;                /* open until tt_effect_done */
+    struct tt_arena *tree;                /* holds the parsed response */
     struct tt_buf url, body;              /* of the request */
-    const char *service;                  /* of the request */
-    const char *action;                   /* likewise, for people */
-    const char *method;                   /* likewise */
-    const char *expected;                 /* errors that `then` deals with */
-    aws_then then;                        /* who hears of the answer */
-    void (*next)(struct aws_work *work);  /* who goes on after a pause */
-    void *state;                          /* of the chain */
-    void (*chain)(struct aws_work *work); /* its first function */
-    unsigned waits, hastes, losses, calm; /* so far */
-    bool is_changed;                      /* something may have been carried out */
-    bool is_cancelled;                    /* its time is over */
-    const char *awaited;                  /* what the pause is for; in the call's arena */
-    int code;                             /* what will be said */
-    struct tt_str result;                 /* likewise; in the call's arena */
-    struct tt_err err;                    /* likewise: the message */
+    const char *service;                  /* of the current request */
+    const char *action;                   /* of the current request, for messages */
+    const char *method;                   /* of the current request */
+    const char *expected;                 /* errors that `then` handles */
+    aws_then then;                        /* receives the response */
+    void (*next)(struct aws_work *work);  /* continuation after a wait */
+    void *state;                          /* the chain's state */
+    void (*chain)(struct aws_work *work); /* the chain's first function */
+    unsigned waits, hastes, losses, calm; /* counters; backoff resets after a mutation */
+    bool is_changed;                      /* a mutation may have been executed */
+    bool is_cancelled;                    /* timed out */
+    const char *awaited;                  /* reason for the wait; in the call's arena */
+    int code;                             /* outcome of the call */
+    struct tt_str result;                 /* result of the call; in the call's arena */
+    struct tt_err err;                    /* error of the call */
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -101,7 +101,7 @@ bool aws_has_changed(const struct aws_work *work)
     return work->is_changed;
 }
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void closed(struct tt_timer *timer)
 {
@@ -148,7 +148,7 @@ void aws_fail(struct aws_work *work, int code, const char *why, ...)
                          TT_STR_ARG(tt_buf_view(&text))));
 }
 
-/* ---- pauses ---- */
+/* ---- waiting ---- */
 
 static void on_timer(struct tt_timer *timer)
 {
@@ -187,9 +187,9 @@ void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const 
     pause_for(work, work->calm++, next);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* The words of a list with blanks between them. */
+/* Reports whether `word` is in the space-separated list. */
 static bool is_one_of(struct tt_str word, const char *list)
 {
     struct tt_str rest = tt_str_c(list), one;
@@ -210,7 +210,7 @@ static bool is_one_of(struct tt_str word, const char *list)
     "MissingAuthenticationToken RequestExpired RequestTimeTooSkewed"
 #define RIGHTS "UnauthorizedOperation AccessDenied AccessDeniedException"
 
-/* Each protocol has its error in another place. */
+/* Returns the error element, whose location depends on the protocol. */
 static const struct xml_node *error_of(const struct xml_node *root)
 {
     const struct xml_node *error = xml_get(root, "Errors.Error");
@@ -288,10 +288,10 @@ static void done(void *ctx, const struct tt_web_end *end)
     tt_sm_move(&work->sm, READY);
     tt_arena_reset(work->tree);
     if (is_change(work)) {
-        work->calm = 0; /* it may be seen soon */
+        work->calm = 0; /* the change may become visible soon */
     }
     if (end->code == TT_OK && !work->is_cancelled) {
-        /* A refusal has changed nothing; an error of the server's may have. */
+        /* A rejected request has changed nothing, but one with a server error may have. */
         work->is_changed =
             work->is_changed || (is_change(work) && (end->status < 300 || end->status >= 500));
         judge(work, end);
@@ -309,7 +309,7 @@ static void done(void *ctx, const struct tt_web_end *end)
 
 /* ---- requests ---- */
 
-/* S3 wants to know that a configuration has arrived whole. */
+/* Returns the Content-MD5 value that S3 requires for configurations. */
 static struct tt_str digest_of(struct aws_work *work)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
@@ -322,7 +322,7 @@ static struct tt_str digest_of(struct aws_work *work)
     return tt_str(text, tt_base64_encode(digest, size, text));
 }
 
-/* `body` and `url` stand as they should be sent. */
+/* Sends, or resends, the request in work->url and work->body. */
 static void send_again(struct aws_work *work)
 {
     const struct account *account = &work->account;
@@ -424,7 +424,7 @@ void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const cha
     aws_send(work, expected, then);
 }
 
-/* ---- whose account ---- */
+/* ---- credentials ---- */
 
 static int read_entry(struct aws_work *work, const char *entry, bool is_needed, struct tt_str *ret)
 {
@@ -443,7 +443,7 @@ static int read_entry(struct aws_work *work, const char *entry, bool is_needed, 
                : r;
 }
 
-/* It becomes part of a host's name. */
+/* Validates the region, which becomes part of a host name. */
 static bool is_region(struct tt_str text)
 {
     for (size_t i = 0; i < text.len; i++) {
@@ -491,7 +491,7 @@ static int read_account(struct aws_work *work)
 
 static const struct {
     const char *what;                     /* the request's `do` */
-    void (*begin)(struct aws_work *work); /* its chain */
+    void (*begin)(struct aws_work *work); /* the chain's first function */
 } chains[] = {
     {"apply server", aws_server_apply}, {"delete server", aws_server_delete},
     {"look server", aws_server_look},   {"apply bucket", aws_bucket_apply},
@@ -513,7 +513,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     tt_buf_init(&work->body, BODY_SIZE_MAX);
     tt_timer_init(&work->timer, work->self->base.loop, on_timer);
     tt_sm_init(&work->sm, &machine, READY);
-    work->is_changed = call->is_repeated; /* by an earlier leader, perhaps */
+    work->is_changed = call->is_repeated; /* possibly by a previous leader */
     int r = read_account(work);
     if (r != TT_OK) {
         finish(work, work->is_changed ? TT_ETIMEOUT : r);
@@ -536,7 +536,7 @@ static void cancel(struct tt_effector *base, struct tt_effect_call *call)
     (void)base;
     work->is_cancelled = true;
     if (tt_sm_state(&work->sm) == ASKING) {
-        tt_web_cancel(work->web); /* `done` hears of it */
+        tt_web_cancel(work->web); /* `done` is still called */
     } else if (tt_sm_state(&work->sm) == WAITING) {
         tt_timer_stop(&work->timer);
         tt_sm_move(&work->sm, READY);

@@ -1,77 +1,77 @@
-/* Requests to Amazon's services, one after the other, as one effect: what the files aws_*.c are
- * written with.
+/* Runs a chain of AWS requests as one effect. The aws_*.c files are built on this API.
  *
- *   aws_server_apply → ask "DescribeInstances" → then: ask "RunInstances" → then: wait → … → done
+ *   aws_server_apply → DescribeInstances → then: RunInstances → then: wait → ... → done
  *
- * A function asks, or waits, and names who goes on. Each way ends in aws_done or aws_fail. What was
- * begun is found by a tag, so a chain that was cut short at any point is begun again from its
- * start.
+ * Each function sends a request or waits, and names its continuation. Every path ends in aws_done
+ * or aws_fail. Resources are found by tag, so an interrupted chain can restart from the beginning.
  *
- * Ownership: the work is its own until it has ended; answers live until `then` returns, what is to
- * stay is copied into call->arena. Thread: the dispatcher's loop. Errors: refused credentials,
- * refused requests, silence and haste are told here; `then` sees only what it may expect. */
+ * Ownership: the work frees itself when it ends. A response is valid until `then` returns; copy
+ * anything longer-lived into call->arena.
+ * Thread: the dispatcher's loop.
+ * Errors: rejected credentials and requests, timeouts and throttling are handled here; `then` sees
+ * only the errors that it expects. */
 #ifndef RECONCILER_PROVIDER_AWS_AWS_H
 #define RECONCILER_PROVIDER_AWS_AWS_H
 
 #include "lib/xml/xml.h"
 #include "reconciler/engine/effects/effector.h"
 
-/* Of all that we make: the uid of the object that it is for. */
+/* Tags every created resource with the UID of its object. */
 #define AWS_TAG "infra.tutti.dev/uid"
 
 struct aws_work;
 struct aws_answer {
-    uint32_t status;             /* of HTTP */
-    const struct xml_node *root; /* NULL: it says nothing */
-    struct tt_str error;         /* "InvalidGroup.NotFound"; empty: it was done */
-    struct tt_str message;       /* what AWS says of it, for people */
+    uint32_t status;             /* HTTP status */
+    const struct xml_node *root; /* NULL if there is no body */
+    struct tt_str error;         /* "InvalidGroup.NotFound"; empty on success */
+    struct tt_str message;       /* AWS's error message */
 };
 typedef void (*aws_then)(struct aws_work *work, const struct aws_answer *answer);
 
 struct tt_effect_call *aws_call(const struct aws_work *work);
-yyjson_val *aws_input(const struct aws_work *work); /* what the plan says of the object */
-void **aws_state(struct aws_work *work);            /* for what a chain remembers, in call->arena */
-/* Something may have been changed already: by this try, or by one of an earlier leader. */
+yyjson_val *aws_input(const struct aws_work *work); /* the request's `input` */
+void **aws_state(struct aws_work *work);            /* the chain's state, in call->arena */
+/* Reports whether this attempt, or a previous leader's, may already have changed something. */
 bool aws_has_changed(const struct aws_work *work);
 
-/* A request: begun, filled in, sent. `expected`: errors that `then` deals with, as
- * "InvalidGroup.NotFound InvalidGroup.Duplicate", or AWS_ANY_ERROR; every other one, and what is
- * wrong with the account, ends the work. */
+/* aws_query starts a Query API request, aws_put adds a parameter, and aws_send sends it. `expected`
+ * lists the errors that `then` handles, such as "InvalidGroup.NotFound InvalidGroup.Duplicate", or
+ * is AWS_ANY_ERROR. Other errors, and authentication or permission errors, end the work. */
 #define AWS_ANY_ERROR "*"
 void aws_query(struct aws_work *work, const char *service, const char *action);
 void aws_put(struct aws_work *work, struct tt_str value, const char *name, ...) TT_PRINTF(3, 4);
 void aws_send(struct aws_work *work, const char *expected, aws_then then);
-/* path: with its query, whose values are escaped and whose names are in order. body: "" for none.
- */
+/* A REST request. `path` includes the query, with sorted names and escaped values. `body` may be
+ * "". */
 struct aws_rest {
     const char *service; /* "s3" */
     const char *method;  /* "PUT" */
-    const char *action;  /* what rights call it: "CreateBucket" */
+    const char *action;  /* the IAM action: "CreateBucket" */
     struct tt_str path;  /* "/name?encryption=" */
     struct tt_str body;  /* XML */
 };
 void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const char *expected,
                    aws_then then);
 
-/* Goes on in a moment; every time a longer one. When it has waited often enough the work ends with
- * `what` it waits for: people read it, and the next effect looks again. */
+/* Calls `next` after an exponential backoff. After too many waits, the work fails with the message
+ * `what`, and the next effect checks again. */
 void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const char *what, ...)
     TT_PRINTF(3, 4);
 
-/* Goes on after this time, as often as it likes. */
+/* Calls `next` after `ms` milliseconds. The number of calls is not limited. */
 void aws_rest_for(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work));
 
-void aws_done(struct aws_work *work, struct tt_str result); /* result: JSON */
+void aws_done(struct aws_work *work, struct tt_str result); /* result is JSON */
 void aws_fail(struct aws_work *work, int code, const char *why, ...) TT_PRINTF(3, 4);
 
-/* Chains, by what the request's `do` says; see provider.h. */
+/* The chains, selected by the request's `do`; see provider.h. */
 void aws_server_apply(struct aws_work *work);
 void aws_server_look(struct aws_work *work);
 void aws_server_delete(struct aws_work *work);
 void aws_bucket_apply(struct aws_work *work);
 void aws_bucket_look(struct aws_work *work);
 void aws_bucket_delete(struct aws_work *work);
-void aws_records(struct aws_work *work); /* looks, writes or removes */
-void aws_targets(struct aws_work *work); /* watches or writes */
+void aws_records(struct aws_work *work); /* refresh, write or remove */
+void aws_targets(struct aws_work *work); /* watch or write */
 
 #endif

@@ -1,10 +1,11 @@
-/* Buckets of S3: there, and in each aspect as they should be.
+/* Creates S3 buckets and reconciles their settings.
  *
- *   tags ──no such bucket──▶ told, or made: tags again
+ *   tags ──no such bucket──▶ report, or create and read the tags again
  *     └─▶ encryption → public access → versioning → done
  *
- * An aspect is read, and written when it differs. A bucket that is neither the object's, by the
- * plan's word or by its tag, nor to be adopted is left alone. S3 may show a new one late. */
+ * Each setting is read, and written if it differs. A bucket is left untouched unless the object
+ * owns it, according to the controller or the bucket's tag, or adopts it. S3 is eventually
+ * consistent, so a new bucket may not be visible immediately. */
 #include "base/json.h"
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws.h"
@@ -13,21 +14,21 @@
 enum { XML_SIZE_MAX = 64 << 10 };
 
 struct aspect {
-    const char *name;         /* for people */
-    const char *query;        /* of its URL */
-    const char *read, *write; /* what rights call the requests */
-    const char *absent;       /* the error that says that there is nothing */
-    /* `there`: what was read, NULL when there is nothing. */
+    const char *name;         /* for messages */
+    const char *query;        /* URL query parameter */
+    const char *read, *write; /* IAM actions */
+    const char *absent;       /* errors that mean "not configured" */
+    /* Reports whether the setting is as desired. `observed` is NULL if it is not configured. */
     bool (*is_wanted)(struct aws_work *work, const struct xml_node *there);
-    /* Appends the configuration that is wanted. */
+    /* Appends the desired configuration. */
     void (*put)(struct aws_work *work, const struct xml_node *there, struct tt_buf *xml);
 };
 struct bucket {
-    size_t at;       /* the aspect that is looked at */
-    unsigned mended; /* bit per aspect that differed */
-    bool is_made;    /* just now */
-    bool is_there;   /* S3 has said so, whatever it shows */
-    bool is_look;    /* what differs is told, and stays so */
+    size_t at;       /* index of the current setting */
+    unsigned mended; /* one bit per setting that differed */
+    bool is_made;    /* created by this call */
+    bool is_there;   /* known to exist, even if not visible yet */
+    bool is_look;    /* differences are only reported */
 };
 
 static struct bucket *bucket_of(struct aws_work *work)
@@ -51,7 +52,7 @@ static struct tt_str tag_of(const struct xml_node *there, struct tt_str name)
     return tag != NULL ? xml_text(tag, "Value") : TT_STR_NONE;
 }
 
-/* They belong to AWS, and stay. */
+/* Reports whether the tag belongs to AWS and must be preserved. */
 static bool is_reserved(struct tt_str name)
 {
     return tt_str_starts(name, TT_STR("aws:"));
@@ -101,7 +102,7 @@ static void put_tags(struct aws_work *work, const struct xml_node *there, struct
     tt_buf_c(xml, "</TagSet></Tagging>");
 }
 
-/* ---- the other aspects ---- */
+/* ---- other settings ---- */
 
 static bool is_encryption_wanted(struct aws_work *work, const struct xml_node *there)
 {
@@ -236,7 +237,7 @@ static void make(struct aws_work *work)
                                         "<LocationConstraint>%.*s</LocationConstraint>"
                                         "</CreateBucketConfiguration>",
                                         TT_STR_ARG(region));
-    bool is_first = tt_str_eq_c(region, "us-east-1"); /* it has no name there */
+    bool is_first = tt_str_eq_c(region, "us-east-1"); /* takes no location constraint */
     struct aws_rest rest = {
         .method = "PUT", .action = "CreateBucket", .body = tt_str_c(is_first ? "" : where)};
     ask(work, &rest, "", "BucketAlreadyOwnedByYou", has_made);
@@ -281,7 +282,8 @@ static void mend(struct aws_work *work, const struct xml_node *there)
     ask(work, &rest, aspect->query, "NoSuchBucket", has_mended);
 }
 
-/* Two objects may have found no bucket of that name, and claimed it: it is whose tag it has. */
+/* Reports whether the tag names another object. Two objects may both claim a missing bucket; the
+ * tag decides. */
 static bool is_of_another(struct aws_work *work, const struct xml_node *tags)
 {
     struct tt_str tag = tag_of(tags, TT_STR(AWS_TAG));

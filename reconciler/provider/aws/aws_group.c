@@ -1,28 +1,29 @@
-/* The security group of a Server: made before its instance, found by its tag, and kept as the
- * FirewallRules say. Without any nobody may come in. It goes after the instance: EC2 refuses to
- * delete one that is in use, so an instance that is not shown yet is not forgotten. */
+/* Manages a Server's security group. The group is created before the instance, found by its tag,
+ * and kept in sync with the FirewallRules; without rules it allows no inbound traffic. It is
+ * deleted after the instance. EC2 rejects deleting a group that is in use, so an instance that is
+ * not visible yet cannot be leaked. */
 #include "base/json.h"
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws_server.h"
 
-enum { FOUND_SIZE_MAX = 8 << 10 }; /* of one rule as text */
+enum { FOUND_SIZE_MAX = 8 << 10 }; /* for one rule as text */
 
 struct keeping {
-    void *outer;                                           /* state of the chain that waits */
-    void (*then)(struct aws_work *work, struct tt_str id); /* goes on there */
-    bool is_look;                                          /* nothing is changed */
-    struct tt_str id;                                      /* of the group; empty: none seen */
+    void *outer;                                           /* state of the calling chain */
+    void (*then)(struct aws_work *work, struct tt_str id); /* the caller's continuation */
+    bool is_look;                                          /* read-only */
+    struct tt_str id;                                      /* the group's ID; empty until found */
 };
 
-/* How a group has one of the rules. */
+/* Compares one applied rule with the group. */
 struct looking {
-    struct tt_arena *arena;     /* borrowed, like the others */
-    yyjson_val *rule;           /* as it was told */
-    const struct aws_rules *is; /* what the group lets in */
-    struct aws_rules *room;     /* for comparing */
+    struct tt_arena *arena;     /* borrowed, like the other members */
+    yyjson_val *rule;           /* as applied */
+    const struct aws_rules *is; /* the group's permissions */
+    struct aws_rules *room;
 };
 
-/* ---- what it lets in ---- */
+/* ---- ingress permissions ---- */
 
 static bool has(const struct aws_rules *rules, const struct aws_rule *rule)
 {
@@ -51,8 +52,8 @@ static void add(struct aws_rules *rules, const struct aws_rule *rule)
 void aws_rules_read(const struct xml_node *group, struct aws_rules *ret)
 {
     static const struct {
-        const char *list, *member; /* in answers */
-        const char *kind;          /* in requests */
+        const char *list, *member; /* names in responses */
+        const char *kind;          /* name in requests */
     } sources[] = {{"ipRanges", "cidrIp", "IpRanges.1.CidrIp"},
                    {"ipv6Ranges", "cidrIpv6", "Ipv6Ranges.1.CidrIpv6"},
                    {"groups", "groupId", "Groups.1.GroupId"},
@@ -80,14 +81,14 @@ static struct tt_str text_of(const char *text)
     return tt_str_c(text != NULL ? text : "");
 }
 
-/* An address stands for itself alone. */
+/* Adds the permission for one port and source. A plain address becomes a /32 or /128 network. */
 static void let_in(struct aws_rules *rules, struct tt_arena *arena, yyjson_val *rule,
                    yyjson_val *port, struct tt_str source)
 {
     bool is_udp = tt_str_eq_c(tt_json_get_str(rule, "protocol"), "UDP");
     bool is_v6 = tt_str_find(source, ':') >= 0;
     int64_t number = 0;
-    (void)tt_json_to_i64(port, &number); /* the schema has seen to it */
+    (void)tt_json_to_i64(port, &number); /* validated by the schema */
     struct tt_str ports = text_of(tt_arena_printf(arena, "%lld", (long long)number));
     if (tt_str_find(source, '/') < 0) {
         source = text_of(tt_arena_printf(arena, "%.*s/%d", TT_STR_ARG(source), is_v6 ? 128 : 32));
@@ -140,7 +141,7 @@ void aws_rules_without(struct aws_rules *of, const struct aws_rules *but)
     of->count = kept;
 }
 
-/* ---- keeping it ---- */
+/* ---- reconciling ---- */
 
 static struct keeping *keeping_of(struct aws_work *work)
 {
@@ -168,7 +169,7 @@ static void look_again(struct aws_work *work, const struct aws_answer *answer)
     aws_wait(work, look_at_rules, "EC2 does not show the security group as it was changed");
 }
 
-/* `in` a VPC: empty for the default one. */
+/* Creates the group in `vpc`, or in the default VPC if that is empty. */
 static void make(struct aws_work *work, struct tt_str in)
 {
     yyjson_val *input = aws_input(work);
@@ -228,7 +229,7 @@ static void go_back(struct aws_work *work, struct tt_str with)
     keeping->then(work, with);
 }
 
-/* What may not come in goes first. */
+/* Reconciles the permissions, revoking before authorizing. */
 static void compare(struct aws_work *work, const struct xml_node *group)
 {
     struct tt_arena *arena = aws_call(work)->arena;
@@ -262,7 +263,7 @@ static void compare(struct aws_work *work, const struct xml_node *group)
     }
 }
 
-/* One opening of a rule, if it is still there: as a rule of the same id. */
+/* Writes one permission of a rule, if the group still has it, as a rule with the same ID. */
 static void write_opening(struct tt_json_writer *w, const struct looking *at, yyjson_val *port,
                           struct tt_str source)
 {
@@ -273,7 +274,7 @@ static void write_opening(struct tt_json_writer *w, const struct looking *at, yy
     if (at->room->count > 0) {
         return;
     }
-    (void)tt_json_to_i64(port, &number); /* the schema has seen to it */
+    (void)tt_json_to_i64(port, &number); /* validated by the schema */
     tt_json_object(w, NULL);
     tt_json_str(w, "rule", tt_json_get_str(at->rule, "rule"));
     tt_json_str(w, "protocol", tt_json_get_str(at->rule, "protocol"));
@@ -303,7 +304,7 @@ static void write_openings(struct tt_json_writer *w, const struct looking *at)
     }
 }
 
-/* As it was told, if it is whole; else what is left of it. */
+/* Writes the rule as applied if it is intact, and otherwise its remaining permissions. */
 static void write_rule(struct tt_json_writer *w, const struct looking *at)
 {
     TT_AUTO_BUF struct tt_buf one;
@@ -320,7 +321,7 @@ static void write_rule(struct tt_json_writer *w, const struct looking *at)
     tt_json_raw(w, NULL, tt_buf_view(&one));
 }
 
-/* What there is of the rules that were told, and then whatever else there is. */
+/* Writes what remains of the applied rules, followed by all other permissions. */
 static void write_found(struct aws_work *work, const struct aws_rules *is, struct aws_rules *room,
                         struct tt_buf *text)
 {
@@ -351,7 +352,8 @@ static void write_found(struct aws_work *work, const struct aws_rules *is, struc
     tt_json_array_end(&w);
 }
 
-/* group: NULL when there is none, and nobody comes in. That is also how it is without rules. */
+/* Reports the observed firewall. A missing group (NULL) allows no traffic, like a group without
+ * rules. */
 static void tell_found(struct aws_work *work, const struct xml_node *group)
 {
     struct tt_arena *arena = aws_call(work)->arena;
@@ -418,7 +420,7 @@ void aws_group_look(struct aws_work *work, void (*then)(struct aws_work *work, s
     begin(work, true, then);
 }
 
-/* ---- removing it ---- */
+/* ---- deleting ---- */
 
 static void has_removed(struct aws_work *work, const struct aws_answer *answer)
 {

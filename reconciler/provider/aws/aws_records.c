@@ -1,10 +1,10 @@
-/* Record sets in zones of Route 53: the same requests and results as of name servers (dns.c).
+/* Manages record sets in Route 53, with the same requests and results as dns.c.
  *
- *   look: the set that is there → told        write: the same → change → done
+ *   refresh: list the set → report        write: list the set → change → done
  *
- * A change removes what was seen and creates what is wanted, in one step that Route 53 takes only
- * when that is still there, to the letter. So nobody's records are overwritten, however late it is.
- */
+ * A change deletes the observed records and creates the desired ones in one batch, which Route 53
+ * accepts only if the observed records are still exactly the same. Foreign records are therefore
+ * never overwritten, even by a delayed request. */
 #include "lib/curl/url.h"
 #include "reconciler/provider/aws/aws.h"
 #include "reconciler/provider/record_set.h"
@@ -13,10 +13,10 @@
 enum { XML_SIZE_MAX = 100 << 10, PATH_SIZE_MAX = 2 << 10 };
 
 struct records {
-    char name[DNS_NAME_SIZE];       /* whole, with a dot */
-    struct dns_record_set wanted;   /* as the request has it; a removal: no values */
-    struct dns_record_set expected; /* what a write wants to find */
-    bool is_write;                  /* else it only looks */
+    char name[DNS_NAME_SIZE];       /* fully qualified, with a trailing dot */
+    struct dns_record_set wanted;   /* from the request; no values for a removal */
+    struct dns_record_set expected; /* a write's prerequisite */
+    bool is_write;                  /* otherwise a refresh */
 };
 
 static struct records *records_of(struct aws_work *work)
@@ -29,9 +29,9 @@ static bool is_text(const struct dns_record_set *set)
     return strcmp(set->type, "TXT") == 0;
 }
 
-/* ---- what is there ---- */
+/* ---- observed state ---- */
 
-/* "\"a\" \"b\"" → "ab"; what is escaped stands for itself, as \c or \ddd. */
+/* Unquotes and joins a TXT value's strings, decoding the escapes \c and \ddd. */
 static struct tt_str unquote(struct tt_arena *arena, struct tt_str text)
 {
     char *out = tt_arena_alloc(arena, text.len + 1);
@@ -55,8 +55,8 @@ static struct tt_str unquote(struct tt_arena *arena, struct tt_str text)
     return tt_str(out, size);
 }
 
-/* Route 53 begins its list at the name and type that were asked for, or behind them. It writes a
- * wildcard as \052. */
+/* Returns the requested set from the listing, or NULL. The listing starts at or after the requested
+ * name and type, and escapes a wildcard as \052. */
 static const struct xml_node *find(const struct records *records, const struct xml_node *root)
 {
     const struct xml_node *set = xml_first(root, "ResourceRecordSets");
@@ -71,8 +71,8 @@ static const struct xml_node *find(const struct records *records, const struct x
                : NULL;
 }
 
-/* As answers of name servers have it: sorted, and written as ours. An alias has no values of its
- * own, but is there. */
+/* Converts the set to sorted canonical values, as in a DNS response. An alias record is an error,
+ * because it exists but has no values. */
 static int read_there(struct aws_work *work, const struct xml_node *set, struct dns_answer *ret,
                       struct tt_err *err)
 {
@@ -99,7 +99,7 @@ static int read_there(struct aws_work *work, const struct xml_node *set, struct 
         struct tt_str value = xml_text(one, "Value");
         values[there.value_count++] = is_text(&there) ? unquote(arena, value) : value;
     }
-    (void)tt_str_to_u64(xml_text(set, "TTL"), &ttl); /* 0 is none that anybody wants */
+    (void)tt_str_to_u64(xml_text(set, "TTL"), &ttl); /* 0 never matches a desired TTL */
     int r = dns_values(&there, arena, ret, err);
     ret->ttl = (uint32_t)ttl;
     return r;
@@ -117,7 +117,7 @@ static bool is_expected(struct aws_work *work, const struct dns_answer *there)
 
 /* ---- changes ---- */
 
-/* Of the zone's sets; the rest of the path is what `records` are called. */
+/* Writes the path of the zone's record sets; for a query, it selects the set's name and type. */
 static void put_path(struct aws_work *work, bool is_question, struct tt_buf *path)
 {
     const struct records *records = records_of(work);
@@ -165,7 +165,7 @@ static void put_value(struct tt_buf *xml, struct tt_str value)
     tt_buf_c(xml, "</Value></ResourceRecord>");
 }
 
-/* `set`: what is there, as Route 53 wrote it; NULL: nothing. */
+/* Sends the change batch. `set` is the existing set as Route 53 returned it, or NULL. */
 static void change(struct aws_work *work, const struct xml_node *set)
 {
     const struct dns_record_set *wanted = &records_of(work)->wanted;
@@ -235,7 +235,7 @@ static void seen(struct aws_work *work, const struct aws_answer *answer)
         aws_done(work, tt_buf_view(&json));
     } else if ((there.value_count == 0 || (aws_has_changed(work) && !was_there)) &&
                record_set_fits(&records->wanted, &there, arena)) {
-        aws_done(work, TT_STR("{}")); /* an earlier try has done it; without one, others have */
+        aws_done(work, TT_STR("{}")); /* already absent, or an earlier attempt succeeded */
     } else if (!is_expected(work, &there)) {
         aws_fail(work, TT_ECONFLICT, "the records have changed meanwhile");
     } else {

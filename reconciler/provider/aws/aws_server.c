@@ -1,14 +1,14 @@
-/* Servers as EC2 instances.
+/* Manages Servers as EC2 instances.
  *
- *   apply: security group (aws_group.c) → look ──there is none──▶ run → look … → running → done
- *   look: what the group lets in → look → running, or not → done
- *   delete: look → terminate → look … → none left → the security group goes → done
+ *   apply:   security group (aws_group.c) → describe ──none──▶ run → describe ... → running
+ *   refresh: read the group's rules → describe → running or not
+ *   delete:  describe → terminate → describe ... → none left → delete the security group
  *
- * An instance has the Server's uid in a tag, which it is given as it is made: whoever looks next
- * finds it, also when the answer was lost. EC2 shows new instances late, so what is not seen at
- * once is not taken to be gone; and two requests to run one carry the same client token, which EC2
- * makes one instance of. The token changes with the instance that was there before, as it would
- * bring that one back. Should there be two all the same, the younger one goes. */
+ * An instance is tagged with the Server's UID at launch, so it is found even if the response was
+ * lost. EC2 is eventually consistent, so a missing instance is not immediately considered deleted,
+ * and repeated RunInstances requests carry the same client token and create one instance. The token
+ * includes the previous instance's ID; otherwise EC2 would return that instance. If two instances
+ * exist anyway, the newer one is terminated. */
 #include "reconciler/provider/aws/aws_server.h"
 #include "base/json.h"
 #include "lib/json/json.h"
@@ -17,13 +17,13 @@
 enum { UNSEEN_MAX = 3, ID_SIZE_MAX = 64, USER_DATA_SIZE_MAX = 16 << 10 };
 
 struct machine {
-    struct tt_str group;    /* its security group; empty: those of the Server */
-    char dead[ID_SIZE_MAX]; /* the newest instance that is gone; "": none */
-    unsigned unseen;        /* times that nothing was there */
-    bool is_new;            /* we have just run it */
-    bool is_going;          /* delete */
-    bool is_look;           /* nothing is changed */
-    struct tt_str firewall; /* what its group lets in, as JSON; empty: nobody has looked */
+    struct tt_str group;    /* its security group; empty: securityGroupIds */
+    char dead[ID_SIZE_MAX]; /* the last known instance, or "" */
+    unsigned unseen;        /* consecutive responses without an instance */
+    bool is_new;            /* launched by this call */
+    bool is_going;
+    bool is_look;           /* read-only */
+    struct tt_str firewall; /* observed rules as JSON; empty if not read */
 };
 
 static struct machine *machine_of(struct aws_work *work)
@@ -40,12 +40,12 @@ static bool begin(struct aws_work *work, bool is_going)
     }
     struct tt_str known = tt_json_get_str(aws_input(work), "machine");
     *machine = (struct machine){.is_going = is_going};
-    (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(known)); /* an id fits */
+    (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(known)); /* an ID fits */
     *aws_state(work) = machine;
     return true;
 }
 
-/* ---- what is there ---- */
+/* ---- observed state ---- */
 
 static enum aws_instance_state state_of(struct tt_str name)
 {
@@ -67,7 +67,7 @@ static bool is_alive(const struct aws_instance *instance)
     return instance->state < AWS_INSTANCE_ENDING;
 }
 
-/* Of those alive the oldest is kept; of the others the youngest is the last that we had. */
+/* Keeps the oldest live instance, and the newest terminated one as the predecessor. */
 void aws_instances_read(const struct xml_node *root, struct aws_instances *ret)
 {
     *ret = (struct aws_instances){.count = 0};
@@ -118,7 +118,8 @@ static void has_run(struct aws_work *work, const struct aws_answer *answer)
     look_again(work, answer);
 }
 
-/* For cloud-init: who may log in. False: it is told that they do not fit. */
+/* Adds the authorized keys as cloud-init user data. Fails the work and returns false if they do not
+ * fit. */
 static bool put_user_data(struct aws_work *work)
 {
     yyjson_val *keys = yyjson_obj_get(aws_input(work), "authorizedKeys");
@@ -189,7 +190,7 @@ static void run(struct aws_work *work)
     }
 }
 
-/* It does not run as it should, and a look leaves it so. */
+/* Completes a refresh that found the instance not running. */
 static void tell_down(struct aws_work *work, struct tt_str id, const char *how)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -231,7 +232,7 @@ static void tell(struct aws_work *work, const struct aws_instance *instance)
     aws_done(work, tt_buf_view(&text));
 }
 
-/* There is none: another is made, unless that is not asked for. */
+/* Launches a missing instance, or only reports it during a refresh. */
 static void replace(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
@@ -242,7 +243,7 @@ static void replace(struct aws_work *work)
     }
 }
 
-/* One that was there a moment ago, or has just been begun, may not be shown yet. */
+/* Handles an empty response. A recently seen or launched instance may not be visible yet. */
 static void miss(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
@@ -290,9 +291,9 @@ static void seen(struct aws_work *work, const struct aws_answer *answer)
     struct machine *machine = machine_of(work);
     struct aws_instances there;
     aws_instances_read(answer->root, &there);
-    /* The one before is still shown, and the new one not yet. */
+    /* The predecessor is still visible, and the new instance is not yet. */
     bool is_late = machine->is_new && tt_str_eq_c(there.dead.id, machine->dead);
-    /* That one has ended says nothing of its successor, which may not be shown. */
+    /* A terminated predecessor reveals nothing about its successor, which may not be visible. */
     bool is_older =
         machine->is_look && machine->dead[0] != '\0' && !tt_str_eq_c(there.dead.id, machine->dead);
     if (machine->is_going) {
@@ -304,7 +305,7 @@ static void seen(struct aws_work *work, const struct aws_answer *answer)
     } else if (there.count > 0) {
         mend(work, &there.kept);
     } else if (there.dead.id.len > 0 && !is_late && !is_older) {
-        /* It was seen to end: no doubt is left. */
+        /* The instance is known to be terminated. */
         bool is_ours = machine->is_new;
         (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(there.dead.id));
         if (is_ours) {
@@ -332,7 +333,7 @@ static void is_grouped(struct aws_work *work, struct tt_str group)
     look(work);
 }
 
-/* Security groups of others say who comes in. */
+/* Reports whether the Server uses existing security groups instead of a managed one. */
 static bool has_own_groups(struct aws_work *work)
 {
     return yyjson_arr_size(tt_json_get(aws_input(work), "aws.securityGroupIds")) > 0;

@@ -1,39 +1,40 @@
-/* Servers of a target group (Elastic Load Balancing), told and ordered as those of a HAProxy are
- * (haproxy_text.h).
+/* Manages the targets of an Elastic Load Balancing target group, with the same commands and results
+ * as HAProxy (haproxy_text.h).
  *
- *   watch: tags → health ──as it was seen last──▶ a pause, again
- *                       └──▶ told
- *   write: tags → health → the orders, one after the other → done
+ *   watch: tags → health ──unchanged──▶ sleep, repeat
+ *                       └──▶ report
+ *   write: tags → health → each command in turn → done
  *
- * Targets have no names: which of them is whose stands in the group's tags, as
- * "infra.tutti.dev/NAMESPACE.NAME" = "10.0.0.1:80 100", written before the target is registered and
- * removed when it is gone. So nothing of ours is forgotten, and what others register is left alone.
- * A group has at most 50 tags. Weights are remembered and have no effect; how long connections may
- * go on is the group's to say. An address that two have stays until the last of them leaves. */
+ * Targets have no names, so the group's tags record their owners, as
+ * "infra.tutti.dev/NAMESPACE.NAME" = "10.0.0.1:80 100". A tag is written before its target is
+ * registered and removed after it is deregistered, so managed targets never leak and other targets
+ * are untouched. A group has at most 50 tags. Weights are recorded but have no effect, and the
+ * group's own setting controls draining. An address shared by two backends stays registered until
+ * both leave. */
 #include "base/json.h"
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws.h"
 
 #define PREFIX "infra.tutti.dev/"
-/* Pauses for a third of the time that a watch has: what is left is for answers from far away. */
+/* Sleeping uses a third of a watch's timeout, which leaves time for slow responses. */
 enum { TARGETS_MAX = 64, REST_MS = 2000, RESTS_MAX = 10 };
 
 struct target {
     struct tt_str name;    /* "NAMESPACE.NAME" */
     struct tt_str address; /* "10.0.0.1:80" */
-    uint64_t weight;       /* as it was ordered */
-    const char *state;     /* as servers of a HAProxy have it */
+    uint64_t weight;       /* as last written */
+    const char *state;     /* as in haproxy_text.h */
     struct tt_str check;   /* why it is down; may be empty */
-    bool is_draining;      /* its connections may go on */
+    bool is_draining;      /* may still have connections */
 };
 struct targets {
-    struct target list[TARGETS_MAX]; /* by name */
-    size_t count;                    /* of list */
-    unsigned rests;                  /* so far */
-    bool is_write;                   /* there are orders */
-    size_t next;                     /* order */
-    bool is_outside;                 /* the address lies outside of the group's network */
-    struct tt_str complaint;         /* the first one */
+    struct target list[TARGETS_MAX]; /* sorted by name */
+    size_t count;
+    unsigned rests;                  /* polls so far */
+    bool is_write;                   /* otherwise a watch */
+    size_t next;                     /* index of the next command */
+    bool is_outside;                 /* the address is outside the group's VPC */
+    struct tt_str complaint;         /* the first error */
 };
 
 static struct targets *targets_of(struct aws_work *work)
@@ -50,7 +51,7 @@ static struct tt_str keep(struct aws_work *work, struct tt_str text)
     return tt_str(copy, copy != NULL ? text.len : 0);
 }
 
-/* As HAProxy writes it: "10.0.0.1:80", "[::1]:80". */
+/* Formats an address as HAProxy does: "10.0.0.1:80", "[::1]:80". */
 static struct tt_str join(struct aws_work *work, struct tt_str ip, struct tt_str port)
 {
     bool is_v6 = tt_str_find(ip, ':') >= 0;
@@ -59,9 +60,9 @@ static struct tt_str join(struct aws_work *work, struct tt_str ip, struct tt_str
     return tt_str_c(text != NULL ? text : "");
 }
 
-/* ---- what is there ---- */
+/* ---- observed state ---- */
 
-/* The tags say whose a target is; until its health is known it is out. */
+/* Loads the managed targets from the tags. A target is Out until its health is known. */
 static void read_tags(struct aws_work *work, const struct xml_node *root)
 {
     struct targets *targets = targets_of(work);
@@ -77,7 +78,7 @@ static void read_tags(struct aws_work *work, const struct xml_node *root)
         struct target one = {.name = keep(work, tt_str_skip(key, sizeof PREFIX - 1)),
                              .address = keep(work, address),
                              .state = "Out"};
-        (void)tt_str_to_u64(rest, &one.weight); /* another one is put right */
+        (void)tt_str_to_u64(rest, &one.weight); /* an invalid weight is repaired later */
         for (; at > 0 && tt_str_cmp(targets->list[at - 1].name, one.name) > 0; at--) {
             targets->list[at] = targets->list[at - 1];
         }
@@ -133,7 +134,7 @@ static void write_servers(const struct targets *targets, struct tt_buf *json)
     tt_json_object_end(&w);
 }
 
-/* ---- orders ---- */
+/* ---- commands ---- */
 
 static void next_order(struct aws_work *work);
 
@@ -192,7 +193,8 @@ static struct tt_str address_of(struct aws_work *work, yyjson_val *order)
 
 static void enter(struct aws_work *work);
 
-/* One of another network, as a hall's, is registered for all zones. */
+/* Retries a failed registration for all zones, as required for an address outside the VPC, such as
+ * in a data centre. */
 static void has_entered(struct aws_work *work, const struct aws_answer *answer)
 {
     struct targets *targets = targets_of(work);
@@ -258,7 +260,7 @@ static void deregister(struct aws_work *work, const struct target *target, aws_t
     aws_send(work, AWS_ANY_ERROR, then);
 }
 
-/* Another object has the same address, as one that was made anew under another name. */
+/* Reports whether another backend has the same address, as after recreation under another name. */
 static bool has_twin(const struct targets *targets, const struct target *target)
 {
     for (size_t i = 0; i < targets->count; i++) {
@@ -270,8 +272,7 @@ static bool has_twin(const struct targets *targets, const struct target *target)
     return false;
 }
 
-/* What is registered leaves first; the tag goes when nothing is left, or nobody waits any longer.
- */
+/* Deregisters the target, and removes its tag once it has drained or is cut off. */
 static void let_leave(struct aws_work *work, struct target *target, bool is_cut)
 {
     bool is_registered = strcmp(target->state, "Out") != 0;
@@ -279,7 +280,7 @@ static void let_leave(struct aws_work *work, struct target *target, bool is_cut)
     if (is_registered && !is_needed) {
         deregister(work, target, has_ordered);
     } else if (is_needed || is_cut || !target->is_draining) {
-        target->address = TT_STR(""); /* should its twin leave as well, that is the last one */
+        target->address = TT_STR(""); /* lets a duplicate deregister the address */
         aws_query(work, "elasticloadbalancing", "RemoveTags");
         put_tag(work, "TagKeys.member.1", target->name);
         aws_send(work, AWS_ANY_ERROR, has_ordered);
@@ -321,13 +322,13 @@ static void next_order(struct aws_work *work)
         deregister(work, target, has_moved);
     } else {
         if (target != NULL) {
-            target->address = address_of(work, order); /* what it had is its twin's alone */
+            target->address = address_of(work, order); /* the old address now belongs to its duplicate */
         }
         note(work);
     }
 }
 
-/* ---- looking ---- */
+/* ---- polling ---- */
 
 static void compare(struct aws_work *work)
 {

@@ -1,4 +1,4 @@
-/* The agent's command line: what is refused before anything starts. */
+/* Tests validation of the agent's command line. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* What an agent makes of a list that is older than the cluster it talks to. */
+/* Tests how the agent treats a revocation list that predates the cluster it connects to. */
 #include "agent/revoked.h"
 
 #include "tests/unit/lib/tls/fixture.h"
@@ -13,7 +13,7 @@ struct world {
     struct tt_tls_context *client_tls;
 };
 
-/* s1 was removed from the cluster at revision 50, and let in again; the agent knows as of 60. */
+/* Stores a list as of revision 60 in which s1 was removed at revision 50. s1 has rejoined since. */
 static int world_up(void **state)
 {
     static const char list[] =
@@ -43,7 +43,8 @@ static int world_down(void **state)
     return 0;
 }
 
-/* Does the agent, started now, talk to an s1 whose certificate was issued then? */
+/* Reports whether a newly started agent accepts a certificate that the store `store_id` issued to
+ * s1 at `revision`. */
 static bool talks_to(const struct world *world, const char *store_id, uint64_t revision)
 {
     struct revoked revoked;
@@ -60,17 +61,17 @@ static void a_restored_cluster_is_talked_to(void **state)
     assert_true(talks_to(world, RESTORED, 1000000000060));
     assert_true(talks_to(world, STORE, 50));
     assert_false(talks_to(world, STORE, 49));
-    assert_false(talks_to(world, RESTORED, 49)); /* that was before: a store it came from */
+    assert_false(talks_to(world, RESTORED, 49)); /* issued before the restore, by an ancestor store */
 }
 
 static void who_joins_a_cluster_that_was_made_anew_forgets_the_former_one(void **state)
 {
     const struct world *world = *state;
     assert_false(talks_to(world, ANEW, 7));
-    revoked_joined(world->fixture.dir, STORE); /* the same: it counts on */
+    revoked_joined(world->fixture.dir, STORE); /* same cluster: the list stays valid */
     assert_false(talks_to(world, STORE, 49));
     revoked_joined(world->fixture.dir, ANEW);
-    tt_tls_context_revoke(world->client_tls, "", NULL, 0); /* as a new process begins */
+    tt_tls_context_revoke(world->client_tls, "", NULL, 0); /* simulates a process restart */
     assert_true(talks_to(world, ANEW, 7));
 }
 

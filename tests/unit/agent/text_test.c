@@ -1,5 +1,5 @@
-/* The small pure pieces: log records, tails, volume paths, HTTP status lines,
- * and the answers of a runtime that lies. */
+/* Tests the agent's small pure helpers: log records, log tails, volume paths, HTTP status lines and
+ * decoding of malicious runtime responses. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -197,7 +197,7 @@ static void a_port_of_the_node_is_for_one_pod(void **state)
     }
 }
 
-/* The first init container has ended well, the second has not begun. */
+/* The first init container has succeeded; the second has not started. */
 static void a_status_says_which_containers_it_waits_for(void **state)
 {
     (void)state;
@@ -234,7 +234,7 @@ static void a_status_says_which_containers_it_waits_for(void **state)
 static void a_runtime_cannot_make_us_allocate_without_end(void **state)
 {
     (void)state;
-    /* A list of 4,000 empty sandboxes in 8,000 bytes, into an arena that is too small. */
+    /* Decodes 4,000 empty sandboxes (8,000 bytes) into an arena that is too small. */
     static char bytes[8000];
     struct tt_arena *arena = tt_arena_new(4096, 64 << 10);
     for (size_t i = 0; i < sizeof bytes; i += 2) {

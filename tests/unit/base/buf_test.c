@@ -1,4 +1,4 @@
-/* Behaviour of base/buf: growth, the maximum, taking, shared bytes. */
+/* Tests base/buf: growth, the size limit, ownership transfer and shared bytes. */
 #include "base/buf.h"
 
 #include <setjmp.h>

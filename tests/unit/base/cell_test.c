@@ -1,4 +1,4 @@
-/* Behaviour of base/cell: readers see whole copies, never a mix of two. */
+/* Tests base/cell: readers never see a torn write. */
 #include "base/cell.h"
 
 #include <pthread.h>
@@ -10,7 +10,7 @@
 enum { WORDS = 64, WRITES = 20000 };
 
 struct page {
-    unsigned words[WORDS]; /* all equal in every copy that is written */
+    unsigned words[WORDS]; /* all equal in each written value */
 };
 
 static void *write_pages(void *arg)

@@ -1,4 +1,4 @@
-/* Addresses and ranges: what is read is what is meant, or it is refused. */
+/* Tests strict parsing of IPv4 addresses and CIDR ranges. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* Behaviour of base/clock: RFC 3339 both ways, the real clock. */
+/* Tests base/clock: RFC 3339 formatting and parsing, and the real clock. */
 #include "base/clock.h"
 
 #include <setjmp.h>

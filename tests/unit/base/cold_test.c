@@ -1,5 +1,4 @@
-/* Behaviour of base/cold: bytes stay what they are while they go to the disk, and room comes back.
- */
+/* Tests base/cold: values stay intact while they move to disk, and their space is reclaimed. */
 #include "base/cold.h"
 
 #include <pthread.h>
@@ -19,10 +18,10 @@
 
 enum { VALUES = 6000, VALUE_SIZE_MAX = 4000, THREADS = 4 };
 
-/* What each disk says that it has left: in bytes; set before anything is put. */
+/* Free bytes that the fake fstatvfs reports. Set it before storing any value. */
 static uint64_t disk_room;
 
-/* In place of the C library's. */
+/* Overrides the C library's fstatvfs. */
 int fstatvfs(int fd, struct statvfs *ret)
 {
     (void)fd;
@@ -31,14 +30,14 @@ int fstatvfs(int fd, struct statvfs *ret)
 }
 
 struct value {
-    const char *bytes; /* NULL: it found no room, or was dropped */
+    const char *bytes; /* NULL if not stored or dropped */
     struct tt_cold_extent *extent;
     size_t size;
-    char letter; /* all bytes are it */
+    char letter; /* value of every byte */
 };
 struct fixture {
     char dir[64];
-    struct tt_pool *pool; /* one thread: first in, first out */
+    struct tt_pool *pool; /* one thread, so work runs in FIFO order */
     struct tt_cold *cold;
     struct tt_rng rng;
     struct value values[VALUES];
@@ -82,17 +81,17 @@ static void reach(struct tt_work *work)
     (void)sem_post(&f->reached);
 }
 
-/* The pool has done all that there is to do now. */
+/* Waits until the pool has finished all work submitted so far. */
 static void let_settle(struct fixture *f)
 {
     f->mark = (struct tt_work){.work = reach};
     assert_int_equal(tt_pool_submit(f->pool, &f->mark), TT_OK);
     while (sem_wait(&f->reached) != 0) {
-        /* interrupted by a signal */
+        /* Retry after a signal. */
     }
 }
 
-/* The bytes that found room. */
+/* Stores all values and returns the number of bytes accepted. */
 static uint64_t put_all(struct fixture *f)
 {
     char bytes[VALUE_SIZE_MAX];
@@ -130,7 +129,7 @@ static void what_was_put_can_be_read_wherever_it_lies(void **state)
     struct fixture *f = *state;
     open_cold(f, 0);
     uint64_t size = put_all(f);
-    for (int round = 0; round < 3; round++) { /* on its way, from the disk, and once more */
+    for (int round = 0; round < 3; round++) { /* in flight, from disk, and again */
         for (size_t i = 0; i < VALUES; i++) {
             assert_true(is_right(&f->values[i]));
         }
@@ -149,7 +148,7 @@ static void room_comes_back_in_any_order(void **state)
     open_cold(f, 0);
     for (int round = 0; round < 3; round++) {
         (void)put_all(f);
-        for (size_t i = 0; i < VALUES; i++) { /* with those that a round before has left */
+        for (size_t i = 0; i < VALUES; i++) { /* shuffles the drop order */
             size_t other = tt_rng_below(&f->rng, VALUES);
             struct value swapped = f->values[i];
             f->values[i] = f->values[other];
@@ -170,7 +169,7 @@ static void a_full_disk_takes_nothing_and_loses_nothing(void **state)
     struct value *first = &f->values[0];
     open_cold(f, UINT64_MAX);
     (void)put_all(f);
-    let_settle(f); /* the first full extent was refused */
+    let_settle(f); /* writing the first full extent failed */
     assert_int_equal(tt_cold_size(f->cold), 0);
     struct tt_cold_extent *extent;
     assert_null(tt_cold_put(f->cold, TT_STR("more"), &extent));
@@ -179,14 +178,14 @@ static void a_full_disk_takes_nothing_and_loses_nothing(void **state)
         assert_true(f->values[i].bytes == NULL || is_right(&f->values[i]));
         drop(&f->values[i]);
     }
-    /* Nothing waits for the disk any more: it gets another try, after a second. */
+    /* With no write pending, the disk is retried after a second. */
     while ((first->bytes = tt_cold_put(f->cold, TT_STR("more"), &first->extent)) == NULL) {
-        (void)usleep(1000); /* a poll, no matter how long */
+        (void)usleep(1000); /* polling interval; any value works */
     }
     drop(first);
 }
 
-/* The next snapshot needs as much again. */
+/* The next snapshot needs the same amount of space again. */
 static void the_file_takes_no_more_than_it_leaves(void **state)
 {
     struct fixture *f = *state;
@@ -217,8 +216,8 @@ static void what_is_in_use_outlives_its_owner(void **state)
 
 struct dropper {
     struct value *values;
-    size_t first; /* it has each THREADS-th from there */
-    bool right;   /* all that it read was */
+    size_t first; /* handles every THREADS-th value from here */
+    bool right;   /* all values read were intact */
 };
 
 static void *drop_some(void *arg)
@@ -232,7 +231,7 @@ static void *drop_some(void *arg)
     return NULL;
 }
 
-/* While the disk still takes them. */
+/* The threads run while values are still being written to disk. */
 static void any_thread_reads_and_drops(void **state)
 {
     struct fixture *f = *state;

@@ -1,4 +1,5 @@
-/* Behaviour of base/crc32c: known values, both ways alike, chaining. */
+/* Tests base/crc32c: known vectors, agreement of the accelerated and portable implementations, and
+ * chaining. */
 #include "base/crc32c.h"
 
 #include <setjmp.h>
@@ -24,7 +25,7 @@ static void the_rfc_vectors_agree(void **state)
     assert_int_equal(tt_crc32c(0, "123456789", 9), 0xe3069283);
 }
 
-enum { BLOCK = 4200, ALIGNMENTS = 16 }; /* a long block, two short ones and more */
+enum { BLOCK = 4200, ALIGNMENTS = 16 }; /* one long block, two short ones and a tail */
 
 static void fill(uint8_t *bytes, size_t size, uint64_t seed)
 {
@@ -38,7 +39,7 @@ static void both_ways_agree_at_every_length(void **state)
     (void)state; /* no fixture */
     static uint8_t bytes[BLOCK];
     fill(bytes, sizeof bytes, 1);
-    uint32_t by_table = 0; /* one byte more at a time */
+    uint32_t by_table = 0; /* extended one byte at a time */
     for (size_t size = 0; size <= sizeof bytes; size++) {
         assert_int_equal(tt_crc32c(0, bytes, size), by_table);
         if (size < sizeof bytes) {

@@ -1,4 +1,4 @@
-/* Schedules against times that were looked up in a calendar. */
+/* Tests cron schedules against times verified with a calendar. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -51,7 +51,7 @@ static void what_is_no_schedule_is_refused(void **state)
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         assert_false(tt_cron_parse(tt_str_c(texts[i]), &cron));
     }
-    assert_true(tt_cron_parse(TT_STR("0 0 31 2 *"), &cron)); /* never */
+    assert_true(tt_cron_parse(TT_STR("0 0 31 2 *"), &cron)); /* never fires */
     assert_int_equal(tt_cron_next(&cron, 0), INT64_MIN);
 }
 

@@ -1,4 +1,4 @@
-/* Behaviour of base/err: codes, frames, conversion of errno. */
+/* Tests base/err: codes, frames and errno conversion. */
 #include "base/err.h"
 
 #include <errno.h>
@@ -54,7 +54,7 @@ static void format_terminates_in_a_short_buffer(void **state)
     struct tt_err err;
     char text[10];
     tt_err_init(&err);
-    TT_IGNORE(load_snapshot(&err)); /* wanted: its frames */
+    TT_IGNORE(load_snapshot(&err)); /* only the frames are needed */
     assert_int_equal(tt_err_format(&err, text, sizeof text), 9);
     assert_string_equal(text, "load snap");
 }

@@ -1,4 +1,4 @@
-/* Behaviour of base/file: whole reads, atomic replacement, directories. */
+/* Tests base/file: whole-file reads, atomic replacement and directories. */
 #include "base/file.h"
 
 #include <dirent.h>
@@ -17,7 +17,7 @@
 
 enum { PATH_SIZE = 512 };
 
-/* A fresh directory; the test removes it with drop_dir. */
+/* Creates a temporary directory. The test removes it with drop_dir. */
 static void make_dir(char dir[PATH_SIZE])
 {
     const char *base = getenv("TMPDIR");
@@ -136,7 +136,7 @@ static void removing_a_tree_does_not_follow_links(void **state)
     assert_int_equal(symlink(kept, link_path), 0);
     path_in(link_path, dir, "tree");
     assert_int_equal(tt_dir_remove_tree(link_path, NULL), TT_OK);
-    assert_int_equal(tt_dir_remove_tree(link_path, NULL), TT_OK); /* absent is fine */
+    assert_int_equal(tt_dir_remove_tree(link_path, NULL), TT_OK); /* removal is idempotent */
     assert_true(tt_path_exists(kept));
     drop_dir(dir);
 }
@@ -148,10 +148,11 @@ static void touch_at(int dir_fd, const char *name)
     close(fd);
 }
 
-/* So many that a directory is hardly ever the last one to be read, whatever the order is. */
+/* Enough files that a subdirectory is rarely the last entry, in any readdir order. */
 enum { AFTER_COUNT = 16 };
 
-/* path/d/d/d…: each level has files made before and after the next one, a directory and a link. */
+/* Creates path/d/d/... with `levels` levels. Each has a sibling directory, a symlink, and files
+ * created before and after the next level. */
 static void make_deep(const char *path, unsigned levels, const char *link_target)
 {
     assert_int_equal(mkdir(path, 0700), 0);
@@ -175,7 +176,7 @@ static void make_deep(const char *path, unsigned levels, const char *link_target
     close(fd);
 }
 
-/* Leaves so many descriptors to the process; returns the limit that was. */
+/* Lowers RLIMIT_NOFILE so that `count` descriptors remain. Returns the previous limit. */
 static struct rlimit leave_descriptors(unsigned count)
 {
     struct rlimit before;
@@ -220,12 +221,12 @@ static void a_removal_that_fails_removes_the_rest_and_can_be_repeated(void **sta
     make_dir(dir);
     path_in(path, dir, "tree");
     make_deep(path, 20, dir);
-    struct rlimit before = leave_descriptors(8); /* it cannot open all levels */
+    struct rlimit before = leave_descriptors(8); /* too few to open all levels */
     int r = tt_dir_remove_tree(path, &err);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_true(r < 0);
     assert_string_not_equal(tt_err_cause(&err), "");
-    assert_int_equal(entry_count(path), 1); /* only the way to what failed */
+    assert_int_equal(entry_count(path), 1); /* only the path to the failure remains */
     path_in(sub, path, "d/d");
     assert_int_equal(entry_count(sub), 1);
     assert_int_equal(tt_dir_remove_tree(path, NULL), TT_OK);
@@ -233,7 +234,7 @@ static void a_removal_that_fails_removes_the_rest_and_can_be_repeated(void **sta
     drop_dir(dir);
 }
 
-/* A mount namespace of the test's own, which ends with it. */
+/* Enters a private mount namespace, or skips the test if that is not possible. */
 static void needs_mounts(void)
 {
     if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
@@ -259,7 +260,7 @@ static void what_is_mounted_in_a_tree_is_left_alone(void **state)
     path_in(place, dir, "tree/deep/place");
     assert_int_equal(tt_dir_make(place, 0700, NULL), TT_OK);
     path_in(path, dir, "tree");
-    assert_int_equal(mount(kept, place, NULL, MS_BIND, NULL), 0); /* of the same file system */
+    assert_int_equal(mount(kept, place, NULL, MS_BIND, NULL), 0); /* on the same file system */
     assert_int_equal(tt_dir_remove_tree(path, &err), TT_EBUSY);
     assert_non_null(strstr(tt_err_cause(&err), "mounted on place"));
     assert_int_equal(tt_dir_remove_tree(place, NULL), TT_EBUSY);

@@ -1,4 +1,4 @@
-/* Addresses as people write them. */
+/* Tests validation of user-supplied HOST:PORT addresses. */
 #include "base/host_port.h"
 
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-/* Behaviour of base/json: commas, nesting, escapes. */
+/* Tests base/json: commas, nesting and escapes. */
 #include "base/json.h"
 
 #include <math.h>

@@ -1,4 +1,5 @@
-/* Behaviour of base/large: one place for all threads, in place growth, memory that goes back. */
+/* Tests base/large: one region shared by all threads, in-place growth, and releasing memory to the
+ * kernel. */
 #include "base/large.h"
 
 #include <pthread.h>
@@ -53,7 +54,7 @@ static void zeroed_blocks_are_zero_wherever_they_lie(void **state)
     char *dirty = tt_xmalloc(MIB);
     memset(dirty, 'x', MIB);
     tt_free(dirty);
-    TT_AUTO_FREE char *block = tt_xcalloc(3, MIB); /* partly where the other one was */
+    TT_AUTO_FREE char *block = tt_xcalloc(3, MIB); /* overlaps the freed block */
     assert_ptr_equal(block, dirty);
     for (size_t i = 0; i < (size_t)3 * MIB; i++) {
         assert_int_equal(block[i], 0);
@@ -95,7 +96,7 @@ static void much_that_is_freed_goes_back_to_the_kernel(void **state)
     tt_free(block);
     TT_AUTO_FREE char *again = tt_xmalloc(16 * MIB);
     assert_ptr_equal(again, block);
-    assert_int_equal(again[0], 'x'); /* still warm */
+    assert_int_equal(again[0], 'x'); /* still resident */
     for (size_t i = 4 * MIB; i < 16 * MIB; i += 4096) {
         assert_int_equal(again[i], 0); /* a fresh page */
     }
@@ -114,7 +115,8 @@ static void all_that_is_free_goes_back_when_told(void **state)
     assert_int_equal(again[MIB - 1], 0);
 }
 
-/* Fills and frees a block: how many of its bytes are still there after so many ticks. */
+/* Fills and frees a block, and returns how many of its bytes are still resident after `ticks`
+ * ticks. */
 static size_t kept_of(size_t size, unsigned ticks)
 {
     size_t kept = 0;
@@ -137,11 +139,12 @@ static void a_program_keeps_more_only_while_it_is_busy(void **state)
     (void)state; /* no fixture */
     tt_free(tt_xmalloc(64 * MIB));
     assert_int_equal(kept_of(2 * MIB, 1), 2 * MIB);
-    assert_in_range(kept_of(2 * MIB, 2), 0, MIB / 8); /* nothing was freed between the two */
+    assert_in_range(kept_of(2 * MIB, 2), 0, MIB / 8); /* nothing was freed between the ticks */
     assert_in_range(kept_of(2 * MIB, 0), 0, MIB / 8);
 }
 
-/* Each thread fills its blocks with its own sign, and must find it there. */
+/* Allocates and frees blocks that it marks with the thread's tag. Returns non-NULL if a tag was
+ * overwritten. */
 static void *take_and_give(void *arg)
 {
     const unsigned char sign = *(unsigned char *)arg;

@@ -1,4 +1,4 @@
-/* A file of lines: in order, bounded, and gone on with after a failure. */
+/* Tests base/line_file: ordering, rotation and recovery after a write failure. */
 #include "base/line_file.h"
 
 #include <setjmp.h>
@@ -25,7 +25,7 @@ static int setup(void **state)
 
 static int teardown(void **state)
 {
-    (void)state; /* it is dir */
+    (void)state; /* the global dir is used */
     return tt_dir_remove_tree(dir, NULL);
 }
 
@@ -38,7 +38,7 @@ static struct tt_buf read_all(const char *name)
     return text;
 }
 
-/* The number of the line that begins there. */
+/* Returns the number in the line at offset `at`. */
 static uint64_t number_at(const struct tt_buf *text, size_t at)
 {
     uint64_t number = 0;
@@ -68,7 +68,7 @@ static void all_lines_are_there_in_order_when_it_ends(void **state)
     add_lines(file, 0, LINES);
     tt_line_file_free(file);
     TT_AUTO_BUF struct tt_buf text = read_all("a");
-    (void)state; /* it is dir */
+    (void)state; /* the global dir is used */
     assert_int_equal(text.len, LINES * LINE_SIZE);
     for (unsigned i = 0; i < LINES; i++) {
         assert_int_equal(number_at(&text, (size_t)i * LINE_SIZE), i);
@@ -82,18 +82,18 @@ static void a_full_file_gives_way_to_a_new_one(void **state)
     tt_line_file_free(file);
     TT_AUTO_BUF struct tt_buf old = read_all("a.1");
     TT_AUTO_BUF struct tt_buf text = read_all("a");
-    (void)state; /* it is dir */
+    (void)state; /* the global dir is used */
     assert_in_range(old.len, SIZE_MAX_HERE - LINE_SIZE, SIZE_MAX_HERE);
     assert_in_range(text.len, LINE_SIZE, SIZE_MAX_HERE);
     assert_int_equal(number_at(&old, old.len - LINE_SIZE) + 1, number_at(&text, 0));
     assert_int_equal(number_at(&text, text.len - LINE_SIZE), LINES - 1);
 }
 
-/* A directory is in its place. */
+/* A directory at the file's path makes writes fail. */
 static void what_cannot_be_written_is_counted(void **state)
 {
     char path[100];
-    (void)state; /* it is dir */
+    (void)state; /* the global dir is used */
     (void)snprintf(path, sizeof path, "%s/a", dir);
     assert_int_equal(mkdir(path, 0700), 0);
     struct tt_line_file *file = open_file(1 << 20);

@@ -1,4 +1,4 @@
-/* Behaviour of base/log: one JSON line per event, levels, lost lines. */
+/* Tests base/log: one JSON line per event, levels and dropped lines. */
 #include "base/log.h"
 
 #include <setjmp.h>
@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-/* Sends the log to a pipe; returns its read end. */
+/* Redirects the log to a pipe and returns the read end. */
 static int catch_log(int *ret_write_end)
 {
     int ends[2];
@@ -37,7 +37,7 @@ static void a_line_has_the_fixed_keys_first_and_then_its_fields(void **state)
     int read_end = catch_log(&write_end);
     tt_err_init(&err);
     int r = TT_FAIL(&err, TT_EIO, "disk");
-    TT_IGNORE(TT_WRAP(&err, r, "append")); /* wanted: its frames */
+    TT_IGNORE(TT_WRAP(&err, r, "append")); /* only the frames are needed */
     TT_LOG(TT_LOG_INFO, "raft", "became leader", TT_F_U64("term", 3), TT_F_I64("delta", -1),
            TT_F_BOOL("ok", false), TT_F_C("name", "a\"b"), TT_F_ERR(&err));
     end_catch(read_end, write_end, text, sizeof text);

@@ -1,4 +1,4 @@
-/* Behaviour of base/loop: messages, turns, timers, stopping, the stall watchdog. */
+/* Tests base/loop: messages, turns, timers, stopping and the stall watchdog. */
 #include "base/loop.h"
 
 #include <errno.h>
@@ -19,11 +19,11 @@ enum { POSTS = 20000 };
 struct fixture {
     struct tt_loop *loop;
     struct tt_timer timer;
-    size_t ran;      /* messages run; loop's thread, read after join */
+    size_t ran;      /* messages run; read only after the join */
     size_t turns;    /* on_turn calls */
     size_t unturned; /* messages run since the last on_turn */
     bool on_thread;  /* tt_loop_is_current inside a message */
-    unsigned fired;  /* timer */
+    unsigned fired;  /* timer expirations */
 };
 
 struct note {
@@ -147,14 +147,14 @@ static void writing_to_nobody_is_an_error_and_no_signal(void **state)
     (void)close(ends[1]);
 }
 
-/* A loop that stalls until its log names what stalled it. */
+/* A message that stalls the loop until the log names its operation. */
 struct stall {
     struct tt_msg msg;
     struct fixture *f;
-    int log_end;     /* read end of a pipe that the log goes to; does not block */
-    char text[8192]; /* what it said so far */
-    size_t size;     /* of the text */
-    uint64_t end_ns; /* gives up then */
+    int log_end;     /* non-blocking read end of the log pipe */
+    char text[8192]; /* log output so far */
+    size_t size;     /* bytes in text */
+    uint64_t end_ns; /* deadline */
 };
 
 static void read_log(struct stall *stall)
@@ -164,7 +164,8 @@ static void read_log(struct stall *stall)
     stall->size += r > 0 ? (size_t)r : 0;
 }
 
-/* The scheduler may stall a turn as well, and of two reports within a second one is left out. */
+/* Repeats the stall until it is logged. The OS scheduler can also stall a turn, and reports are
+ * limited to one per second. */
 static void stall_until_logged(struct tt_msg *msg)
 {
     struct stall *stall = TT_CONTAINER_OF(msg, struct stall, msg);
@@ -176,7 +177,7 @@ static void stall_until_logged(struct tt_msg *msg)
     tt_loop_mark(stall->f->loop, "test.stall");
     uint64_t until_ns = uv_hrtime() + 30 * UINT64_C(1000000);
     while (uv_hrtime() < until_ns) {
-        /* burns the loop's time: what the watchdog is for */
+        /* Busy-wait to trigger the watchdog. */
     }
     assert_int_equal(tt_loop_post(stall->f->loop, msg), TT_OK);
 }

@@ -1,4 +1,4 @@
-/* Behaviour of base/map: agreement with a plain model, bounds, iteration. */
+/* Tests base/map: agreement with a simple model, bounds and iteration. */
 #include "base/map.h"
 
 #include <setjmp.h>
@@ -13,7 +13,7 @@ static unsigned freed;
 
 static void count_free(void *value)
 {
-    (void)value; /* static objects: only the call counts */
+    (void)value; /* static values: only count the call */
     freed++;
 }
 

@@ -1,4 +1,4 @@
-/* Behaviour of base/mem: arenas, bounded allocation, torture. */
+/* Tests base/mem: arenas, bounded allocation and injected allocation failures. */
 #include "base/mem.h"
 
 #include <setjmp.h>
@@ -38,7 +38,7 @@ static void a_reset_arena_gives_its_whole_room_again(void **state)
     assert_non_null(tt_arena_alloc(arena, 128));
     tt_arena_reset(arena);
     assert_int_equal(tt_arena_used(arena), 0);
-    assert_ptr_equal(tt_arena_alloc(arena, 64), first); /* the kept chunk */
+    assert_ptr_equal(tt_arena_alloc(arena, 64), first); /* the retained chunk */
     assert_non_null(tt_arena_alloc(arena, 192));
 }
 
@@ -51,7 +51,7 @@ static void a_secret_is_overwritten_by_the_reset(void **state)
     assert_non_null(secret);
     memset(secret, 'x', 64);
     tt_arena_hold_secret(arena);
-    assert_non_null(tt_arena_alloc(arena, 100)); /* not in the chunk that is kept */
+    assert_non_null(tt_arena_alloc(arena, 100)); /* outside the retained chunk */
     tt_arena_reset(arena);
     assert_ptr_equal(tt_arena_alloc(arena, 64), secret);
     assert_memory_equal(secret, nothing, 64);

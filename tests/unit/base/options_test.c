@@ -1,4 +1,4 @@
-/* Command lines: every accepted form, and what is refused. */
+/* Tests command line parsing: every accepted form, and invalid input. */
 #include "base/options.h"
 
 #include <setjmp.h>

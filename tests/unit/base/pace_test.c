@@ -1,4 +1,4 @@
-/* Behaviour of base/pace: how long it rests, and that nobody waits for it. */
+/* Tests base/pace: the length of idle periods, and cancellation. */
 #include "base/pace.h"
 
 #include <pthread.h>
@@ -16,7 +16,8 @@ static void the_rest_follows_from_the_work_and_the_share(void **state)
     assert_int_equal(tt_pace_pause_ns(10 * MS, 50), 10 * MS);
     assert_int_equal(tt_pace_pause_ns(10 * MS, 20), 40 * MS);
     assert_int_equal(tt_pace_pause_ns(0, 20), 0);
-    /* After a stall of the whole process the work does not stand still for as long again. */
+    /* The idle period is capped, so a stall of the whole process does not cause an equally long
+     * delay. */
     assert_int_equal(tt_pace_pause_ns(UINT64_MAX, 1), (uint64_t)TT_PACE_PAUSE_MS_MAX * MS);
 }
 
@@ -35,7 +36,7 @@ static void *rest_until_cancelled(void *arg)
 {
     struct tt_pace *pace = arg;
     const struct tt_clock *clock = tt_clock_real();
-    uint64_t end_ns = tt_clock_ns(clock) + 60000 * (uint64_t)MS; /* only so that it can fail */
+    uint64_t end_ns = tt_clock_ns(clock) + 60000 * (uint64_t)MS; /* bounds the test if it fails */
     while (tt_clock_ns(clock) < end_ns) {
         if (!tt_pace_rest(pace, MS)) {
             return pace;
@@ -55,7 +56,7 @@ static void a_cancelled_worker_is_told_to_give_up(void **state)
     void *result = NULL;
     assert_int_equal(pthread_join(worker, &result), 0);
     assert_ptr_equal(result, pace);
-    assert_false(tt_pace_rest(pace, MS)); /* for good */
+    assert_false(tt_pace_rest(pace, MS)); /* cancellation is permanent */
     tt_pace_free(pace);
 }
 

@@ -1,4 +1,4 @@
-/* Behaviour of base/poke: at most one message, nothing new is missed. */
+/* Tests base/poke: at most one message is pending, and no notification is lost. */
 #include "base/poke.h"
 
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 struct looker {
     struct tt_poke poke;
     unsigned looks;
-    bool again; /* something new comes while it looks */
+    bool again; /* fire again during the callback */
 };
 
 static void look(struct tt_poke *poke)

@@ -1,4 +1,4 @@
-/* Behaviour of base/queue: order, bounds, wakes, many producers. */
+/* Tests base/queue: ordering, bounds, wakeups and multiple producers. */
 #include "base/queue.h"
 
 #include <pthread.h>
@@ -18,7 +18,7 @@ struct item {
     unsigned number;
 };
 
-/* What the consumer saw; static because `run` has no context of its own. */
+/* The consumer's observations. They are static because `run` has no context. */
 static struct {
     unsigned next[PRODUCERS];
     unsigned wakes;
@@ -104,7 +104,7 @@ static struct tt_mailbox *repost_box;
 static void run_and_repost(struct tt_msg *msg)
 {
     msg->run = run_item;
-    TT_IGNORE(tt_mailbox_post(repost_box, msg)); /* the drain's count tells */
+    TT_IGNORE(tt_mailbox_post(repost_box, msg)); /* verified by the drain count */
 }
 
 static void a_drain_leaves_what_is_posted_meanwhile(void **state)
@@ -121,7 +121,7 @@ static void a_drain_leaves_what_is_posted_meanwhile(void **state)
 
 struct producer {
     struct tt_mailbox *box;
-    struct item *items; /* PER_PRODUCER */
+    struct item *items; /* PER_PRODUCER items */
     pthread_t thread;
 };
 

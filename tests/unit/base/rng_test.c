@@ -1,4 +1,4 @@
-/* Behaviour of base/rng: replay, ranges, uids. */
+/* Tests base/rng: reproducibility, ranges and UUIDs. */
 #include "base/rng.h"
 
 #include <setjmp.h>
@@ -40,7 +40,7 @@ static void bytes_are_those_of_the_numbers(void **state)
             assert_memory_equal(filled + at, &word, size - at < 8 ? size - at : 8);
         }
         assert_int_equal(filled[size], 0);
-        assert_true(tt_rng_u64(&a) == tt_rng_u64(&b)); /* and the stream goes on from there */
+        assert_true(tt_rng_u64(&a) == tt_rng_u64(&b)); /* the streams stay in step */
     }
 }
 

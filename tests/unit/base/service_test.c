@@ -1,4 +1,4 @@
-/* The service manager hears what it is told, at both kinds of address. */
+/* Tests notification of the service manager over file system and abstract sockets. */
 #include "base/service.h"
 
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-/* Behaviour of base/sm: legal moves, and that illegal ones abort. */
+/* Tests base/sm: legal transitions succeed and illegal ones abort. */
 #include "base/sm.h"
 
 #include <setjmp.h>
@@ -35,7 +35,7 @@ static void op_start(struct op *op)
     tt_sm_init(&op->sm, &op_def, IDLE);
 }
 
-/* True when fn aborts, in a child so that this process lives on. */
+/* Reports whether `fn` aborts. Runs it in a child process. */
 static bool aborts(void (*fn)(void))
 {
     pid_t child = fork();

@@ -1,4 +1,4 @@
-/* Behaviour of base/str: views, numbers, text codecs. */
+/* Tests base/str: views, numbers and text codecs. */
 #include "base/str.h"
 
 #include <setjmp.h>
@@ -94,7 +94,7 @@ static void hex_round_trips_and_refuses_junk(void **state)
     assert_int_equal(tt_hex_decode(TT_STR("00112233"), back, 3), -1);
 }
 
-/* The vectors of RFC 4648, section 10. */
+/* Uses the test vectors of RFC 4648, section 10. */
 static void base64_agrees_with_the_rfc_both_ways(void **state)
 {
     (void)state; /* no fixture */

@@ -1,4 +1,4 @@
-/* Behaviour of base/work: answers arrive, bounds, stopping. */
+/* Tests base/work: completions, bounds and shutdown. */
 #include "base/work.h"
 
 #include <pthread.h>
@@ -60,7 +60,7 @@ static void wait_at_gate(struct tt_work *work)
 {
     (void)work; /* only occupies the thread */
     while (sem_wait(&gate) != 0) {
-        /* interrupted by a signal */
+        /* Retry after a signal. */
     }
 }
 
@@ -82,12 +82,12 @@ static void a_full_queue_is_busy(void **state)
     sem_destroy(&gate);
 }
 
-/* Ends only when all of them and the test are there at the same time. */
+/* Opens only when all work items and the test thread wait on it concurrently. */
 static pthread_barrier_t meeting;
 
 static void meet(struct tt_work *work)
 {
-    (void)work; /* only there to be met */
+    (void)work; /* only waits at the barrier */
     (void)pthread_barrier_wait(&meeting);
 }
 

@@ -1,4 +1,5 @@
-/* A zone of one change, as RFC 8536 lays it out, whole and cut off anywhere. */
+/* Tests parsing of an RFC 8536 time zone file with one transition, complete and truncated at every
+ * length. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,16 +12,16 @@
 
 enum { FILE_SIZE = 44 + 44 + 9 + 12 + 8 };
 
-/* Until 1000 s one hour ahead, from then on two. */
+/* Builds a zone that is UTC+1 until second 1000 and UTC+2 from then on. */
 static struct tt_str zone_file(char out[FILE_SIZE])
 {
     memset(out, 0, FILE_SIZE);
     memcpy(out, "TZif2", 5);
-    out[44 - 5] = 1; /* one type, which the first block needs */
+    out[44 - 5] = 1; /* the version 1 block needs one type */
     memcpy(out + 44 + 6, "TZif2", 5);
     char *header = out + 44 + 6;
-    header[20 + 4 * 3 + 3] = 1; /* times */
-    header[20 + 4 * 4 + 3] = 2; /* types */
+    header[20 + 4 * 3 + 3] = 1; /* transition count */
+    header[20 + 4 * 4 + 3] = 2; /* type count */
     char *body = header + 44;
     body[6] = 3;
     body[7] = (char)0xe8; /* 1000 */
@@ -54,7 +55,7 @@ static void a_file_that_is_cut_off_is_refused(void **state)
     for (size_t i = 0; i < whole.len; i++) {
         assert_int_equal(tt_zone_parse(tt_str_head(whole, i), &zone, NULL), TT_EBADREQUEST);
     }
-    bytes[44 + 6 + 44 + 8] = 9; /* a type that there is not */
+    bytes[44 + 6 + 44 + 8] = 9; /* an undefined type */
     assert_int_equal(tt_zone_parse(whole, &zone, NULL), TT_EBADREQUEST);
     assert_int_equal(tt_zone_read(TT_STR("../../etc/passwd"), &zone, NULL), TT_EBADREQUEST);
     assert_null(zone);

@@ -1,6 +1,8 @@
-/* What the tests of kinds share: the built-in kinds, an arena, a buffer, an error.
+/* Provides what the model tests share: the built-in kinds, an arena, a buffer and an error.
  *
- * Ownership: setup and teardown are a test's. Thread: the test's. Errors: assertions. */
+ * Ownership: teardown releases what setup creates.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_MODEL_FIXTURE_H
 #define TESTS_UNIT_MODEL_FIXTURE_H
 
@@ -24,7 +26,7 @@ struct fixture {
     struct tt_kinds *kinds;
     struct tt_err err;
     struct tt_buf buf;
-    struct tt_issues issues; /* emptied by whoever passes it on */
+    struct tt_issues issues; /* reset by the test before each use */
 };
 
 static inline int setup(void **state)

@@ -1,5 +1,6 @@
-/* The library as the node relies on it: who frees what, and the behaviours behind the rules. A
- * library that changed its mind fails here before it corrupts anything. */
+/* Pins the libraft behaviour that the node relies on: memory ownership, and the quirks behind the
+ * node's rules. A library version that behaves differently fails here before it can corrupt
+ * data. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,10 +12,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Counts what the library holds; never fails. */
+/* An allocator that counts the library's allocations and never fails. */
 struct heap {
-    size_t out;  /* blocks not given back */
-    void *watch; /* a block whose release is of interest */
+    size_t out;  /* blocks not yet freed */
+    void *watch; /* block whose release is counted */
     size_t watched_free_count;
 };
 
@@ -84,7 +85,7 @@ static int step(struct fixture *f, struct raft_event *event, raft_time now)
     return raft_step(&f->raft, event, &f->update);
 }
 
-/* Server 2 of `voters`, started with the bootstrap entry at term 1. */
+/* Starts server `id` of a cluster of `voters` voters, with the bootstrap entry at term 1. */
 static void start(struct fixture *f, raft_id id, unsigned voters)
 {
     struct raft_configuration configuration;
@@ -106,7 +107,7 @@ static void start(struct fixture *f, raft_id id, unsigned voters)
     event.start.entries = &entry;
     event.start.n_entries = 1;
     assert_int_equal(step(f, &event, 0), 0);
-    raft_free(entry.buf.base); /* START keeps nothing of the entries */
+    raft_free(entry.buf.base); /* RAFT_START does not retain the entries */
 }
 
 static int append(struct fixture *f, raft_term term, raft_index prev, struct raft_entry *entries,
@@ -127,7 +128,8 @@ static int append(struct fixture *f, raft_term term, raft_index prev, struct raf
 static void the_version_is_the_one_whose_ownership_we_know(void **state)
 {
     (void)state;
-    /* The library does not export its own number: the header's, and the behaviour below. */
+    /* The library does not export its version, so this checks the header's. The tests below check
+     * the behaviour. */
     assert_in_range(RAFT_VERSION_NUMBER, 2201, 2299);
 }
 
@@ -148,13 +150,13 @@ static void received_entries_are_ours_exactly_when_the_update_has_them(void **st
     entry.batch = f->heap.watch = raft_malloc(1);
     assert_int_equal(append(f, 1, 1, &entry, 1), 0);
     assert_true(f->update.flags & (RAFT_UPDATE_ENTRIES));
-    assert_ptr_equal(f->update.entries.batch, &entry); /* our own array */
+    assert_ptr_equal(f->update.entries.batch, &entry); /* the caller's array */
     assert_int_equal(f->heap.watched_free_count, 0);
     raft_free(entry.batch);
 
     f->heap.watched_free_count = 0;
     entry.batch = f->heap.watch = raft_malloc(1);
-    assert_int_equal(append(f, 1, 1, &entry, 1), 0); /* the same again: it has them */
+    assert_int_equal(append(f, 1, 1, &entry, 1), 0); /* duplicate of stored entries */
     assert_false(f->update.flags & (RAFT_UPDATE_ENTRIES));
     assert_int_equal(f->heap.watched_free_count, 1);
 
@@ -185,7 +187,7 @@ static void submit_keeps_nothing_of_ours(void **state)
     assert_int_equal(f->heap.out, 0);
 }
 
-/* Rule 3, and why the node takes the next term first. */
+/* Shows rule 3, which is why the node increments the term first. */
 static void a_sole_voter_leads_in_the_term_it_is_given(void **state)
 {
     struct fixture *f = *state;
@@ -196,7 +198,7 @@ static void a_sole_voter_leads_in_the_term_it_is_given(void **state)
     raft_close(&f->raft, NULL);
 }
 
-/* Rule 1, and why the node splits messages. */
+/* Shows rule 1, which is why the node splits messages. */
 static void a_configuration_behind_a_command_gets_the_wrong_index(void **state)
 {
     struct fixture *f = *state;
@@ -214,7 +216,7 @@ static void a_configuration_behind_a_command_gets_the_wrong_index(void **state)
     void *token = raft_malloc(1);
     entries[0].batch = entries[1].batch = token;
     assert_int_equal(append(f, 1, 1, entries, 2), 0);
-    assert_int_equal(f->raft.configuration_uncommitted_index, 2); /* it is at 3 */
+    assert_int_equal(f->raft.configuration_uncommitted_index, 2); /* the correct index is 3 */
     raft_free(token);
     raft_free(entries[1].buf.base);
     raft_close(&f->raft, NULL);

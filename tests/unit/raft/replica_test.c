@@ -1,5 +1,5 @@
-/* Whole members in one process: real disk, real transport, real threads. What only shows when all
- * of it is wired together: a snapshot that travels, and an end in the middle of work. */
+/* Runs complete members in one process, with a real disk, transport and threads. Covers what only
+ * shows when all parts are connected: snapshot transfer, and shutdown during work. */
 #include "raft/replica.h"
 
 #include <pthread.h>
@@ -10,8 +10,8 @@
 #include "tests/support/kept_port.h"
 #include "tests/unit/lib/tls/ends.h"
 
-/* What is asked of a member is answered by its deadline. Both times are only there so that a test
- * can fail: a machine with much to do takes seconds for what takes milliseconds elsewhere. */
+/* A member completes every request by its deadline. Both timeouts exist only so that a broken test
+ * fails. They are long because a loaded machine can take seconds instead of milliseconds. */
 enum { DEADLINE_MS = 60000, WAIT_MS = DEADLINE_MS + 20000 };
 enum { MEMBERS = 2, POSTERS_OPS = 2000, TRAILING = 8 };
 
@@ -22,15 +22,15 @@ struct world {
     struct tt_replica *replicas[MEMBERS];
     char addresses[MEMBERS][32];
     uint16_t ports[MEMBERS];
-    int port_fds[MEMBERS];  /* keep the ports */
-    struct tt_mailbox *box; /* answers to the test */
+    int port_fds[MEMBERS];  /* sockets that reserve the ports */
+    struct tt_mailbox *box; /* completions for the test thread */
     sem_t wake;
     struct tt_err fault;
 };
 
 static void on_wake(void *ctx)
 {
-    (void)sem_post(ctx); /* cannot overflow: one per drain */
+    (void)sem_post(ctx); /* cannot overflow: one post per drain */
 }
 
 static void on_fatal(void *ctx, const struct tt_err *err)
@@ -38,7 +38,7 @@ static void on_fatal(void *ctx, const struct tt_err *err)
     ((struct world *)ctx)->fault = *err;
 }
 
-/* Waits for answers; false after WAIT_MS. */
+/* Runs completions until `*done` is set. Returns false after WAIT_MS. */
 static bool wait_for(struct world *world, const bool *done)
 {
     uint64_t end_ns = tt_clock_ns(tt_clock_real()) + (uint64_t)WAIT_MS * 1000000u;
@@ -66,7 +66,7 @@ static void issue(struct world *world, size_t i)
     }
 }
 
-/* Member `i`, opened: the first forms the cluster alone, the others join it. */
+/* Creates member `i` without starting it. Member 0 bootstraps the cluster; the others join it. */
 static int make_member(struct world *world, size_t i)
 {
     char dir[FIXTURE_PATH_SIZE];
@@ -158,7 +158,7 @@ static int world_down(void **state)
     return 0;
 }
 
-/* Ops of the test. */
+/* Operations that the tests submit. */
 
 static void propose_done(struct tt_propose_op *op)
 {
@@ -179,7 +179,7 @@ static struct tt_bytes *put_command(unsigned number, size_t size)
 {
     char key[32];
     char *value = tt_xmalloc(size);
-    tt_random_bytes((uint8_t *)value, size); /* must not shrink in a snapshot */
+    tt_random_bytes((uint8_t *)value, size); /* incompressible in a snapshot */
     int length = snprintf(key, sizeof key, "o/core/configmaps/n/c%06u", number);
     struct tt_txn_op op = {.kind = TT_OP_PUT,
                            .key = tt_str(key, (size_t)length),
@@ -197,8 +197,8 @@ static uint64_t deadline_ms(void)
     return tt_clock_ms(tt_clock_real()) + DEADLINE_MS;
 }
 
-/* A member that got no time for half a second may have lost its leader: nothing was done then, and
- * it is asked again. */
+/* Reports whether to retry a request. A member that was not scheduled for half a second may have
+ * lost its leader, in which case the request had no effect. */
 static bool ask_again(int code, uint64_t until_ms)
 {
     return code == TT_EUNAVAILABLE && tt_clock_ms(tt_clock_real()) < until_ms;
@@ -299,19 +299,19 @@ static void a_member_stops_while_its_snapshot_is_written(void **state)
                               .done = change_done,
                               .ctx = &done};
     assert_int_equal(cluster->change(cluster, &op), TT_OK);
-    read_barrier(world, 0); /* behind it in the same queue: the snapshot has begun */
+    read_barrier(world, 0); /* queued after the snapshot, so that has begun */
     tt_replica_stop(world->replicas[0]);
     assert_true(wait_for(world, &done));
     close_member(world, 0);
 }
 
-/* Posts until it is refused; every accepted op must be answered. */
+/* A thread that submits proposals until one is rejected. Every accepted proposal must complete. */
 struct poster {
     struct world *world;
     struct tt_propose_op ops[POSTERS_OPS];
     bool answered[POSTERS_OPS];
     size_t accepted;
-    int refusal; /* of the first that was not accepted; 0: all were */
+    int refusal; /* code of the first rejection; 0 if none */
     sem_t begun;
 };
 
@@ -334,7 +334,7 @@ static void *post_all(void *ctx)
             (void)sem_post(&poster->begun);
         }
     }
-    (void)sem_post(&poster->begun); /* it waits for one only */
+    (void)sem_post(&poster->begun); /* the test waits for one post only */
     return NULL;
 }
 
@@ -363,7 +363,7 @@ static void every_accepted_write_is_answered_when_a_member_stops(void **state)
 static void a_member_that_cannot_start_leaves_nothing_behind(void **state)
 {
     struct world *world = *state;
-    assert_int_equal(make_member(world, 0), TT_OK); /* it listens */
+    assert_int_equal(make_member(world, 0), TT_OK); /* binds the port */
     world->ports[1] = world->ports[0];
     assert_int_not_equal(make_member(world, 1), TT_OK);
     assert_null(world->replicas[1]);

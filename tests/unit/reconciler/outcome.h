@@ -1,14 +1,16 @@
-/* Effects in a world of plans, which nobody does there: the test says how they ended.
+/* Completes effects in a test world. No effector runs there, so the test supplies each outcome.
  *
- * Ownership: nothing outlives a call but the world. Thread: the test's. Errors: assertions of
- * cmocka. */
+ * Ownership: only the world outlives a call.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_OUTCOME_H
 #define TESTS_UNIT_RECONCILER_OUTCOME_H
 
 #include "reconciler/engine/effects/effect.h"
 #include "tests/unit/reconciler/settle.h"
 
-/* The object's effect of that name, which is under way; lives as long as the pass. */
+/* Returns the object's effect called `name`, which must be in progress. The row is valid as long as
+ * the pass. */
 static inline struct tt_effect_row world_effect(struct tt_pass *pass, struct tt_object_ref ref,
                                                 const char *name)
 {
@@ -21,7 +23,8 @@ static inline struct tt_effect_row world_effect(struct tt_pass *pass, struct tt_
     return row;
 }
 
-/* It ends, with a result as JSON text ("": none), and whoever wanted it plans again. */
+/* Completes the effect with `code` and the JSON text `result` ("" for none), and reconciles the key
+ * that requested it. */
 static inline void world_end_effect(struct world *world, struct tt_object_ref ref, const char *name,
                                     int code, const char *result)
 {

@@ -1,7 +1,9 @@
-/* How a world moves: changes are observed, plans run and are committed until nothing is left to do.
+/* Drives a test world: observes changes, runs the controllers and commits their writes until no
+ * work remains.
  *
- * Ownership: nothing outlives a call but the world. Thread: the test's. Errors: assertions of
- * cmocka. */
+ * Ownership: only the world outlives a call.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_SETTLE_H
 #define TESTS_UNIT_RECONCILER_SETTLE_H
 
@@ -58,7 +60,7 @@ static inline void world_observe(struct world *world)
     tt_version_unref(version);
 }
 
-/* A pass for a controller's key, as the engine makes it. */
+/* Returns a pass for `key` of controller `i`, set up as the engine would. */
 static inline struct tt_pass *world_pass_for(struct world *world, size_t i, struct tt_str key)
 {
     struct tt_pass *pass = world_pass(world);
@@ -72,13 +74,13 @@ static inline bool world_step(struct world *world, size_t i)
     struct tt_str key;
     struct tt_err err;
     tt_err_init(&err);
-    world_observe(world); /* a plan reads what was observed, as the engine has it */
+    world_observe(world); /* as in the engine: observe, then reconcile */
     if (!tt_key_queue_take(world->queues[i], world->now_ms, &key)) {
         return false;
     }
     struct tt_pass *pass = world_pass_for(world, i, key);
     int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
-    if (r == TT_EFORBIDDEN && pass->ns_is_ending) { /* as the engine does: it goes with it */
+    if (r == TT_EFORBIDDEN && pass->ns_is_ending) { /* as in the engine: deleted with its namespace */
         tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
         tt_pass_free(pass);
         return true;
@@ -87,7 +89,7 @@ static inline bool world_step(struct world *world, size_t i)
         fail_msg("%s plans %.*s: %s", world->controllers[i]->name, TT_STR_ARG(key),
                  tt_err_cause(&err));
     }
-    (void)tt_map_remove(world->soon[i], key); /* it may not be there */
+    (void)tt_map_remove(world->soon[i], key); /* the key may be absent */
     if (r == 0 && pass->requeue_after_ms > 0 && pass->requeue_after_ms <= WORLD_SOON_MS) {
         assert_int_equal(tt_map_set(world->soon[i], key, world, NULL), 0);
     }
@@ -99,7 +101,7 @@ static inline bool world_step(struct world *world, size_t i)
     }
     tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
     world_commit(world, pass);
-    assert_true(++world->passes < WORLD_PASSES_MAX); /* plans must come to rest */
+    assert_true(++world->passes < WORLD_PASSES_MAX); /* controllers must converge */
     return true;
 }
 
@@ -114,14 +116,15 @@ static inline void world_run(struct world *world)
     }
 }
 
-/* A key that was observed anew has no work; returns when it is planned again, 0: never. */
+/* Asserts that reconciling `key` again writes nothing. Returns the requeue delay in ms, or 0 for
+ * none. */
 static inline uint64_t world_assert_idle(struct world *world, size_t i, struct tt_str key)
 {
     struct tt_err err;
     tt_err_init(&err);
     struct tt_pass *pass = world_pass_for(world, i, key);
     int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
-    (void)r; /* it did before */
+    (void)r; /* the earlier pass checked the result */
     if (pass->write_count > 0) {
         fail_msg("a change did not wake %s for %.*s", world->controllers[i]->name, TT_STR_ARG(key));
     }
@@ -130,8 +133,8 @@ static inline uint64_t world_assert_idle(struct world *world, size_t i, struct t
     return again_ms;
 }
 
-/* Had a plan read something whose change did not wake it, it would have work now. Keys that are
- * looked at again in a moment anyway do not count. */
+/* Asserts that no queued key of controller `i` has work. A key has work if the controller read an
+ * object whose change did not wake it. Keys that are about to be requeued anyway are skipped. */
 static inline void world_assert_still(struct world *world, size_t i)
 {
     struct tt_str key;
@@ -145,7 +148,7 @@ static inline void world_assert_still(struct world *world, size_t i)
     }
 }
 
-/* Everything is looked at anew, as a new leader does. */
+/* Replays every object to the controllers, as a new leader does. */
 static inline void world_show_all(struct world *world)
 {
     struct tt_version *version = tt_store_version(world->store);
@@ -160,8 +163,8 @@ static inline void world_show_all(struct world *world)
     tt_version_unref(version);
 }
 
-/* Until no controller has a ready key; time stands still. Then everything is looked at anew, as a
- * new leader would, so that no test of any reconciler passes with a wake-up forgotten. */
+/* Runs the controllers until no key is ready, without advancing time. Then replays every object, as
+ * a new leader would, so that a missed wake-up fails the test of any controller. */
 static inline void world_settle(struct world *world)
 {
     bool busy = true;

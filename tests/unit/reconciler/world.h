@@ -1,8 +1,11 @@
-/* A world for plans: a store, the built-in kinds, a virtual clock and the reconcilers, stepped by
- * hand until nothing more is planned. Every plan sees the newest version and its writes are applied
- * at once, so a test reads like a story: put objects, settle, look.
+/* Provides a test world for controllers: a store, the built-in kinds, a virtual clock, and
+ * controllers that are stepped manually until they converge. Every pass sees the newest version and
+ * its writes are applied immediately, so a test can create objects, settle the world and check the
+ * result.
  *
- * Ownership: world_free frees everything. Thread: the test's. Errors: assertions of cmocka. */
+ * Ownership: world_free frees everything.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_WORLD_H
 #define TESTS_UNIT_RECONCILER_WORLD_H
 
@@ -23,19 +26,19 @@ struct world {
     struct tt_store *store;
     struct tt_registry *registry;
     struct tt_clock clock;
-    uint64_t now_ms;                 /* both clocks */
-    const struct tt_pass_seal *seal; /* NULL: what is sealed is opaque */
+    uint64_t now_ms;                 /* monotonic and wall clock */
+    const struct tt_pass_seal *seal; /* NULL: encrypted values are opaque */
     uint64_t index;
     uint64_t seed;
     struct tt_controller *controllers[WORLD_CONTROLLERS_MAX];
     struct tt_key_queue *queues[WORLD_CONTROLLERS_MAX];
     struct tt_map
-        *soon[WORLD_CONTROLLERS_MAX]; /* keys that are planned again within WORLD_SOON_MS */
+        *soon[WORLD_CONTROLLERS_MAX]; /* keys requeued within WORLD_SOON_MS */
     size_t controller_count;
     struct tt_history_cursor cursor;
     struct tt_arena *scratch;
     size_t passes;       /* since the last settle began */
-    struct tt_buf notes; /* of all passes, "Kind/name Type Reason message\n" each */
+    struct tt_buf notes; /* Events of all passes, one "Kind/name Type Reason message\n" line each. */
 };
 
 static inline uint64_t world_ns(void *ctx)
@@ -118,7 +121,7 @@ static inline void world_apply(struct world *world, const struct tt_pass *pass)
     tt_bytes_unref(command);
 }
 
-/* Applies what a pass planned; frees the pass. */
+/* Records the Events of a pass, applies its writes and frees it. */
 static inline void world_commit(struct world *world, struct tt_pass *pass)
 {
     for (size_t i = 0; i < pass->event_count; i++) {
@@ -152,8 +155,8 @@ static inline void world_create_in(struct world *world, const char *api_version,
     world_commit(world, pass);
 }
 
-/* Creates an object from JSON text, as an API request would; its namespace, too, if there is none.
- */
+/* Creates an object from JSON text, as an API request would. Also creates its namespace if that
+ * does not exist. */
 static inline void world_create(struct world *world, const char *api_version, const char *kind,
                                 const char *ns, const char *json)
 {
@@ -177,7 +180,7 @@ static inline struct tt_object_ref world_ref(const char *group, const char *reso
                                   tt_str_c(name)};
 }
 
-/* Lets a test change one object: edit(object) on a copy, written back whole. */
+/* Calls `edit` on a copy of an object and replaces the stored object with the result. */
 static inline void world_edit(struct world *world, struct tt_object_ref ref,
                               void (*edit)(struct tt_object *object))
 {

@@ -1,4 +1,5 @@
-/* Who has which address: none twice, none forgotten, a full range said. */
+/* Tests pod address allocation: no duplicates, no leaks, and an error when the range is
+ * exhausted. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -58,13 +59,13 @@ static void addresses_go_round_until_none_is_left(void **state)
     struct fixture *fixture = *state;
     static const char *const names[] = {"a", "b", "c", "d", "e"};
     uint32_t address = 0;
-    for (uint32_t i = 0; i < 5; i++) { /* of eight: network, node and the last one are not pods' */
+    for (uint32_t i = 0; i < 5; i++) { /* 8 minus the network, node and last addresses */
         assert_int_equal(add(fixture, names[i], "[]", &address), 0);
         assert_int_equal(address, 0x0af40302 + i);
     }
     assert_int_equal(add(fixture, "f", "[]", &address), TT_EBUSY);
     assert_int_equal(add(fixture, "c", "[]", &address), 0);
-    assert_int_equal(address, 0x0af40304); /* the one it has */
+    assert_int_equal(address, 0x0af40304); /* its existing address */
     attachments_remove(fixture->book, TT_STR("b"));
     assert_int_equal(add(fixture, "f", "[]", &address), 0);
     assert_int_equal(address, 0x0af40303);

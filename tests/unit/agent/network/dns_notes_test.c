@@ -1,4 +1,4 @@
-/* Whose questions are kept when there are too many. */
+/* Tests which pending DNS queries are evicted when the table is full. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -37,7 +37,7 @@ static void one_pod_asks_at_its_own_expense(void **state)
     assert_int_equal(count_of(notes, 1), DNS_NOTES_ASKER_MAX);
     assert_int_equal(other->asker.sin_addr.s_addr, 7);
     const struct dns_note *oldest = ask(notes, 1, 9000);
-    assert_int_equal(oldest->until_ms, 9000); /* in the place of its own oldest one */
+    assert_int_equal(oldest->until_ms, 9000); /* replaces the same client's oldest query */
     assert_int_equal(count_of(notes, 1), DNS_NOTES_ASKER_MAX);
     tt_free(notes);
 }

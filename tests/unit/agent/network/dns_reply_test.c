@@ -1,4 +1,4 @@
-/* What the cluster's names stand for, asked as a program would. */
+/* Tests resolution of cluster DNS names, using wire-format queries. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -64,8 +64,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* The answer to "NAME TYPE?" as "CODE address address …", of others than addresses the last part;
- * "foreign" when it is not for us. */
+/* Asserts the response to a query for `name` and `type`. `expected` is "RCODE DATA DATA ...", where
+ * DATA is the last field of each record, or "foreign" for a name outside the cluster. */
 static void assert_record(const struct fixture *fixture, ldns_rr_type type, const char *name,
                           const char *expected)
 {
@@ -147,7 +147,7 @@ static void others_are_asked_for_other_names(void **state)
     assert_answer(fixture, ".", "foreign");
 }
 
-/* Programs do not ask for the other name themselves. */
+/* Clients do not follow a CNAME themselves. */
 static void an_alias_comes_with_what_it_stands_for(void **state)
 {
     const struct fixture *fixture = *state;
@@ -161,7 +161,7 @@ static void an_alias_comes_with_what_it_stands_for(void **state)
                                 "\x04ring\x04shop\x03svc\x07"
                                 "cluster\x05local\x00"
                                 "\x00\x01\x00\x01");
-    assert_int_equal(dns_reply(fixture->services, ring, 512, &out), DNS_ANSWERED); /* and ends */
+    assert_int_equal(dns_reply(fixture->services, ring, 512, &out), DNS_ANSWERED); /* a CNAME loop terminates */
 }
 
 static void others_are_asked_what_an_alias_stands_for(void **state)

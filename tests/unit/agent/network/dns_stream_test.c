@@ -1,4 +1,4 @@
-/* Names over TCP: programs send several questions at once, and some open many connections. */
+/* Tests DNS over TCP: pipelined queries, and clients that open many connections. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,8 +14,7 @@
 
 enum { UPSTREAMS_MAX = 8, READ_SIZE = 4096, WAIT_MS = 20000, ASKER_MAX = 64, HEADER = 12 };
 
-/* A node's name service, and another one that it asks for foreign names: that one sends back what
- * it gets. */
+/* A node's name server and its upstream for external names. The upstream echoes its input. */
 struct street {
     struct tt_loop *loop;
     struct services *services;
@@ -57,7 +56,7 @@ static int set_up(void **state)
     return 0;
 }
 
-/* One turn of the loop, and of those who are asked on. */
+/* Runs one iteration of the event loop and of the upstream server. */
 static void turn(struct street *street)
 {
     (void)uv_run(tt_loop_uv(street->loop), UV_RUN_NOWAIT);
@@ -78,7 +77,7 @@ static int tear_down(void **state)
 {
     struct street *street = *state;
     dns_stream_close(&street->stream, NULL);
-    tt_loop_free(street->loop); /* once all is closed */
+    tt_loop_free(street->loop); /* waits until all handles are closed */
     for (size_t i = 0; i < street->upstream_count; i++) {
         (void)close(street->upstreams[i]);
     }
@@ -98,7 +97,7 @@ static int connect_from(const struct street *street, uint32_t address)
     return fd;
 }
 
-/* NAME A?, behind its size. */
+/* Appends a length-prefixed A query for `name`. */
 static void put_question(struct tt_buf *out, uint8_t id, const char *name)
 {
     struct tt_str rest = tt_str_c(name), label;
@@ -162,12 +161,12 @@ static void one_pod_leaves_connections_for_others(void **state)
         }
     }
     struct pollfd first = {.fd = fds[0], .events = POLLIN};
-    while (poll(&first, 1, 0) == 0) { /* the oldest goes */
+    while (poll(&first, 1, 0) == 0) { /* the oldest connection is closed */
         turn(street);
     }
     assert_true(street->stream.connection_count <= ASKER_MAX + 1);
     struct pollfd elses = {.fd = other, .events = POLLIN};
-    assert_int_equal(poll(&elses, 1, 0), 0); /* it is open */
+    assert_int_equal(poll(&elses, 1, 0), 0); /* still open */
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++) {
         (void)close(fds[i]);
     }

@@ -1,6 +1,5 @@
-/* What the node's packet rules say of isolated pods: the cases of
- * tests/golden/agent/isolation.json. What is put into the ruleset is read here instead of being
- * given to the kernel. */
+/* Tests the packet filter rules for isolated pods against tests/golden/agent/isolation.json. A fake
+ * ruleset captures the rules instead of passing them to the kernel. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,15 +13,15 @@
 #include "base/file.h"
 
 struct ruleset {
-    struct tt_buf add;    /* of the only section */
-    struct tt_buf remove; /* likewise */
-    size_t drop_count;    /* sections that were dropped */
+    struct tt_buf add;    /* commands that add the only section */
+    struct tt_buf remove; /* commands that remove that section */
+    size_t drop_count;    /* number of sections dropped */
 };
 
 int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
                 struct tt_str remove, struct tt_err *err)
 {
-    (void)err; /* nothing here fails */
+    (void)err; /* the fake never fails */
     assert_string_equal(kind, "isolation");
     assert_true(name.len > 0);
     tt_buf_reset(&ruleset->add);
@@ -34,7 +33,7 @@ int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, s
 
 void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name)
 {
-    (void)kind; /* there is one */
+    (void)kind; /* only one kind is used */
     assert_true(name.len > 0);
     ruleset->drop_count++;
 }
@@ -96,7 +95,8 @@ static void apply(struct fixture *fixture, const struct attachment *leaves)
     assert_false(isolation_is_behind(fixture->isolation));
 }
 
-/* The namespace's part of the names of chains is a hash: "NS" stands for it. */
+/* Asserts that `rules` matches `expected`, in which "NS" is a placeholder for the namespace hash in
+ * chain names. */
 static void assert_rules(const struct tt_buf *rules, yyjson_val *expected)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -152,7 +152,7 @@ static void rules_are_what_the_object_says(void **state)
     yyjson_doc *doc = NULL;
     size_t i, n;
     yyjson_val *one;
-    (void)state; /* each case has one of its own */
+    (void)state; /* each case creates its own fixture */
     assert_int_equal(tt_file_read("tests/golden/agent/isolation.json", 1 << 20, &file, NULL), 0);
     assert_int_equal(tt_json_read(arena, tt_buf_view(&file), &doc, NULL), 0);
     yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, one)
@@ -186,7 +186,7 @@ static void a_pod_that_leaves_frees_its_address_first(void **state)
     isolation_set(fixture->isolation, TT_STR("default"), TT_STR(""));
     apply(fixture, NULL);
     assert_int_equal(fixture->rules.drop_count, 1);
-    isolation_touch(fixture->isolation, TT_STR("default/web")); /* nobody isolates it */
+    isolation_touch(fixture->isolation, TT_STR("default/web")); /* no policy isolates the pod */
     assert_false(isolation_is_behind(fixture->isolation));
 }
 

@@ -1,4 +1,4 @@
-/* What containers are told of services. */
+/* Tests the Service environment variables that containers receive. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@ enum { TEXT_MAX = 1 << 20 };
 
 struct fixture {
     struct services *services;
-    struct tt_buf out; /* what was told */
+    struct tt_buf out; /* generated variables */
 };
 
 typedef void set_object(struct services *services, struct tt_str ns, struct tt_str name,
@@ -111,9 +111,9 @@ static void a_crowd_has_no_room_and_is_counted(void **state)
     for (size_t i = 0; i < f->out.len; i++) {
         lines += f->out.ptr[i] == '\n' ? 1 : 0;
     }
-    assert_int_equal(lines, SERVICES_VARIABLES_MAX / 7 * 7); /* seven each */
+    assert_int_equal(lines, SERVICES_VARIABLES_MAX / 7 * 7); /* seven variables per Service */
     assert_int_equal(left, 401 - lines / 7);
-    assert_non_null(strstr(f->out.ptr, "S290_SERVICE_HOST=")); /* the first ones by name */
+    assert_non_null(strstr(f->out.ptr, "S290_SERVICE_HOST=")); /* the first Services by name are kept */
     assert_null(strstr(f->out.ptr, "S291_"));
 }
 
@@ -125,12 +125,12 @@ static void only_ready_endpoints_are_led_to(void **state)
         "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"db\"}},\"addressType\":"
         "\"IPv4\",\"endpoints\":[{\"addresses\":[\"10.0.0.1\"]},{\"addresses\":[\"10.0.0.2\"],"
         "\"conditions\":{\"ready\":false,\"terminating\":true}}]}");
-    assert_false(services_lead_to(f->services, ready)); /* there is no such service yet */
+    assert_false(services_lead_to(f->services, ready)); /* the Service does not exist yet */
     put(f, "shop", "db", "\"clusterIP\":\"10.96.1.2\",\"ports\":[{\"port\":5432}]");
     assert_true(services_lead_to(f->services, ready));
     assert_false(services_lead_to(f->services, other));
     put(f, "shop", "db", "\"clusterIP\":\"None\",\"ports\":[{\"port\":5432}]");
-    assert_false(services_lead_to(f->services, ready)); /* clients go by its name */
+    assert_false(services_lead_to(f->services, ready)); /* headless: clients use DNS */
 }
 
 int main(void)

@@ -1,5 +1,5 @@
-/* What a container is told: variables, arguments with names replaced, its resources; and that no
- * pod can make the agent work on them without end. */
+/* Tests a container's environment: variables, $(NAME) expansion in arguments and resource
+ * references. Also checks that the work a pod can cause is bounded. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,18 +12,18 @@
 #include "agent/pod/expand.h"
 #include "base/buf.h"
 
-enum { POD_MAX = 16 << 20, CPU_S_MAX = 2 /* of any refusal; without budgets it takes minutes */ };
+enum { POD_MAX = 16 << 20, CPU_S_MAX = 2 /* per rejection; takes minutes without budgets */ };
 
 struct fixture {
-    struct tt_arena *arena;            /* of all results */
-    struct tt_buf json;                /* of the pod */
-    struct pod *pod;                   /* made by resolve */
-    yyjson_val *map;                   /* every ConfigMap but "n"; NULL: there is none */
+    struct tt_arena *arena;            /* holds all results */
+    struct tt_buf json;                /* pod manifest */
+    struct pod *pod;                   /* created by resolve() */
+    yyjson_val *map;                   /* every ConfigMap but "n"; NULL if none exists */
     yyjson_val *other_map;             /* the ConfigMap "n" */
     struct rt_container_config config; /* result */
-    struct tt_err err;                 /* why it failed */
-    bool has_services;                 /* of the node's pods */
-    struct tt_str services;            /* lines that the node tells of them */
+    struct tt_err err;
+    bool has_services;                 /* whether pods can reach Services */
+    struct tt_str services;            /* Service variables, one per line */
 };
 
 static int setup(void **state)
@@ -54,7 +54,7 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
     return f->map == NULL || kind == POD_SECRET ? REF_ABSENT : REF_PRESENT;
 }
 
-/* container: the members of the pod's only container, JSON. */
+/* Resolves the environment of a pod with one container, whose JSON members are `container`. */
 static int resolve(struct fixture *f, const char *container)
 {
     struct tt_buf json;
@@ -92,7 +92,7 @@ static void a_pod_is_told_where_the_api_is(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(resolve(f, "\"args\":[]"), TT_OK);
-    assert_int_equal(f->config.env_count, 0); /* no service is reached from there */
+    assert_int_equal(f->config.env_count, 0); /* Services are not reachable */
     f->has_services = true;
     assert_int_equal(resolve(f, "\"args\":[\"$(KUBERNETES_SERVICE_PORT)\"]"), TT_OK);
     assert_int_equal(f->config.env_count, 2);
@@ -141,7 +141,7 @@ static void resources_are_whole_numbers_of_the_divisor(void **state)
     struct fixture *f = *state;
     static const struct {
         const char *reference;
-        const char *wanted; /* NULL: refused */
+        const char *wanted; /* NULL if rejected */
     } cases[] = {
         {"\"resource\":\"limits.memory\"", "67108864"},
         {"\"resource\":\"limits.memory\",\"divisor\":\"1Mi\"", "64"},
@@ -181,7 +181,7 @@ static void a_container_without_a_limit_is_told_the_node(void **state)
     assert_string_equal(f->config.env[1].value, "4");
 }
 
-/* ---- what would take for ever ---- */
+/* ---- work limits ---- */
 
 static void assert_refused_soon(struct fixture *f, const char *why)
 {
@@ -234,7 +234,8 @@ static void names_that_nobody_closes_are_read_once(void **state)
     assert_int_equal(strlen(f->config.args[1]), 120000);
 }
 
-/* A map of 100,000 members, looked into 4,095 times; "n" is another one as long. */
+/* Builds two ConfigMaps of 100,000 keys and a container with 4,095 key references that alternate
+ * between "m" and `second`. */
 static void ask_long_maps(struct fixture *f, const char *second)
 {
     yyjson_doc *doc[2] = {NULL, NULL};
@@ -284,7 +285,7 @@ static void too_many_objects_are_refused_with_a_reason(void **state)
         tt_buf_printf(&f->json, ",{\"configMapRef\":{\"name\":\"a%d\",\"optional\":true}}", i);
     }
     tt_buf_c(&f->json, "]");
-    assert_int_equal(resolve(f, f->json.ptr), TT_OK); /* this fixture knows that they are absent */
+    assert_int_equal(resolve(f, f->json.ptr), TT_OK); /* the fixture reports them as absent */
     assert_int_equal(f->pod->object_count, POD_OBJECTS_MAX);
     assert_true(f->pod->has_more_objects);
 }

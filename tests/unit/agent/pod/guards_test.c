@@ -1,4 +1,4 @@
-/* What a pod relies on holds, or it does not start and is told why. */
+/* Tests that a pod's security settings are enforced, or else the pod is rejected with a reason. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -40,7 +40,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* spec: more members of the pod's spec; context: the container's securityContext. */
+/* Creates a pod with the additional spec members `spec` and the container securityContext
+ * `context`. */
 static struct pod *pod_of(const char *spec, const char *context)
 {
     char json[1024];
@@ -72,7 +73,7 @@ static void nobody_is_root_who_said_not_to_be(void **state)
     static const struct {
         const char *spec, *context;
         struct rt_image image;
-        const char *why; /* NULL: it may start */
+        const char *why; /* NULL if the pod may start */
     } cases[] = {
         {"", "", {"i", 0, ""}, NULL},
         {"", "\"runAsNonRoot\":false", {"i", 0, ""}, NULL},
@@ -103,7 +104,7 @@ static void nobody_is_root_who_said_not_to_be(void **state)
     }
 }
 
-/* Also where the node has no SELinux. */
+/* These labels are also accepted on a node without SELinux. */
 static void a_label_that_bounds_no_rights_is_no_obstacle(void **state)
 {
     struct fixture *f = *state;
@@ -155,11 +156,11 @@ static void a_pod_gets_no_more_of_the_node_than_it_may(void **state)
     struct fixture *f = *state;
     static const struct {
         const char *spec, *sysctl;
-        const char *why; /* NULL: it may start */
+        const char *why; /* NULL if the pod may start */
     } cases[] = {
         {"", "kernel.shm_rmid_forced", NULL},
         {"", "net.ipv4.tcp_syncookies", NULL},
-        {"", "kernel.msgmax", NULL}, /* by the operator's pattern */
+        {"", "kernel.msgmax", NULL}, /* allowed by the operator's pattern */
         {"", "net.core.somaxconn", NULL},
         {"", "net.core.somaxconn2", "--allowed-unsafe-sysctls"},
         {"", "kernel.sem", "--allowed-unsafe-sysctls"},

@@ -1,5 +1,5 @@
-/* Plans against tests/golden/agent/plans.json: what is wanted and what is seen → what to do. The
- * time is always 1,000,000 ms. */
+/* Tests the actions planned from desired and observed state against tests/golden/agent/plans.json.
+ * The time is always 1,000,000 ms. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +20,7 @@ static const char *text_of(struct tt_arena *arena, yyjson_val *object, const cha
     return text.len > 0 ? tt_arena_strndup(arena, text.ptr, text.len) : fallback;
 }
 
-/* A name that ends with "+" is a sidecar's. */
+/* Writes a container list. A name that ends in "+" denotes a sidecar. */
 static void write_containers(struct tt_buf *out, const char *key, yyjson_val *names,
                              const char *fallback)
 {

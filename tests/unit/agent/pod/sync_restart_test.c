@@ -1,11 +1,11 @@
-/* An agent is killed and started again: what its containers had reached is known. */
+/* Tests that an agent that is killed and restarted recovers the progress of its containers. */
 #include "tests/unit/agent/pod/sync_world.h"
 
 #include <stdio.h>
 
 #include "agent/pod/milestones.h"
 
-enum { QUIET_POLLS = 40 }; /* time for a check that is due at once */
+enum { QUIET_POLLS = 40 }; /* enough for a probe that is due immediately */
 
 static void want_pod_with(struct test *test, const char *members)
 {
@@ -19,7 +19,7 @@ static void want_pod_with(struct test *test, const char *members)
     sync_pods_complete(test->sync);
 }
 
-/* As kill -9 leaves it: what it had asked for goes on, and nobody hears the answers. */
+/* Restarts the agent as after kill -9: its runtime calls continue, but their responses are lost. */
 static void replace_agent(struct test *test)
 {
     sync_close(test->sync, sync_world_ignore, NULL);
@@ -47,10 +47,10 @@ static void cut_short(struct test *test)
         want_pod_with(test, hook);
         test->phase = 4;
     } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) {
-        assert_int_equal(test->sim.execs, 2); /* it ended well: not again */
+        assert_int_equal(test->sim.execs, 2); /* the hook succeeded, so it is not rerun */
         assert_non_null(running(test, "u1"));
         assert_int_equal(test->sim.starts, 1);
-        sim_end_hanging(&test->sim); /* so that the first agent's memory can go */
+        sim_end_hanging(&test->sim); /* lets the first agent's memory be freed */
         test->polls = 0;
         test->phase = 5;
     } else if (test->phase == 5 && ++test->polls == QUIET_POLLS) {
@@ -73,7 +73,7 @@ static void started(struct test *test)
         want_pod_with(test, checks);
         test->phase = 1;
     } else if (test->phase == 1 && test->sim.execs == 1 && ++test->polls == QUIET_POLLS) {
-        test->sim.exec_code = 1; /* what it checks is true once: another look would end it */
+        test->sim.exec_code = 1; /* a second probe would kill the container */
         replace_agent(test);
         want_pod_with(test, checks);
         test->phase = 2;
@@ -98,7 +98,7 @@ static void unreadable(struct test *test)
         sync_pods_complete(test->sync);
         test->phase = 1;
     } else if (test->phase == 1 && running(test, "u1") && running(test, "u2") &&
-               ++test->polls == QUIET_POLLS) { /* the steps that started them have ended */
+               ++test->polls == QUIET_POLLS) { /* the start actions have completed */
         test->polls = 0;
         replace_agent(test);
         want_pod(test, "u2", "");
@@ -107,12 +107,12 @@ static void unreadable(struct test *test)
         test->phase = 2;
     } else if (test->phase == 2 && ++test->polls == QUIET_POLLS) {
         assert_non_null(running(test, "u1"));
-        sync_pod_deleted(test->sync, TT_STR("u2")); /* this is no doubt */
+        sync_pod_deleted(test->sync, TT_STR("u2")); /* an explicit deletion is unambiguous */
         test->phase = 3;
     } else if (test->phase == 3 && running(test, "u2") == NULL) {
         test->polls = 0;
         test->phase = 4;
-    } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) { /* its folder is gone, too */
+    } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) { /* its directory is deleted too */
         assert_non_null(running(test, "u1"));
         sync_world_end(test);
     }

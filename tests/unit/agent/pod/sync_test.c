@@ -1,5 +1,5 @@
-/* The sync loop with a simulated runtime: nothing is lost when the agent or its picture goes away.
- */
+/* Tests the sync loop with a simulated runtime. Nothing may be lost when the agent restarts or its
+ * runtime snapshot is unavailable. */
 #include "tests/unit/agent/pod/sync_world.h"
 
 #include <stdio.h>
@@ -50,13 +50,13 @@ static void adoption(struct test *test)
         want_pod(test, "u2", "");
         test->phase = 1;
     } else if (test->phase == 1 && running(test, "u1") && running(test, "u2")) {
-        /* The agent is killed and started: it knows nothing, the runtime goes on. */
+        /* The agent restarts with no state while the runtime keeps running. */
         sync_close(test->sync, sync_world_ignore, NULL);
         test->sync = new_sync(test);
         want_pod(test, "u1", "");
         test->phase = 2;
     } else if (test->phase >= 2 && test->phase < 50) {
-        /* Before all wanted pods are known, nobody is an orphan. */
+        /* No pod counts as an orphan until all desired pods are known. */
         assert_non_null(running(test, "u2"));
         test->phase++;
     } else if (test->phase == 50) {
@@ -85,7 +85,7 @@ static void refusal(struct test *test)
         want_pod(test, "u2", "");
         test->phase = 1;
     } else if (test->phase == 1 && running(test, "u1") && running(test, "u2")) {
-        want_pod(test, "u3", ""); /* 3 × 1.5 cores on a node of 4 */
+        want_pod(test, "u3", ""); /* 3 x 1.5 cores on a 4-core node */
         test->phase = 2;
     } else if (test->phase >= 2 && test->phase < 50) {
         assert_null(running(test, "u3"));
@@ -129,8 +129,8 @@ static void a_lost_sandbox_is_made_again_under_a_new_name(void **state)
     sync_world_run(reboot);
 }
 
-/* The runtime tells that something happened, and shows only later what. How soon that is seen is
- * counted in polls, of which one goes by however long the machine stands still. */
+/* The runtime sends an event before its listing shows the change. Latency is measured in polls,
+ * because a stall of the machine costs only one poll. */
 static void late_picture(struct test *test)
 {
     struct sim_thing *container = running(test, "u1");
@@ -149,7 +149,7 @@ static void late_picture(struct test *test)
         test->phase = 3;
     } else if (test->phase == 3 && container != NULL) {
         assert_int_equal(container->attempt, 1);
-        assert_true(test->polls < 3000 / POLL_MS); /* not by the slow look every 5 s */
+        assert_true(test->polls < 3000 / POLL_MS); /* sooner than the 5 s periodic relist */
         sync_world_end(test);
     }
 }
@@ -160,8 +160,8 @@ static void an_end_that_is_shown_late_is_seen_soon(void **state)
     sync_world_run(late_picture);
 }
 
-/* One list takes ten seconds, and then a container ends: the watchdog would not wait long enough
- * for an agent that rests for a multiple of that. */
+/* One list call takes ten seconds, and then a container exits. The watchdog fires if the agent
+ * idles for a multiple of that time. */
 static void slow_list(struct test *test)
 {
     struct sim_thing *container = running(test, "u1");
@@ -186,7 +186,7 @@ static void slow_list(struct test *test)
 static void failed_list(struct test *test)
 {
     if (test->phase == 1 && running(test, "u1") != NULL) {
-        test->sim.is_gone = true; /* until that list has failed */
+        test->sim.is_gone = true; /* until the list call has failed */
     }
     slow_list(test);
 }
@@ -246,7 +246,7 @@ static void failing_hook(struct test *test)
         want_pod_with_hooks(test, "u1", "");
         test->phase = 1;
     } else if (test->phase == 1 && test->sim.execs == 1 && container == NULL) {
-        assert_int_equal(test->sim.starts, 1); /* stopped, and not at once begun again */
+        assert_int_equal(test->sim.starts, 1); /* stopped, and not restarted immediately */
         sync_world_end(test);
     }
 }
@@ -257,7 +257,7 @@ static void a_container_whose_start_hook_fails_is_stopped(void **state)
     sync_world_run(failing_hook);
 }
 
-enum { HOOKED_PODS = 6 }; /* as many as heavy steps may run at a time */
+enum { HOOKED_PODS = 6 }; /* concurrency limit for expensive actions */
 
 static void want_hooked_pods(struct test *test, const char *extra)
 {
@@ -322,7 +322,7 @@ static void deletion_in_hook(struct test *test)
     if (test->phase == 0) {
         test->sim.execs_hang = true;
         want_pod_with_hooks(test, "u1", "");
-        sync_pods_complete(test->sync); /* what goes while files are left is cleaned all the same */
+        sync_pods_complete(test->sync); /* a deleted pod's remaining files are still cleaned up */
         test->phase = 1;
     } else if (test->phase == 1 && test->sim.hanging_count == 1) {
         test->sim.execs_hang = false;
@@ -330,7 +330,7 @@ static void deletion_in_hook(struct test *test)
         test->phase = 2;
     } else if (test->phase == 2 && test->sim.count == 0) {
         assert_int_equal(test->sim.hanging_count, 1);
-        assert_int_equal(test->sim.execs_at_stop, 2); /* preStop ran, beside the one that hangs */
+        assert_int_equal(test->sim.execs_at_stop, 2); /* preStop ran while postStart hung */
         sync_pod_deleted(test->sync, TT_STR("u1"));
         sim_end_hanging(&test->sim);
         test->phase = 3;
@@ -380,7 +380,7 @@ static void a_pod_that_is_deleted_ends_the_pause_after_its_start(void **state)
     sync_world_run(deletion_in_pause);
 }
 
-/* A runtime that refuses a removal is asked again soon, but not at once and for ever. */
+/* A removal that the runtime rejects is retried after a short backoff, not in a busy loop. */
 static void refused_removal(struct test *test)
 {
     uint64_t now_ms = tt_clock_ms(tt_clock_real());
@@ -446,7 +446,7 @@ static void classes(struct test *test)
         test->phase = 1;
     } else if (test->phase == 1 && running(test, "u2") != NULL) {
         assert_string_equal(test->sim.handler, "kata");
-        assert_int_equal(test->sim.count, 2); /* nothing of the first */
+        assert_int_equal(test->sim.count, 2); /* nothing was created for u1 */
         sync_world_end(test);
     }
 }
@@ -457,13 +457,13 @@ static void the_class_of_a_pod_says_how_it_is_run(void **state)
     sync_world_run(classes);
 }
 
-/* The agent ends while the runtime does not answer. */
+/* The agent shuts down while the runtime is unresponsive. */
 static void end_without_runtime(struct test *test)
 {
     if (test->phase == 0) {
         test->sim.is_gone = true;
         sync_runtime_changed(test->sync);
-        sync_world_end(test); /* the list that runs is answered with an error while all is closed */
+        sync_world_end(test); /* the pending list call fails during shutdown */
         test->phase = 1;
     }
 }

@@ -1,5 +1,5 @@
-/* Volumes of a pod that runs, as the sync loop keeps them up to date: the simulated runtime shows
- * one container for ever, the agent adopts it, and its ConfigMap changes. */
+/* Tests how the sync loop updates the volumes of a running pod. The simulated runtime always lists
+ * one container, the agent adopts it, and its ConfigMap changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,24 +15,24 @@
 enum {
     WATCHDOG_MS = 20000,
     POLL_MS = 5,
-    HASTE = 20, /* how much faster than the real one sync's clock is */
+    HASTE = 20, /* speed-up of the sync loop's clock */
 };
 
 struct test {
-    struct rt_driver driver;  /* its only verb is RT_RECOVER */
+    struct rt_driver driver;  /* supports only RT_RECOVER */
     struct tt_loop *loop;     /* owned */
-    struct tt_timer answer;   /* gives the picture that was asked for */
-    struct tt_timer poll;     /* looks, acts, moves on to the next phase */
-    struct tt_timer watchdog; /* ends a test that hangs */
-    struct rt_call *asked;    /* NULL: nothing is */
+    struct tt_timer answer;   /* delivers the requested snapshot */
+    struct tt_timer poll;     /* checks the state and advances the phase */
+    struct tt_timer watchdog; /* aborts a test that hangs */
+    struct rt_call *asked;    /* pending call, or NULL */
     struct sync *sync;        /* under test */
-    struct tt_arena *arena;   /* owned; of the ConfigMap */
-    char root[64];            /* the data directory */
-    const char *word;         /* what the ConfigMap holds */
-    unsigned lookups;         /* of the ConfigMap: one for each attempt */
-    uint64_t began_ms;        /* by sync's clock: when the ConfigMap changed */
-    int phase;                /* of poll_fired */
-    bool failed;              /* the watchdog ended it */
+    struct tt_arena *arena;   /* owned; holds the ConfigMap */
+    char root[64];            /* data directory */
+    const char *word;         /* value in the ConfigMap */
+    unsigned lookups;         /* ConfigMap lookups, one per attempt */
+    uint64_t began_ms;        /* time of the change, on the fast clock */
+    int phase;
+    bool failed;              /* the watchdog fired */
 };
 
 static uint64_t hasty_ns(void *ctx)
@@ -49,7 +49,7 @@ static uint64_t plain_wall_ms(void *ctx)
 
 static const struct tt_clock hasty = {.monotonic_ns = hasty_ns, .wall_ms = plain_wall_ms};
 
-/* ---- the world ---- */
+/* ---- fakes ---- */
 
 static void answer_fired(struct tt_timer *timer)
 {
@@ -129,7 +129,7 @@ static bool file_says(const struct test *test, const char *name, const char *wor
     return is_same;
 }
 
-/* A file stands where the volume's directory was, until the second attempt was seen. */
+/* Runs the test's phases. A file replaces the volume's directory until the second write attempt. */
 static void poll_fired(struct tt_timer *timer)
 {
     struct test *test = TT_CONTAINER_OF(timer, struct test, poll);
@@ -149,7 +149,7 @@ static void poll_fired(struct tt_timer *timer)
         sync_refs_changed(test->sync);
         test->phase = 2;
     } else if (test->phase == 2 && test->lookups >= 2) {
-        assert_true(tt_clock_ms(&hasty) >= test->began_ms + 10000); /* a pause, no busy loop */
+        assert_true(tt_clock_ms(&hasty) >= test->began_ms + 10000); /* backoff, not a busy loop */
         assert_int_equal(unlink(volume), 0);
         test->phase = 3;
     } else if (test->phase == 3 && file_says(test, "v/word", "two")) {
@@ -159,7 +159,7 @@ static void poll_fired(struct tt_timer *timer)
     } else if (test->phase == 4 && file_says(test, "own/labels", "colour=\"blue\"")) {
         tt_loop_stop(test->loop);
     }
-    sync_runtime_changed(test->sync); /* more passes than usual: none may hurry a retry */
+    sync_runtime_changed(test->sync); /* extra passes must not hasten the retry */
 }
 
 static void watchdog_fired(struct tt_timer *timer)
@@ -201,7 +201,7 @@ static void on_stop(void *ctx)
     struct test *test = ctx;
     tt_timer_close(&test->poll, NULL);
     tt_timer_close(&test->watchdog, NULL);
-    sync_close(test->sync, sync_closed, test); /* the picture is still answered */
+    sync_close(test->sync, sync_closed, test); /* the pending snapshot call still completes */
 }
 
 static void a_change_that_cannot_be_written_is_tried_again_after_a_while(void **state)
@@ -214,7 +214,7 @@ static void a_change_that_cannot_be_written_is_tried_again_after_a_while(void **
     test->word = "one";
     (void)snprintf(test->root, sizeof test->root, "/tmp/tutti-sync-XXXXXX");
     assert_non_null(mkdtemp(test->root));
-    (void)snprintf(path, sizeof path, "%s/pods/u1", test->root); /* as an earlier run left it */
+    (void)snprintf(path, sizeof path, "%s/pods/u1", test->root); /* left by an earlier run */
     assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
     const struct tt_loop_config config = {
         .name = "test", .mailbox_max = 8, .on_start = on_start, .on_stop = on_stop, .ctx = test};

@@ -89,7 +89,7 @@ static struct rt_snapshot *sim_picture(const struct sim *sim)
                                   .message = "",
                                   .image_ref = ""};
     }
-    /* Containers began a moment before they ended: nobody earns a reset of the back-off. */
+    /* Gives containers a run time of zero, so that none resets its restart backoff. */
     for (size_t i = 0; i < snapshot->container_count; i++) {
         snapshot->containers[i].started_ms = snapshot->containers[i].finished_ms;
     }
@@ -111,7 +111,7 @@ static void keep_env(struct sim *sim, const struct rt_container_config *containe
                    container->env_count > 0 ? container->env[0].value : "");
 }
 
-/* False: it is not answered yet. */
+/* Simulates an exec. Returns false if the call stays pending. */
 static bool sim_exec(struct sim *sim, const struct sim_thing *thing, struct rt_call *call)
 {
     if (thing == NULL || !thing->is_up) {
@@ -132,7 +132,7 @@ static void sim_run(struct sim *sim, struct rt_call *call)
     const char *id = call->id != NULL ? call->id : "";
     struct sim_thing *thing = sim_find(sim, id);
     switch (call->verb) {
-    case RT_SESSION: /* nothing of sync asks for one */
+    case RT_SESSION: /* the sync loop never requests a session */
         refuse(call, "no client would come");
         return;
     case RT_RECOVER:
@@ -230,7 +230,7 @@ static uint64_t sim_wall_ms(void *ctx)
 
 static const struct rt_driver_ops sim_ops = {.start = sim_start};
 
-/* ---- the frame ---- */
+/* ---- the harness ---- */
 
 static enum ref_state find_ref(void *ctx, enum pod_object_kind kind, struct tt_str ns,
                                struct tt_str name, yyjson_val **ret_object)
@@ -305,7 +305,7 @@ static void on_stop(void *ctx)
     tt_timer_close(&test->poll, NULL);
     tt_timer_close(&test->watchdog, NULL);
     sim_end_hanging(&test->sim);
-    sync_close(test->sync, sim_closed, test); /* what runs is still answered */
+    sync_close(test->sync, sim_closed, test); /* pending calls still complete */
 }
 
 void sync_world_run(void (*step)(struct test *test))

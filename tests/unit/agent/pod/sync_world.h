@@ -1,7 +1,8 @@
-/* The sync loop with a simulated runtime: every step takes one turn of the loop.
+/* Runs the sync loop against a simulated runtime in which every call takes one loop iteration.
  *
- * Ownership: sync_world_run owns the test it gives to each step. Thread: the test's. Errors:
- * assertions of cmocka. */
+ * Ownership: sync_world_run owns the struct test that it passes to each step.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_AGENT_POD_SYNC_WORLD_H
 #define TESTS_UNIT_AGENT_POD_SYNC_WORLD_H
 
@@ -34,62 +35,62 @@ struct sim_thing { /* a sandbox or a container */
 };
 struct sim {
     struct rt_driver base;
-    struct tt_timer timer; /* answers what was asked */
+    struct tt_timer timer; /* completes the queued calls */
     struct rt_call *queue[QUEUE_MAX];
     size_t queued;
     struct sim_thing things[THINGS_MAX];
     size_t count;
     unsigned next_id;
-    unsigned collisions; /* names that were used twice */
+    unsigned collisions; /* number of names used twice */
     unsigned starts;
-    char env[256];    /* value of the newest container's first variable; "": it has none */
-    char handler[32]; /* of the newest sandbox */
+    char env[256];    /* newest container's first variable value, or "" */
+    char handler[32]; /* runtime handler of the newest sandbox */
     unsigned execs;
-    unsigned execs_at_stop; /* when a container was asked to stop */
-    int exec_code;          /* what the next ones end with */
-    bool execs_hang;        /* the next ones do not end */
+    unsigned execs_at_stop; /* value of execs at the last container stop */
+    int exec_code;          /* exit code of subsequent execs */
+    bool execs_hang;        /* subsequent execs never complete */
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;
-    unsigned removals;     /* that were asked for */
-    unsigned refusals;     /* of them, still to be refused */
-    bool is_gone;          /* lists fail */
-    struct tt_clock clock; /* the agent's */
-    uint64_t ahead_ms;     /* of real time, its monotonic one */
-    uint64_t list_ms;      /* that lists take by it */
+    unsigned removals;     /* removal calls received */
+    unsigned refusals;     /* removal calls still to reject */
+    bool is_gone;          /* list calls fail */
+    struct tt_clock clock; /* the agent's clock */
+    uint64_t ahead_ms;     /* monotonic clock's lead over real time */
+    uint64_t list_ms;      /* simulated duration of a list call */
 };
 struct test {
     struct tt_loop *loop;
     struct sim sim;
     struct sync *sync;
     struct tt_arena *arena;
-    yyjson_doc *class; /* the only RuntimeClass: "boxed", by the handler "kata" */
+    yyjson_doc *class; /* the only RuntimeClass: "boxed", handler "kata" */
     struct tt_timer poll;
     struct tt_timer watchdog;
     char root[64];
-    void (*step)(struct test *test); /* looks, acts, moves on */
+    void (*step)(struct test *test); /* checks the state and advances the phase */
     int phase;
     bool failed;
     uint64_t began_ms;
-    unsigned polls; /* since then */
+    unsigned polls; /* poll counter, maintained by the steps */
 };
 
-/* NULL when there is none. */
+/* Returns the sandbox or container with this ID, or NULL. */
 struct sim_thing *sim_find(struct sim *sim, const char *id);
-/* A container or sandbox ends. */
+/* Marks a container or sandbox as exited. */
 void sim_exit(struct sim_thing *thing, int32_t exit_code);
-/* The programs that hang are killed. */
+/* Fails all hanging execs as killed, and lets subsequent execs complete. */
 void sim_end_hanging(struct sim *sim);
-/* An agent that knows nothing yet. */
+/* Creates a sync loop with no state, as in a newly started agent. */
 struct sync *new_sync(struct test *test);
-/* For sync_close. */
+/* Does nothing. Serves as the callback for sync_close. */
 void sync_world_ignore(void *ctx);
-/* The test is over. */
+/* Stops the event loop, which ends the test. */
 void sync_world_end(struct test *test);
-/* Calls step every POLL_MS until it ends the test. */
+/* Calls `step` every POLL_MS until it ends the test. */
 void sync_world_run(void (*step)(struct test *test));
-/* extra: further members of metadata. */
+/* Adds or updates the desired pod `uid`. `extra` holds additional JSON members of its metadata. */
 void want_pod(struct test *test, const char *uid, const char *extra);
-/* The running container of a pod; NULL: none. */
+/* Returns the running container of the pod `uid`, or NULL. */
 struct sim_thing *running(struct test *test, const char *uid);
 
 #define DELETED ",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\",\"deletionGracePeriodSeconds\":1"

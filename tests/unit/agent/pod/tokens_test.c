@@ -1,4 +1,5 @@
-/* The life of a pod's token on its node: asked for, used, renewed, and gone with the pod. */
+/* Tests the lifecycle of a pod's token on its node: request, use, renewal and deletion with the
+ * pod. */
 #include "agent/pod/tokens.h"
 
 #include <setjmp.h>
@@ -14,11 +15,11 @@ struct fixture {
     struct tt_clock clock;
     struct tokens *tokens;
     struct pod *pod;
-    struct request last; /* that was sent; done and ctx count */
+    struct request last; /* last request; only done and ctx stay valid */
     char body[1024];
     unsigned sent, changes;
 };
-static struct fixture *now; /* send has no context of its own */
+static struct fixture *now; /* the send callback has no context */
 
 static uint64_t clock_ns(void *ctx)
 {
@@ -122,7 +123,7 @@ static void a_token_is_renewed_when_four_fifths_are_over(void **state)
     tokens_tick(f->tokens);
     tokens_tick(f->tokens);
     assert_int_equal(f->sent, 2);
-    refuse(f, 0, TT_EUNAVAILABLE); /* the servers are away: the one at hand serves on */
+    refuse(f, 0, TT_EUNAVAILABLE); /* servers unavailable: the cached token is used */
     assert_int_equal(get(f, &token), TT_OK);
     assert_true(tt_str_eq_c(token, "one"));
     f->now_ms += 5000;
@@ -154,12 +155,12 @@ static void a_token_goes_with_its_pod(void **state)
     struct fixture *f = *state;
     struct tt_str token;
     assert_int_equal(get(f, &token), TT_EBUSY);
-    tokens_drop(f->tokens, TT_STR("u-1")); /* while it is asked for */
+    tokens_drop(f->tokens, TT_STR("u-1")); /* while the request is pending */
     answer(f, "nobody's");
     assert_int_equal(f->changes, 0);
     assert_int_equal(get(f, &token), TT_EBUSY);
     answer(f, "one");
-    tokens_drop(f->tokens, TT_STR("u")); /* another pod's */
+    tokens_drop(f->tokens, TT_STR("u")); /* another pod's UID */
     assert_int_equal(get(f, &token), TT_OK);
     tokens_drop(f->tokens, TT_STR("u-1"));
     assert_int_equal(get(f, &token), TT_EBUSY);

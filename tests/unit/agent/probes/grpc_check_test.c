@@ -1,4 +1,4 @@
-/* The health check of gRPC servers, against one that answers from a script, byte by byte. */
+/* Tests the gRPC health check against a server that sends scripted bytes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 
 #define SERVICE "shop"
 
-/* Frames of HTTP/2: settings, ":status: 200", a message {1: STATUS}, "grpc-status: 0". */
+/* HTTP/2 frames: settings, ":status: 200", the message {1: STATUS} and "grpc-status: 0". */
 #define SETTINGS "\0\0\0\x04\0\0\0\0\0"
 #define HEADERS  "\0\0\x01\x01\x04\0\0\0\x01\x88"
 #define MESSAGE  "\0\0\x07\0\0\0\0\0\x01\0\0\0\0\x02\x08"
@@ -25,7 +25,7 @@ struct test {
     struct grpc_check check;
     int listener;
     uint16_t port;
-    struct tt_str answer; /* after the settings, once the request is there; none: silence */
+    struct tt_str answer; /* sent after the request; empty for no response */
     pthread_t thread;
     bool is_done;
     bool ok;

@@ -1,5 +1,5 @@
-/* Requests and pauses of containers, against a server on the same loop. Commands are tested with
- * the whole sync loop. */
+/* Tests httpGet and sleep lifecycle hooks against a server on the same loop. Exec hooks are tested
+ * with the sync loop. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,14 +18,14 @@
 struct world {
     struct tt_loop *loop;
     uv_tcp_t server;
-    uv_tcp_t client;    /* the connection that came */
-    uv_write_t write;   /* of reply */
-    const char *reply;  /* NULL: it only listens */
+    uv_tcp_t client;    /* accepted connection */
+    uv_write_t write;
+    const char *reply;  /* NULL for no response */
     char received[512]; /* NUL-terminated */
-    size_t size;        /* of received */
+    size_t size;        /* bytes received */
     struct pod *pod;
     struct hook hook;
-    int code; /* how the hook ended */
+    int code; /* result of the hook */
 };
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)

@@ -1,4 +1,4 @@
-/* Which name and password belong to the registry that an image comes from. */
+/* Tests the selection of registry credentials for an image. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 
 struct fixture {
     struct tt_arena *arena;
-    yyjson_val *secret; /* the answer to every name but "away" */
+    yyjson_val *secret; /* returned for every name except "away" */
 };
 
 static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns,
@@ -22,7 +22,8 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
     return tt_str_eq_c(name, "away") ? REF_UNKNOWN : REF_PRESENT;
 }
 
-/* config: what the Secret's entry `key` holds, before base64. */
+/* Finds the credentials for `image` in a Secret whose entry `key` holds `config` (before base64
+ * encoding). */
 static int find(const char *key, const char *config, const char *image, struct rt_auth *ret,
                 struct fixture *f)
 {
@@ -52,7 +53,7 @@ static void the_longest_registry_of_an_image_counts(void **state)
         "\"reg.example:5000\":{\"auth\":\"dXM6cDph\"},"
         "\"reg.example:5000/team\":{\"username\":\"team\",\"password\":\"3\"}}}";
     static const struct {
-        const char *image, *user, *password; /* user NULL: nobody */
+        const char *image, *user, *password; /* user is NULL if nothing matches */
     } cases[] = {{"busybox", "hub", "1"},
                  {"library/busybox:1", "hub", "1"},
                  {"docker.io/library/busybox", "hub", "1"},

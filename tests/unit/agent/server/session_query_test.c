@@ -1,4 +1,4 @@
-/* What the query of a session asks for. */
+/* Tests parsing of the query string of a streaming session. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* What is done about an object that home wants here, case by case. */
+/* Tests the action that the site agent chooses for an object that the hub delivers. */
 #include "agent/site/deliver_decide.h"
 #include "model/kinds/site/placed.h"
 
@@ -16,10 +16,10 @@ static const char wish[] = "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"meta
                            "\"c\",\"namespace\":\"n\"},"
                            "\"data\":{\"a\":\"2\"}}";
 static const struct {
-    const char *what, *live; /* the object here, NULL: none */
+    const char *what, *live; /* live: the object at the site, or NULL */
     bool is_removal;
     enum deliver_action expected;
-    const char *data; /* of what is written */
+    const char *data; /* expected data of the written object */
 } cases[] = {
     {"what is not there is made", NULL, false, DELIVER_CREATE, "{\"a\":\"2\"}"},
     {"what is home's follows it, keys that it took back as well",
@@ -72,7 +72,7 @@ static void each_situation_has_its_action(void **state)
             tt_json_mut_write(&text, tt_json_mut_get(body, "data"));
             assert_string_equal(text.ptr, cases[i].data);
             text.len = 0;
-            tt_json_mut_write(&text, body); /* and once it is written, there is nothing to do */
+            tt_json_mut_write(&text, body); /* once written, it needs no further action */
             decide(arena, kind, tt_buf_view(&text), false, &action, &body);
             assert_int_equal(action, DELIVER_NOTHING);
         }
@@ -85,7 +85,8 @@ static const char deployment[] =
     "\"namespace\":\"n\"},\"spec\":{\"replicas\":3,\"paused\":true}},\"local\":[\"spec.replicas\"]"
     "}";
 
-/* live: NULL or what was written last; afterwards what is written now. */
+/* Decides on the delivery of the Deployment. On entry `*live` is the last object written, or NULL;
+ * on return it is the new one. */
 static enum deliver_action deliver(struct tt_arena *arena, const struct tt_kind *kind,
                                    bool is_local, yyjson_mut_val **live)
 {
@@ -117,18 +118,18 @@ static void what_is_handed_over_is_the_sites_from_then_on(void **state)
     assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
     struct tt_kinds *kinds = tt_registry_get(registry);
     const struct tt_kind *kind = tt_kinds_kind(kinds, TT_STR("apps/v1"), TT_STR("Deployment"));
-    for (int is_late = 0; is_late < 2; is_late++) { /* at once, or once it is there */
+    for (int is_late = 0; is_late < 2; is_late++) { /* local from the start, or after creation */
         yyjson_mut_val *live = NULL;
         assert_int_equal(deliver(arena, kind, !is_late, &live), DELIVER_CREATE);
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 3);
         if (is_late) {
-            assert_int_equal(deliver(arena, kind, true, &live), DELIVER_REPLACE); /* the memory */
+            assert_int_equal(deliver(arena, kind, true, &live), DELIVER_REPLACE); /* only updates the last-applied record */
             assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 3);
         }
         assert_true(yyjson_mut_set_int(tt_json_mut_get(live, "spec.replicas"), 5));
         assert_int_equal(deliver(arena, kind, true, &live), DELIVER_NOTHING);
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 5);
-        assert_int_equal(deliver(arena, kind, false, &live), DELIVER_REPLACE); /* taken back */
+        assert_int_equal(deliver(arena, kind, false, &live), DELIVER_REPLACE); /* the hub reclaims the field */
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 3);
     }
     tt_kinds_unref(kinds);

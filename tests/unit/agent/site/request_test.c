@@ -1,4 +1,5 @@
-/* What a question of home becomes here: its user is never one of this cluster. */
+/* Tests parsing of requests from the hub. A hub user is never mapped to a user of the site's
+ * cluster. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -111,8 +112,8 @@ static void who_lacks_a_right_hears_how_to_get_it(void **state)
 {
     (void)state;
     static const struct {
-        const char *refusal; /* of the site's API */
-        const char *advice;  /* a part of it; NULL: there is none */
+        const char *refusal; /* response of the site's API */
+        const char *advice;  /* substring of the hint; NULL for no hint */
     } cases[] = {
         {OF_ALICE("patch resource \\\"deployments/scale\\\" in API group \\\"apps\\\" in the "
                   "namespace \\\"shop\\\""),
@@ -124,7 +125,7 @@ static void who_lacks_a_right_hears_how_to_get_it(void **state)
                  "resource \\\"users\\\" in API group \\\"\\\" at the cluster scope"),
          "has not let site:hq/alice in"},
         {REFUSED("pods \\\"a\\\" is forbidden: exceeded quota: small"), NULL},
-        /* None that would be more than words to a shell. */
+        /* No hint may contain text that a shell or tuttictl would interpret. */
         {OF_ALICE("get path \\\"/x;reboot\\\""), NULL},
         {OF_ALICE("get resource \\\"a$(reboot)\\\" in API group \\\"\\\""), NULL},
         {OF_ALICE("get resource \\\"pods/`reboot`\\\" in API group \\\"\\\""), NULL},

@@ -1,5 +1,5 @@
-/* The volumes of claims as an agent sees them: what pods mount, and that a directory goes only when
- * the servers say that its claim is gone. */
+/* Tests the agent's view of claimed volumes: what pods mount, and that a directory is removed only
+ * after the servers report that its claim is deleted. */
 #include "agent/volumes/claims.h"
 
 #include <setjmp.h>
@@ -18,11 +18,11 @@ struct fixture {
     struct claims *claims;
     char root[64];
     unsigned changes, told;
-    char body[256]; /* what the servers are told */
+    char body[256]; /* last request sent to the servers */
     struct tt_clock clock;
-    uint64_t now_ms; /* 0: the real clock counts */
+    uint64_t now_ms; /* 0 to use the real clock */
 };
-static struct fixture *now; /* send has no context of its own */
+static struct fixture *now; /* the send callback has no context */
 
 static void restore(struct fixture *f);
 
@@ -47,7 +47,8 @@ static void changed(void *ctx)
     ((struct fixture *)ctx)->changes++;
 }
 
-/* A volume of the class local on a node, in this state. */
+/* Delivers an update for a local volume on `node` in `phase`. `more` holds additional metadata
+ * members. */
 static void see(struct fixture *f, const char *name, const char *node, const char *phase,
                 const char *more)
 {
@@ -135,7 +136,7 @@ static void pods_find_the_volume_of_their_claim(void **state)
     assert_int_equal(f->told, 0);
     make(f, "v1");
     claims_tick(f->claims);
-    claims_tick(f->claims); /* not again at once */
+    claims_tick(f->claims); /* not resent immediately */
     assert_int_equal(f->told, 1);
     assert_string_equal(f->body, "v1 status {\"status\":{\"reason\":\"DirectoryMade\"}}");
     claims_volume_gone(f->claims, TT_STR("v1"));
@@ -159,13 +160,13 @@ static void see_ends(void *ctx)
 {
     struct fixture *f = ctx;
     open_claims(f);
-    see(f, "used", "n1", "Bound", ENDING);     /* somebody deleted it too early */
-    see(f, "kept", "n1", "Released", "");      /* not marked yet */
-    see(f, "other", "n2", "Released", ENDING); /* another node's */
+    see(f, "used", "n1", "Bound", ENDING);     /* deleted while still bound */
+    see(f, "kept", "n1", "Released", "");      /* not marked for deletion yet */
+    see(f, "other", "n2", "Released", ENDING); /* on another node */
     see(f, "gone", "n1", "Bound", "");
-    claims_volume_gone(f->claims, TT_STR("gone")); /* nothing is known of it any more */
+    claims_volume_gone(f->claims, TT_STR("gone")); /* the volume is no longer known */
     see(f, "over", "n1", "Released", ENDING);
-    see(f, "over", "n1", "Released", ENDING); /* told twice, removed once */
+    see(f, "over", "n1", "Released", ENDING); /* two updates, one removal */
 }
 
 static void only_what_is_over_is_removed(void **state)
@@ -195,7 +196,7 @@ static void see_one_end(void *ctx)
     struct fixture *f = ctx;
     open_claims(f);
     see(f, "over", "n1", "Released", ENDING);
-    claims_stop(f->claims); /* while the pool removes it */
+    claims_stop(f->claims); /* while the thread pool removes it */
     tt_loop_stop(f->loop);
 }
 
@@ -213,7 +214,8 @@ static void nobody_is_told_once_it_stops(void **state)
     tt_loop_free(f->loop);
 }
 
-/* What they are told is lost with the servers' data; the volume is as it was before. */
+/* Simulates a restore of the servers: the reported status is lost and the volume reappears
+ * unchanged. */
 static void restore(struct fixture *f)
 {
     f->now_ms += 60000;

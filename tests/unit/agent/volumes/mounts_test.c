@@ -1,4 +1,5 @@
-/* Parts of volumes: found below them only, made when missing, and gone without a trace. */
+/* Tests subPath mounts: they stay inside their volume, are created when missing and are cleaned up
+ * completely. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +21,7 @@
 
 struct fixture {
     char root[64]; /* the agent's data directory */
-    char host[96]; /* a directory of the node, mounted as the volume "h" */
+    char host[96]; /* host directory, mounted as the volume "h" */
     struct tt_arena *arena;
     struct pod *pod;
     struct rt_container_config config;
@@ -51,7 +52,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* mount: more members of the container's only mount, of the volume "h". */
+/* Plans the mounts of a pod whose only container mounts the volume "h". `mount` and `spec` hold
+ * additional JSON members of the mount and the pod spec. */
 static int plan(struct fixture *f, const char *mount, const char *spec)
 {
     static const struct rt_env env[] = {{"POD", "p-1"}};
@@ -93,7 +95,7 @@ static void a_part_is_made_bound_and_left_when_the_pod_goes(void **state)
     assert_int_equal(umount2(f->host, MNT_DETACH), 0);
     assert_int_equal(plan(f, ",\"subPathExpr\":\"logs/$(POD)/x\"", ""), TT_OK);
     assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK);
-    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK); /* of the next instance */
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK); /* as for a container restart */
     (void)snprintf(path, sizeof path, "%s/logs/p-1/x", f->host);
     assert_same_file(path, f->config.mounts[0].host_path);
     (void)snprintf(path, sizeof path, "%s/logs/p-1/x/kept", f->host);
@@ -101,11 +103,11 @@ static void a_part_is_made_bound_and_left_when_the_pod_goes(void **state)
     assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
     assert_true(tt_path_exists(path));
     (void)snprintf(parts, sizeof parts, "%s/pods/u/parts", f->root);
-    assert_int_equal(rmdir(parts), 0); /* nothing is in it */
+    assert_int_equal(rmdir(parts), 0); /* the directory is empty */
     assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
 }
 
-/* A volume of the node with a disk mounted in it, shared as systemd has it. */
+/* Uses a hostPath volume that contains a mounted disk, with shared propagation as under systemd. */
 static void what_is_mounted_below_a_part_stays_mounted(void **state)
 {
     struct fixture *f = *state;
@@ -124,7 +126,7 @@ static void what_is_mounted_below_a_part_stays_mounted(void **state)
     assert_int_equal(tt_file_write_atomic(kept, TT_STR("data"), 0600, NULL), TT_OK);
     assert_int_equal(plan(f, ",\"subPath\":\"part\"", ""), TT_OK);
     assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK);
-    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK); /* of the next instance */
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK); /* as for a container restart */
     assert_true(tt_path_exists(kept));
     assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
     assert_true(tt_path_exists(kept));
@@ -150,12 +152,13 @@ static void no_link_leads_out_of_a_volume(void **state)
 
 struct swapper {
     pthread_t thread;
-    char part[160]; /* that the agent makes */
-    char link[160]; /* out of the volume */
+    char part[160]; /* directory that the agent creates */
+    char link[160]; /* symlink that points outside the volume */
     atomic_bool ends;
 };
 
-/* What a container of the pod may do at any moment: puts a link where a directory was just made. */
+/* Keeps swapping the newly created directory with a symlink, as a container of the pod could at any
+ * time. */
 static void *swap(void *ctx)
 {
     struct swapper *swapper = ctx;
@@ -167,7 +170,7 @@ static void *swap(void *ctx)
 
 static void a_link_put_in_place_of_a_new_part_is_not_followed(void **state)
 {
-    enum { ROUNDS = 500 }; /* it took 20 to 300 */
+    enum { ROUNDS = 500 }; /* the race needed 20 to 300 rounds */
     struct fixture *f = *state;
     struct swapper swapper = {.ends = false};
     struct stat st = {.st_mode = 0};
@@ -182,7 +185,7 @@ static void a_link_put_in_place_of_a_new_part_is_not_followed(void **state)
         assert_int_equal(symlink(kept, swapper.link), 0);
         atomic_store(&swapper.ends, false);
         assert_int_equal(pthread_create(&swapper.thread, NULL, swap, &swapper), 0);
-        TT_IGNORE(mounts_apply(&f->parts, &f->err)); /* a link is refused, or it came too late */
+        TT_IGNORE(mounts_apply(&f->parts, &f->err)); /* the symlink is rejected or came too late */
         atomic_store(&swapper.ends, true);
         assert_int_equal(pthread_join(swapper.thread, NULL), 0);
         TT_IGNORE(mounts_remove(f->root, "u", NULL));
@@ -233,7 +236,7 @@ static void a_pod_finds_its_own_names_in_its_hosts_file(void **state)
     assert_non_null(strstr(text.ptr, "10.1.0.7\tdb-0.db.d.svc.cluster.local\tdb-0\n"));
     tt_buf_fini(&text);
     assert_int_equal(plan(f, "", "\"hostNetwork\":true,"), TT_OK);
-    assert_int_equal(f->config.mount_count, 2); /* the node's file is the right one */
+    assert_int_equal(f->config.mount_count, 2); /* the node's hosts file is used */
 }
 
 static void a_pods_resolver_adds_to_the_nodes_or_stands_alone(void **state)

@@ -1,6 +1,6 @@
-/* Volumes with secrets lie in memory, change as a whole and leave nothing behind; jobs on files run
- * one at a time for each pod. Mounts need root, a mount namespace of the test's own and a disk:
- * without them those tests are skipped. */
+/* Tests that volumes with secrets are kept in memory, updated atomically and removed completely,
+ * and that file jobs are serialized per pod. Tests that mount are skipped without root, a private
+ * mount namespace and a disk-backed directory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -40,8 +40,8 @@ struct fixture {
     char root[64];
     struct pod *pod;
     struct tt_arena *arena;
-    const char *secret; /* base64 of what the Secret holds; NULL: not known yet */
-    const char *token;  /* of the ServiceAccount; NULL: not there yet */
+    const char *secret; /* base64 Secret value; NULL if not known yet */
+    const char *token;  /* ServiceAccount token; NULL if not issued yet */
 };
 
 static int get_token(void *ctx, const struct token_wish *wish, struct tt_str *ret_token,
@@ -61,7 +61,7 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
     struct fixture *f = ctx;
     yyjson_doc *doc = NULL;
     char *json;
-    (void)name; /* one of each */
+    (void)name; /* one object of each kind */
     assert_true(tt_str_eq_c(ns, "shop"));
     if (kind == POD_SECRET && f->secret == NULL) {
         return REF_UNKNOWN;
@@ -75,7 +75,8 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
     return REF_PRESENT;
 }
 
-/* What lies in memory already gets no mount: a disk is needed, which /tmp is not everywhere. */
+/* Reports whether `path` is disk-backed. A directory that is already in memory gets no mount, and
+ * /tmp is a tmpfs on some systems. */
 static bool is_on_a_disk(const char *path)
 {
     struct statfs fs;
@@ -90,7 +91,7 @@ static int setup(void **state)
     assert_non_null(mkdtemp(f->root));
     f->arena = tt_arena_new(1 << 16, 1 << 20);
     assert_int_equal(pod_new(tt_str_c(pod_json), &f->pod, NULL), TT_OK);
-    f->secret = "b25l"; /* one */
+    f->secret = "b25l"; /* "one" */
     f->token = "first.token";
     *state = f;
     return 0;
@@ -193,12 +194,12 @@ static void a_changed_secret_replaces_the_old_in_the_same_mount(void **state)
     path_of(f, "keys", path);
     assert_int_equal(prepare(f, NULL), TT_OK);
     assert_int_equal(stat(path, &before), 0);
-    f->secret = "dHdv"; /* two */
+    f->secret = "dHdv"; /* "two" */
     assert_int_equal(prepare(f, NULL), TT_OK);
     assert_holds(f, "keys/token", "two");
     assert_int_equal(stat(path, &after), 0);
-    assert_true(before.st_dev == after.st_dev); /* containers have this mount */
-    f->secret = NULL;                           /* the servers are away */
+    assert_true(before.st_dev == after.st_dev); /* containers keep using this mount */
+    f->secret = NULL;                           /* the servers are unavailable */
     assert_int_equal(prepare(f, NULL), TT_OK);
     assert_holds(f, "keys/token", "two");
 }
@@ -217,11 +218,11 @@ static void a_token_lies_in_memory_and_is_replaced_when_renewed(void **state)
     assert_holds(f, "access/token", "first.token");
     path_of(f, "access/token", path);
     assert_int_equal(stat(path, &st), 0);
-    assert_int_equal(st.st_mode & 0777, 0644); /* images run as any user */
+    assert_int_equal(st.st_mode & 0777, 0644); /* images can run as any user */
     f->token = "second.token";
     assert_int_equal(prepare(f, NULL), TT_OK);
     assert_holds(f, "access/token", "second.token");
-    f->token = NULL; /* the agent was restarted while the servers are away */
+    f->token = NULL; /* the agent restarted during a server outage */
     assert_int_equal(prepare(f, NULL), TT_OK);
     assert_holds(f, "access/token", "second.token");
 }
@@ -237,7 +238,7 @@ static void a_secret_that_was_on_a_disk_is_taken_away(void **state)
     assert_int_equal(tt_file_write_atomic(path, TT_STR("leak"), 0600, NULL), TT_OK);
     assert_int_equal(prepare(f, NULL), TT_OK);
     path_of(f, "keys", path);
-    assert_int_equal(umount(path), 0); /* below the mount there is nothing */
+    assert_int_equal(umount(path), 0); /* nothing remains under the mount */
     path_of(f, "keys/old", path);
     assert_false(tt_path_exists(path));
 }
@@ -255,11 +256,11 @@ static void removal_takes_mounts_and_files(void **state)
     assert_int_equal(volumes_remove(f->root, "u-1", NULL), TT_OK);
     (void)snprintf(path, sizeof path, "%s/pods/u-1", f->root);
     assert_false(tt_path_exists(path));
-    assert_int_equal(volumes_remove(f->root, "u-1", NULL), TT_OK); /* absent is fine */
+    assert_int_equal(volumes_remove(f->root, "u-1", NULL), TT_OK); /* removal is idempotent */
 }
 
-/* As after mountPropagation: Bidirectional. Directories of the node that is shared with all, one
- * with a mount of its own. */
+/* Simulates mountPropagation: Bidirectional, with shared host directories of which one contains a
+ * mount. */
 static void removal_leaves_what_containers_mounted_where_it_came_from(void **state)
 {
     struct fixture *f = *state;
@@ -267,7 +268,7 @@ static void removal_leaves_what_containers_mounted_where_it_came_from(void **sta
     char node[128];
     char kept[160];
     needs_mounts(f);
-    (void)snprintf(node, sizeof node, "%s/a node\\", f->root); /* blanks are escaped in lists */
+    (void)snprintf(node, sizeof node, "%s/a node\\", f->root); /* mount lists escape spaces */
     (void)snprintf(kept, sizeof kept, "%s/disk", node);
     assert_int_equal(tt_dir_make(kept, 0700, NULL), TT_OK);
     assert_int_equal(mount(f->root, f->root, NULL, MS_BIND, NULL), 0);
@@ -279,7 +280,7 @@ static void removal_leaves_what_containers_mounted_where_it_came_from(void **sta
     path_of(f, "empty/a b/c", path);
     assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
     assert_int_equal(mount(node, path, NULL, MS_BIND | MS_REC, NULL), 0);
-    path_of(f, "empty", path); /* hides the other */
+    path_of(f, "empty", path); /* shadows the previous mount */
     assert_int_equal(mount(node, path, NULL, MS_BIND | MS_REC, NULL), 0);
     path_of(f, "empty/disk/kept", path);
     assert_true(tt_path_exists(path));
@@ -302,14 +303,15 @@ static void an_unknown_secret_is_waited_for(void **state)
 
 /* ---- jobs ---- */
 
-/* As many pods as jobs run at a time; each pod's jobs are given one after the other. */
+/* PODS equals the number of jobs that run concurrently. Each pod's jobs are submitted
+ * consecutively. */
 enum { PODS = 3, JOBS_PER_POD = 4, JOBS = PODS * JOBS_PER_POD };
 
 /* ---- claims ---- */
 
 struct shelf {
-    struct claimed claimed; /* what the claim has */
-    bool is_known;          /* the servers have said so */
+    struct claimed claimed; /* the claim's volume */
+    bool is_known;          /* the servers have reported the claim */
 };
 
 static int find_claim(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed *ret_claimed,
@@ -352,13 +354,13 @@ static void what_a_claim_has_outlives_the_pod(void **state)
     assert_int_equal(prepare_claim(f, pod, &shelf), TT_OK);
     path_of(f, "data/word", path);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("kept"), 0600, NULL), TT_OK);
-    shelf.is_known = false; /* the servers are away: it serves on */
+    shelf.is_known = false; /* servers unavailable: the volume stays usable */
     assert_int_equal(prepare_claim(f, pod, &shelf), TT_OK);
     assert_holds(f, "data/word", "kept");
     assert_int_equal(volumes_remove(f->root, "u-1", NULL), TT_OK);
     (void)snprintf(path, sizeof path, "%s/word", directory);
     assert_true(tt_path_exists(path));
-    /* A disk that is not mounted is no reason to begin anew. */
+    /* A missing directory, for example on an unmounted disk, is not recreated. */
     shelf = (struct shelf){.claimed = {.directory = directory, .type = "", .is_made = true},
                            .is_known = true};
     assert_int_equal(prepare_claim(f, pod, &shelf), TT_OK);
@@ -373,12 +375,12 @@ struct jobs {
     struct tt_loop *loop;
     struct files files;
     struct files_job job[JOBS];
-    int order[PODS]; /* the next one expected */
+    int order[PODS]; /* next expected job of each pod */
     size_t done;
-    pthread_barrier_t together; /* one job of each pod */
-    pthread_mutex_t lock;       /* guards inside, overtaken */
+    pthread_barrier_t together; /* waits for one job of each pod */
+    pthread_mutex_t lock;       /* guards inside and overlapped */
     int inside[PODS];           /* jobs running now */
-    bool overtaken;             /* two of one pod ran at the same time */
+    bool overtaken;             /* two jobs of one pod ran concurrently */
 };
 
 static int fail_odd(struct files_job *job, struct tt_err *err)
@@ -388,7 +390,7 @@ static int fail_odd(struct files_job *job, struct tt_err *err)
     (void)pthread_mutex_lock(&jobs->lock);
     jobs->overtaken = jobs->overtaken || ++*inside > 1;
     (void)pthread_mutex_unlock(&jobs->lock);
-    (void)pthread_barrier_wait(&jobs->together); /* whatever may run now does run now */
+    (void)pthread_barrier_wait(&jobs->together); /* forces maximum concurrency */
     (void)pthread_mutex_lock(&jobs->lock);
     --*inside;
     (void)pthread_mutex_unlock(&jobs->lock);
@@ -417,7 +419,7 @@ static void submit(void *ctx)
         files_run(&jobs->files, &jobs->job[i]);
     }
     assert_false(files_idle(&jobs->files));
-    assert_int_equal(jobs->done, 0); /* never inside */
+    assert_int_equal(jobs->done, 0); /* never completes synchronously */
 }
 
 static void jobs_of_a_pod_keep_their_order(void **state)

@@ -102,7 +102,7 @@ static void absent_and_dying_namespaces_take_nothing(void **state)
     assert_int_equal(b->admission.compare_count, 0);
 }
 
-/* One row more than there is room for is an error of that write, not the end of the server. */
+/* Exceeding the limit on compares fails that write and does not abort the server. */
 static void a_write_relies_on_so_many_rows_and_no_more(void **state)
 {
     struct bench *b = *state;
@@ -138,7 +138,7 @@ static void events_are_about_own_things_only(void **state)
     static const struct {
         const char *ns;
         const char *about;
-        const char *refusal; /* NULL: allowed */
+        const char *refusal; /* expected error text; NULL if allowed */
     } cases[] = {
         {"default", "{\"kind\":\"Node\",\"name\":\"n1\"}", NULL},
         {"live", "{\"kind\":\"Node\",\"name\":\"n1\"}", "in the namespace \"default\""},
@@ -188,7 +188,7 @@ static void an_agent_reports_only_so_much(void **state)
     long_message[10000] = '\0';
     b->admission.grant.event_node = TT_STR("n1");
     assert_int_equal(report(b, "n1.1", "short"), TT_OK);
-    assert_true(tt_str_eq_c(b->admission.also[0].key, "t/reporters/n1")); /* one at a time */
+    assert_true(tt_str_eq_c(b->admission.also[0].key, "t/reporters/n1")); /* serializes the node's reports */
     assert_int_equal(b->admission.compare_count, 1);
     assert_int_equal(report(b, "n1.1", long_message), TT_EFORBIDDEN);
     assert_int_equal(report(b, "n10", "hidden from the count"), TT_EFORBIDDEN);
@@ -205,13 +205,13 @@ static void an_agent_reports_only_so_much(void **state)
     assert_int_equal(report(b, "n1.new", "short"), TT_OK);
 }
 
-/* Written so, changed to that, and changed from that: all refused. */
+/* Finalizers and owner references are rejected on create and on update. */
 static void an_agents_event_holds_and_belongs_to_nothing(void **state)
 {
     struct bench *b = *state;
     static const struct {
         const char *bond;
-        const char *refusal; /* NULL: allowed */
+        const char *refusal; /* expected error text; NULL if allowed */
     } cases[] = {
         {"", NULL},
         {",\"finalizers\":[],\"ownerReferences\":[]", NULL},
@@ -234,7 +234,7 @@ static void an_agents_event_holds_and_belongs_to_nothing(void **state)
         assert_true(!cases[i].refusal || strstr(tt_err_cause(&err), cases[i].refusal));
         assert_int_equal(tt_admit_update(&b->admission, &plain, &event, NULL),
                          cases[i].refusal ? TT_EFORBIDDEN : TT_OK);
-        b->admission.grant.event_node = TT_STR_NONE; /* not an agent's */
+        b->admission.grant.event_node = TT_STR_NONE; /* not an agent's request */
         assert_int_equal(tt_admit_grant(&b->admission, &event, NULL), TT_OK);
         assert_int_equal(tt_admit_update(&b->admission, &plain, &event, NULL), TT_OK);
     }
@@ -269,7 +269,7 @@ static void whoever_creates_gets_what_the_kind_has_by_nature(void **state)
                                   "[{\"name\":\"c\",\"image\":\"i\"}]}}");
     assert_int_equal(create(b, &pod, "live"), TT_OK);
     assert_true(tt_str_eq_c(tt_json_mut_get_str(pod.root, "spec.serviceAccountName"), "default"));
-    assert_int_equal(b->admission.compare_count, 1); /* on its Namespace */
+    assert_int_equal(b->admission.compare_count, 1); /* compare on its Namespace */
 }
 
 static void a_refusal_tells_that_it_is_about_the_namespace(void **state)
@@ -310,7 +310,7 @@ static void an_agent_registers_with_labels_that_are_its_own(void **state)
         b->subject.kind = TT_SUBJECT_AGENT;
         b->admission.grant.only_name = TT_STR("n1");
         assert_int_equal(create(b, &node, ""), cases[i].expected);
-        /* What an operator has added since then does not keep the agent from reporting. */
+        /* Labels that an operator adds later do not block the agent's status reports. */
         assert_int_equal(tt_admit_grant(&b->admission, &node, NULL), TT_OK);
         b->subject.kind = TT_SUBJECT_USER;
         assert_int_equal(create(b, &node, ""), TT_OK);
@@ -322,7 +322,7 @@ static void an_agent_changes_of_its_node_what_is_its_own(void **state)
     struct bench *b = *state;
     static const struct {
         const char *json;
-        const char *refusal; /* NULL: allowed */
+        const char *refusal; /* expected error text; NULL if allowed */
     } cases[] = {
         {NODE("\"a\":\"1\"", "\"taints\":[{\"key\":\"a\"}]"), NULL},
         {"{\"metadata\":{\"name\":\"n1\",\"labels\":{\"a\":\"1\"},\"finalizers\":[],"
@@ -416,7 +416,7 @@ static void preconditions_and_protection_come_first(void **state)
                      TT_EFORBIDDEN);
 }
 
-/* What Terraform made would go on, and nobody could take it down any more. */
+/* Deleting the state would leave Terraform's resources running, with no way to destroy them. */
 static void a_namespace_keeps_what_terraform_still_manages(void **state)
 {
     struct bench *b = *state;
@@ -428,12 +428,12 @@ static void a_namespace_keeps_what_terraform_still_manages(void **state)
                      TT_ECONFLICT);
     assert_int_equal(tt_admit_delete(&b->admission, &live, 9, &options, &outcome, NULL), TT_OK);
     assert_int_equal(b->admission.compare_count,
-                     1); /* it stays idle until the Namespace is marked */
+                     1); /* the state must stay empty until the commit */
     assert_true(
         tt_str_eq_c(b->admission.compares[0].key, "o/infra.tutti.dev/terraformstates/live/idle"));
 }
 
-/* Kinds that clients cannot create are not for workflows, whoever writes them. */
+/* Workflows cannot write kinds that clients cannot create, regardless of their author. */
 static void a_workflow_touches_no_terraform_state(void **state)
 {
     static const char *const wishes[] = {"object:apply", "object:delete"};
@@ -458,7 +458,7 @@ static void a_workflow_touches_no_terraform_state(void **state)
     }
 }
 
-/* Whoever makes it; and one that runs gets nothing added that a new one could not have. */
+/* The policy applies to every creator, and to ephemeral containers added to a running pod. */
 static void a_namespace_says_what_pods_may_ask_of_nodes(void **state)
 {
     static const char *const specs[][2] = {
@@ -480,7 +480,7 @@ static void a_namespace_says_what_pods_may_ask_of_nodes(void **state)
     assert_true(tt_str_eq_c(causes.refusal,
                             "pods \"x\" is forbidden: violates PodSecurity \"baseline:latest\": "
                             "host namespaces (pod must not set hostPID)"));
-    assert_int_equal(b->admission.compare_count, 1); /* the label may change meanwhile */
+    assert_int_equal(b->admission.compare_count, 1); /* the label can change concurrently */
     struct tt_object old =
         object(b, "pods",
                "{\"metadata\":{\"name\":\"x\",\"namespace\":\"safe\"},\"spec\":{\"hostPID\":"
@@ -508,7 +508,7 @@ static void delete_pod(struct bench *b, const char *spec, const struct tt_delete
     assert_int_equal(outcome, TT_DELETION_MARK);
     *ret_grace_s = tt_json_mut_get_i64(pod.root, "metadata.deletionGracePeriodSeconds", -1);
     struct tt_str at = tt_json_mut_get_str(pod.root, "metadata.deletionTimestamp");
-    assert_true(at.len > 3 && memcmp(at.ptr, "197", 3) == 0); /* it is 1970 */
+    assert_true(at.len > 3 && memcmp(at.ptr, "197", 3) == 0); /* the test clock is in 1970 */
 }
 
 static void a_grace_period_without_end_has_one(void **state)
@@ -539,13 +539,14 @@ static void secrets_are_never_stored_plain(void **state)
                      TT_EUNAVAILABLE);
 }
 
-/* Sealed or refused, as here without a key; or open. */
+/* Without a key, a payload that needs encryption at rest is rejected; others are stored in
+ * plaintext. */
 static void a_delivery_is_as_secret_as_what_it_carries(void **state)
 {
     struct bench *b = *state;
     static const struct {
         const char *carried; /* spec.object */
-        int result;          /* without a key */
+        int result;          /* expected result without a key */
     } cases[] = {
         {"{\"kind\":\"ConfigMap\",\"data\":{\"a\":\"\\\"kind\\\":\\\"Secret\\\"\"}}", TT_OK},
         {"{\"kind\":\"Deployment\"}", TT_OK},

@@ -1,4 +1,4 @@
-/* Having questions asked: a few at a time, and an end for all of them. */
+/* Tests asynchronous webhook calls: limited concurrency and a single completion for the batch. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,14 +8,14 @@
 
 #include "api/admission/async.h"
 
-enum { QUESTIONS = 100, AT_A_TIME_MAX = 64 /* calls that one webhook takes */ };
+enum { QUESTIONS = 100, AT_A_TIME_MAX = 64 /* concurrent calls that one webhook accepts */ };
 
-/* Keeps calls until the test answers them. */
+/* A fake caller that holds calls until the test completes them. */
 struct caller {
     struct tt_webhook_caller base;
     struct tt_webhook_call *calls;
     size_t count, most, total;
-    int code; /* of the next calls; not TT_OK: they are refused */
+    int code; /* result of starting subsequent calls */
 };
 struct bench {
     struct caller caller;
@@ -101,7 +101,7 @@ static void one_that_is_not_asked_ends_it(void **state)
     }
     assert_int_equal(b->ends, 1);
     assert_true(b->asking.is_busy);
-    assert_int_equal(b->caller.total, total); /* the others are asked with the next attempt */
+    assert_int_equal(b->caller.total, total); /* the rest are sent in the next attempt */
 }
 
 static void nobody_to_ask_and_no_time_are_told_at_once(void **state)
@@ -114,11 +114,11 @@ static void nobody_to_ask_and_no_time_are_told_at_once(void **state)
     assert_int_equal(b->ends, 0);
 }
 
-/* Else whoever keeps a request waiting gets past webhooks that are optional. */
+/* Otherwise a client could bypass optional webhooks by delaying its request. */
 static void who_had_too_little_time_was_not_asked(void **state)
 {
     struct bench *b = *state;
-    b->asking.until_ms = tt_clock_ms(b->asking.clock) + 900; /* they may take 1 s */
+    b->asking.until_ms = tt_clock_ms(b->asking.clock) + 900; /* the webhooks' timeout is 1 s */
     assert_int_equal(tt_ask(&b->asking, NULL), TT_OK);
     while (b->caller.count > 0) {
         answer_one(&b->caller, TT_ETIMEOUT);

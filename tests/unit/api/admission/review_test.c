@@ -1,4 +1,5 @@
-/* Webhooks as admission sees them: whom it asks, what it makes of answers. Nobody is called. */
+/* Tests which webhooks admission selects and how it handles their responses. No real call is
+ * made. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -67,7 +68,8 @@ static void put(struct bench *b, const char *key, const char *json)
     (void)store_fixture_put(&b->fixture, key, json);
 }
 
-/* One attempt to create a ConfigMap of the namespace live; *ret_map: what would be written. */
+/* Makes one attempt to create a ConfigMap in the namespace "live". `*ret_map` receives the object
+ * that would be written. */
 static int create(struct bench *b, struct tt_object *ret_map, struct tt_err *err)
 {
     struct tt_issues *causes = tt_arena_alloc(b->arena, sizeof *causes);
@@ -96,7 +98,8 @@ static int create(struct bench *b, struct tt_object *ret_map, struct tt_err *err
     return tt_admit_create(&b->admission, ret_map, &params, err);
 }
 
-/* Answers the next question with these members of the response; what was asked, in the arena. */
+/* Completes the next pending call with `response`, the JSON members of its response. Returns the
+ * request body, allocated in the arena. */
 static const char *answer(struct bench *b, const char *response)
 {
     struct tt_webhook_call *call = tt_reviews_take(&b->reviews);
@@ -113,7 +116,7 @@ static const char *answer(struct bench *b, const char *response)
     return asked;
 }
 
-/* Nobody could be asked. */
+/* Fails the only pending call with a timeout. */
 static void answer_nothing(struct bench *b)
 {
     struct tt_webhook_call *call = tt_reviews_take(&b->reviews);
@@ -167,7 +170,7 @@ static void an_answer_counts_for_its_question_only(void **state)
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     (void)answer(b, "\"allowed\":true");
     assert_int_equal(create(b, &map, NULL), TT_OK);
-    /* The object is another one now: somebody else changes it first. */
+    /* A mutating webhook now changes the object, so the earlier response no longer applies. */
     put(b, CONFIGURATION("mutatingwebhookconfigurations", "a"),
         ALL(WEBHOOK("add.example.com", RULE("CREATE", "configmaps"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
@@ -187,7 +190,7 @@ static void a_refusal_has_the_webhooks_words(void **state)
         ALL(WEBHOOK("one.example.com", RULE("*", "*"), "") "," WEBHOOK("two.example.com",
                                                                        RULE("CREATE", "*"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    assert_int_equal(b->reviews.count, 2); /* both are asked at once */
+    assert_int_equal(b->reviews.count, 2); /* both are called in parallel */
     (void)answer(b, "\"allowed\":true");
     (void)answer(b, "\"allowed\":false,\"status\":{\"code\":403,\"message\":\"not here\"}");
     assert_int_equal(create(b, &map, &err), TT_EFORBIDDEN);
@@ -219,9 +222,9 @@ static void what_is_no_answer_counts_as_none(void **state)
     struct bench *b = *state;
     struct tt_object map;
     static const char *const answers[] = {
-        "\"allowed\":true,\"patch\":\"W10=\"", /* without its type */
+        "\"allowed\":true,\"patch\":\"W10=\"", /* no patchType */
         "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"?\"",
-        "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"bm8ganNvbg==\"", /* no json */
+        "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"bm8ganNvbg==\"", /* not JSON */
     };
     for (size_t i = 0; i < sizeof answers / sizeof answers[0]; i++) {
         put(b, CONFIGURATION("mutatingwebhookconfigurations", "a"),
@@ -342,7 +345,7 @@ static void a_policy_refuses_what_breaks_it_once_it_is_bound(void **state)
     assert_int_equal(create(b, &map, NULL), TT_OK);
 }
 
-/* One attempt to create a webhook's or a policy's object, behind `create`. */
+/* Makes one attempt to create a webhook configuration or policy object. Call create() first. */
 static int register_object(struct bench *b, const char *resource, struct tt_str json,
                            struct tt_err *err)
 {
@@ -358,7 +361,7 @@ static int register_object(struct bench *b, const char *resource, struct tt_str 
     return tt_admit_create(&b->admission, &object, &params, err);
 }
 
-/* For all namespaces but `count`. */
+/* Registers a webhook whose namespace selector excludes `count` values. */
 static int register_webhook(struct bench *b, int count, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -376,7 +379,7 @@ static int register_webhook(struct bench *b, int count, struct tt_err *err)
     return register_object(b, "validatingwebhookconfigurations", tt_buf_view(&text), err);
 }
 
-/* Else every write of the cluster would fail from then on. */
+/* Storing it would make every later write in the cluster fail. */
 static void what_servers_could_not_read_is_not_stored(void **state)
 {
     struct bench *b = *state;
@@ -393,7 +396,7 @@ static void what_servers_could_not_read_is_not_stored(void **state)
     TT_STR("{\"metadata\":{\"name\":\"b\"},\"spec\":{\"policyName\":\"p\","                        \
            "\"validationActions\":[\"Deny\"]" more "}}")
 
-/* Messages of policies may hold them. */
+/* Policy messages can reveal the parameters. */
 static void who_names_parameters_may_read_them(void **state)
 {
     struct bench *b = *state;

@@ -27,7 +27,7 @@ static int ask(const struct tt_peer_identity *identity, struct tt_auth_request r
     struct tt_auth_grant grant;
     struct tt_arena *arena = tt_arena_new(1024, 4096);
     assert_true(tt_subject_from_peer(arena, identity, &subject));
-    struct store_fixture fixture; /* the shipped roles */
+    struct store_fixture fixture; /* holds the default roles */
     store_fixture_init(&fixture);
     struct tt_rbac *rbac = default_rbac(&fixture);
     const struct tt_auth_basis basis = {version, rbac};
@@ -168,7 +168,8 @@ static void an_agent_reads_only_what_its_pods_name(void **state)
     assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "s-env")), TT_OK);
     assert_int_equal(agent_asks(state, on(TT_VERB_GET, "configmaps", "a", "c-proj")), TT_OK);
     assert_int_equal(agent_asks(state, on(TT_VERB_GET, "configmaps", "a", "c-env")), TT_OK);
-    /* named by a pod of another node, by nobody, in another namespace, of the other kind */
+    /* Forbidden: referenced by another node's pod, unreferenced, in another namespace, or of the
+     * other kind. */
     assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "s-n2")), TT_EFORBIDDEN);
     assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "x")), TT_EFORBIDDEN);
     assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "b", "s-vol")), TT_EFORBIDDEN);

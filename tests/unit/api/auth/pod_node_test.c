@@ -1,5 +1,5 @@
-/* The node of a stored pod is what a search of its text finds, whoever looked before, and at
- * whichever of its states. */
+/* Tests that the cached node name of a stored pod always equals the result of searching its JSON,
+ * whichever earlier revision was read before. */
 #include <inttypes.h>
 
 #include "tests/unit/store/store_support.h"
@@ -10,7 +10,8 @@
 #define KEY     TT_STR("o/core/pods/default/web")
 #define CHANGES 2000
 
-/* Each part is one of few, so that states often agree up to some place. */
+/* Writes a random pod. Each part has few variants, so consecutive revisions often share a
+ * prefix. */
 static void write_pod(struct tt_rng *rng, struct tt_buf *text)
 {
     static const char *const labels[] = {"", "\"spec\":{\"nodeName\":\"label\"}",
@@ -20,7 +21,7 @@ static void write_pod(struct tt_rng *rng, struct tt_buf *text)
     tt_buf_reset(text);
     tt_buf_printf(text, "{\"metadata\":{%s},\"spec\":{\"containers\":[{\"nodeName\":\"deeper\"}]",
                   labels[tt_rng_below(rng, 3)]);
-    if (tt_rng_below(rng, 20) == 0) { /* the name lies behind what a note can say */
+    if (tt_rng_below(rng, 20) == 0) { /* moves the name beyond TT_ITEM_NOTE_MAX */
         tt_buf_printf(text, ",\"data\":\"%0*d\"", TT_ITEM_NOTE_MAX, 0);
     }
     tt_buf_printf(text, "%s},\"status\":{\"phase\":\"%" PRIu64 "\"}}", nodes[tt_rng_below(rng, 4)],

@@ -1,5 +1,5 @@
-/* The index against a naive evaluator: what Kubernetes' documents say, rule by rule, over the same
- * random roles and bindings. The seed is printed; TT_SEED repeats a run. */
+/* Compares the RBAC index with a naive evaluator that follows the Kubernetes documentation rule by
+ * rule, on random roles and bindings. The seed is printed; TT_SEED repeats a run. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -37,7 +37,7 @@ enum {
     ROLES_MAX = 6,
     BINDINGS_MAX = 10,
     RULE_SETS = 2500,
-    REQUESTS = 40, /* for each rule set: 100,000 in all */
+    REQUESTS = 40, /* per rule set: 100,000 in total */
 };
 struct words {
     const char *at[WORDS_MAX];
@@ -48,12 +48,12 @@ struct rule {
 };
 struct role {
     char name[24];
-    const char *ns; /* "": a ClusterRole */
+    const char *ns; /* "" for a ClusterRole */
     struct rule rules[RULES_MAX];
     size_t rule_count;
 };
 struct binding {
-    const char *ns; /* "": a ClusterRoleBinding */
+    const char *ns; /* "" for a ClusterRoleBinding */
     size_t role;
     const char *kind, *subject, *subject_ns;
 };
@@ -147,7 +147,7 @@ static bool naive(const struct world *world, const struct ask *ask)
     return false;
 }
 
-/* ---- random worlds ---- */
+/* ---- random rule sets ---- */
 
 #define PICK(rng, list) (list)[tt_rng_below(rng, sizeof(list) / sizeof(list)[0])]
 static const char *const verbs[] = {"get", "list", "create", "delete", "*", "escalate", "own"};
@@ -314,7 +314,7 @@ static void the_index_decides_as_the_rules_read(void **state)
     assert_in_range(yes, RULE_SETS * REQUESTS / 50, RULE_SETS * REQUESTS / 2);
 }
 
-/* ---- what random words do not show ---- */
+/* ---- cases that random input does not cover ---- */
 
 #define RULE(verb, resource)                                                                       \
     "{\"verbs\":[\"" verb "\"],\"apiGroups\":[\"\"],\"resources\":[\"" resource "\"]}"
@@ -335,13 +335,13 @@ static void an_aggregated_role_is_what_it_selects(void **state)
     (void)store_fixture_put(&f, KEY("clusterroles//middle"), LABELLED("top", CHOOSES("middle")));
     (void)store_fixture_put(&f, KEY("clusterroles//leaf"),
                             LABELLED("middle", "\"rules\":[" RULE("get", "pods") "]"));
-    /* Two that choose each other end, too. */
+    /* Aggregation terminates even when roles select each other. */
     (void)store_fixture_put(&f, KEY("clusterroles//ring"), LABELLED("middle", CHOOSES("top")));
     (void)store_fixture_put(&f, KEY("clusterrolebindings//b"), BINDS("top"));
     struct tt_rbac *rbac = rbac_of(&f);
     assert_true(allows(rbac, "joe", "get", "pods", "x", "a"));
     assert_false(
-        allows(rbac, "joe", "delete", "pods", "x", "a")); /* rules of its own do not count */
+        allows(rbac, "joe", "delete", "pods", "x", "a")); /* its own rules are ignored */
     tt_rbac_unref(rbac);
     store_fixture_fini(&f);
 }

@@ -1,4 +1,5 @@
-/* Signatures: one that botocore made, and what must not pass. */
+/* Tests AWS Signature Version 4 verification with a request signed by botocore and with invalid
+ * variants. */
 #include "api/auth/signature.h"
 
 #include <setjmp.h>

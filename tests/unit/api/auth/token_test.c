@@ -1,4 +1,4 @@
-/* ServiceAccounts' tokens: what is made is read, and what others make is not. */
+/* Tests ServiceAccount tokens: issued tokens verify and forged tokens do not. */
 #include "api/auth/account_token.h"
 
 #include <setjmp.h>
@@ -54,7 +54,7 @@ static struct tt_account_token token_of(uint64_t now_ms)
                                      .expires_s = now_ms / 1000 + TT_TOKEN_LIFE_S_DEFAULT};
 }
 
-/* A signed token, in the arena. */
+/* Returns the signed token, allocated in the arena. */
 static struct tt_str sign(struct world *world, const struct tt_account_token *token)
 {
     TT_AUTO_BUF struct tt_buf buf;
@@ -76,7 +76,8 @@ static int read_now(struct world *world, struct tt_str text)
     return read_at(world, text, NOW_MS, &token);
 }
 
-/* HEADER.CLAIMS.SIGNATURE of texts, signed by the key for ES256. */
+/* Returns HEADER.CLAIMS.SIGNATURE, signed with ES256 by `key`. The signature is all zeros if `key`
+ * is NULL. */
 static struct tt_str forge(struct world *world, const char *header, const char *claims,
                            const struct tt_signing_key *key)
 {
@@ -105,7 +106,7 @@ static const char *header_of(struct world *world, const char *alg, const char *m
                            tt_signing_key_id(own_key(world)), more);
 }
 
-/* Claims that count, but for what a test replaces. */
+/* Returns claims that are valid unless the arguments make them invalid. */
 static const char *claims_of(struct world *world, const char *issuer, const char *subject,
                              const char *audience, uint64_t issued_s)
 {
@@ -174,7 +175,7 @@ static void the_header_cannot_choose_how_a_token_is_checked(void **state)
     assert_int_equal(read_now(world, forge(world, critical, claims, key)), TT_EUNAUTHORIZED);
     const char *twice = header_of(world, "ES256", ",\"alg\":\"none\"");
     assert_int_equal(read_now(world, forge(world, twice, claims, key)), TT_EUNAUTHORIZED);
-    /* No signature at all, and one of zeros. */
+    /* Checks an all-zero signature and a missing signature. */
     struct tt_str zeros = forge(world, header_of(world, "ES256", ""), claims, NULL);
     assert_int_equal(read_now(world, zeros), TT_EUNAUTHORIZED);
     ptrdiff_t first = tt_str_find(zeros, '.');
@@ -182,7 +183,7 @@ static void the_header_cannot_choose_how_a_token_is_checked(void **state)
     assert_int_equal(read_now(world, tt_str_head(zeros, (size_t)last + 1)), TT_EUNAUTHORIZED);
 }
 
-/* The classic confusion: the public key, which everybody has, taken as the secret of an HMAC. */
+/* Covers the algorithm confusion attack, which uses the public key as an HMAC secret. */
 static void a_mac_with_the_public_key_is_no_signature(void **state)
 {
     struct world *world = *state;
@@ -277,7 +278,7 @@ static void a_token_without_end_of_size_is_refused_before_it_is_read(void **stat
         tt_account_token_read(arena, world->keys, tt_str(huge, size), NOW_MS, &token, NULL),
         TT_EUNAUTHORIZED);
     assert_int_equal(tt_arena_used(arena), 0);
-    /* One that would be too long is not made either. */
+    /* Signing also rejects an oversized token. */
     struct tt_account_token long_one = token_of(NOW_MS);
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 1 << 20);
@@ -310,7 +311,7 @@ static void old_keys_verify_until_their_tokens_have_ended(void **state)
     const uint64_t over_ms = NOW_MS + (uint64_t)TT_TOKEN_LIFE_S_MAX * 1000;
     assert_int_equal(read_at(world, old, over_ms, &read), TT_ENOTFOUND);
     replace_keys(world, TT_STR(""), false, over_ms);
-    assert_int_equal(tt_token_keys_count(world->keys), 2); /* the first one is forgotten */
+    assert_int_equal(tt_token_keys_count(world->keys), 2); /* the first key is dropped */
     replace_keys(world, TT_STR(""), true, over_ms);
     assert_int_equal(tt_token_keys_count(world->keys), 1);
     assert_string_equal(tt_token_keys_at(world->keys, 0)->issuer, "https://new");

@@ -1,4 +1,5 @@
-/* The blocking wrapper: its loop runs on a thread of its own, so does the server here. */
+/* Tests the blocking API client. Its event loop and the test server each run on their own
+ * thread. */
 #include "api/client/api_client.h"
 #include "lib/http/server.h"
 #include "tests/unit/lib/tls/fixture.h"

@@ -1,4 +1,4 @@
-/* The API client against HTTP servers that answer as a cluster would: failover, retries, errors,
+/* Tests the API client against HTTP servers that imitate a cluster: failover, retries, errors and
  * informers. */
 #include "api/client/api_client.h"
 #include "api/client/informer.h"
@@ -43,7 +43,7 @@ static struct tt_api_client *client_of(struct web *web, const uint16_t *ports, u
     struct tt_api_client_config config = {.loop = web->fixture.loop,
                                           .kubeconfig = &kubeconfig,
                                           .tls = web->h2_tls,
-                                          .timeout_ms = UINT64_MAX}; /* a test's turns end */
+                                          .timeout_ms = UINT64_MAX}; /* the fixture bounds the wait */
     fixture_must(tt_api_client_new(&config, &client, &err), &err);
     return client;
 }
@@ -87,12 +87,12 @@ static void dead_endpoint_is_passed_over(void **state)
     struct web web;
     struct caller caller = {.done = 0};
     uint16_t ports[3];
-    int keepers[2] = {kept_port(&ports[0]), kept_port(&ports[1])}; /* nobody listens there */
+    int keepers[2] = {kept_port(&ports[0]), kept_port(&ports[1])}; /* ports with no listener */
     web_up(&web, NULL);
     ports[2] = tt_http_server_port(web.server);
     struct tt_api_client *client = client_of(&web, ports, 3);
     caller.call.body = TT_STR("payload");
-    ask(&web, client, &caller, "POST", "/echo"); /* a write: nothing had reached the dead ones */
+    ask(&web, client, &caller, "POST", "/echo"); /* safe to retry: the write was never sent */
     assert_int_equal(caller.code, 0);
     assert_int_equal(caller.status, 200);
     assert_string_equal(caller.answer, "payload");
@@ -103,7 +103,7 @@ static void dead_endpoint_is_passed_over(void **state)
     assert_int_equal(close(keepers[1]), 0);
 }
 
-/* Two servers, neither of which takes the certificate: each is asked once, and none again. */
+/* Both endpoints reject the certificate. Each is tried exactly once. */
 static void refused_credentials_end_at_once(void **state)
 {
     (void)state;
@@ -124,7 +124,7 @@ static void refused_credentials_end_at_once(void **state)
     web_down(&web);
 }
 
-/* One server's own certificate is bad: the next one is asked. */
+/* The first server's certificate is invalid, so the client tries the next server. */
 static void a_server_that_cannot_be_trusted_is_passed_over(void **state)
 {
     (void)state;
@@ -158,8 +158,8 @@ static void a_server_that_cannot_be_trusted_is_passed_over(void **state)
     web_down(&web);
 }
 
-/* A deadline that comes while a try still runs is TT_ETIMEOUT, and rightly so: on a machine that
- * stood still so long, the next call gets twice the time. */
+/* A deadline that expires during an attempt correctly yields TT_ETIMEOUT. That happens when the
+ * machine stalls, so the test then retries with twice the timeout. */
 static void nobody_there_ends_at_the_deadline(void **state)
 {
     (void)state;
@@ -172,7 +172,7 @@ static void nobody_there_ends_at_the_deadline(void **state)
     struct tt_api_client *client = client_of(&web, &dead, 1);
     do {
         caller.call.timeout_ms *= 2;
-        start_ms = tt_loop_now_ms(web.fixture.loop); /* what deadlines are counted from */
+        start_ms = tt_loop_now_ms(web.fixture.loop); /* the clock that deadlines use */
         ask(&web, client, &caller, "GET", "/echo");
     } while (caller.code == TT_ETIMEOUT && caller.call.timeout_ms < 5000);
     assert_int_equal(caller.code, TT_EUNAVAILABLE);
@@ -346,9 +346,9 @@ struct picture {
     char log[512]; /* "+a ~a -a S" */
     int lists;
     struct tt_http_exchange *watch; /* the running watch, or NULL */
-    bool second_list;               /* answer with the other list */
-    int refused_status;             /* of the next watch; 0: it is let in */
-    int refusals;                   /* watches that were refused */
+    bool second_list;               /* serve the second list */
+    int refused_status;             /* status for the next watch; 0 accepts it */
+    int refusals;                   /* number of rejected watches */
     char watched_from[32];
     bool closed;
 };
@@ -522,12 +522,13 @@ static void informer_lists_again_after_410(void **state)
     send_event(p, "{\"type\":\"ERROR\",\"object\":{\"kind\":\"Status\",\"code\":410,"
                   "\"reason\":\"Expired\"}}\n");
     p->watch = NULL;
-    wait_log(p, "+a +b S +d -a S "); /* a is gone, b is unchanged, d is new */
+    wait_log(p, "+a +b S +d -a S "); /* a was deleted, b is unchanged, d is new */
     assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
     assert_non_null(strstr(p->watched_from, "resourceVersion=30&"));
 }
 
-/* The text of its object is cut out of the line: blanks would cut something else. */
+/* The informer slices the object out of the line, so extra whitespace would yield the wrong
+ * bytes. */
 static void informer_lists_again_after_an_event_in_another_form(void **state)
 {
     struct picture *p = *state;
@@ -537,8 +538,8 @@ static void informer_lists_again_after_an_event_in_another_form(void **state)
     wait_log(p, "+a +b S +d -a S ");
 }
 
-/* A revision the server does not have, an answer nobody has heard of: what we hold may be of a
- * state that is no more. */
+/* After an unknown revision or an unexpected status, the cache may reflect a state that no longer
+ * exists. */
 static void informer_lists_again_when_its_watch_is_refused(void **state)
 {
     static const int statuses[] = {400, 410, 418, 500, 504};

@@ -1,4 +1,4 @@
-/* kubeconfig files as kubectl and tutti write them, and broken ones. */
+/* Tests parsing of kubeconfig files written by kubectl and tutti, and of malformed ones. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -52,7 +52,7 @@ static void current_context_is_chosen(void **state)
     assert_string_equal(c->ca_pem, "CA");
     assert_string_equal(c->cert_pem, "CERT");
     assert_string_equal(c->key_pem, "KEY");
-    assert_int_equal(c->endpoint_count, 3); /* the server itself is not repeated */
+    assert_int_equal(c->endpoint_count, 3); /* the main server is not duplicated */
     assert_string_equal(c->endpoint[0].host, "127.0.0.1");
     assert_int_equal(c->endpoint[0].port, 6443);
     assert_string_equal(c->endpoint[1].host, "::1");
@@ -172,7 +172,7 @@ static void broken_files_are_refused(void **state)
     }
 }
 
-/* As kubectl has it: what is behind the host goes before the path of every request. */
+/* As in kubectl, a path in the server URL is prepended to the path of every request. */
 static void servers_may_share_a_path(void **state)
 {
     (void)state;

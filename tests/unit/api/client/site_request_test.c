@@ -1,4 +1,5 @@
-/* What a site would leave out is refused at home: silence costs everybody the link. */
+/* Tests that the hub rejects requests that a site would ignore. A missing response would break the
+ * site's connection for all users. */
 #include "api/client/site_request.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
-/* A cluster is raised to what all its members understand, and only with all of them there. */
+/* Tests that an upgrade is finalized to the highest feature level that all members support, and
+ * only when all are reachable. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

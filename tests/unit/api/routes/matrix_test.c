@@ -1,5 +1,5 @@
-/* The authorisation matrix: every fixed route and every resource, subresource and verb of the
- * registry against every kind of subject. A route or resource without a row here fails the test. */
+/* Checks the authorization matrix: every fixed route and every resource, subresource and verb of
+ * the registry against every kind of subject. A route or resource without a row fails the test. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,12 +12,12 @@
 #include "model/schema/registry.h"
 #include "tests/support/default_rbac.h"
 
-/* Who is asked about, each with a letter: anonymous, user without groups, reader, administrator,
- * server, agent, site. A site may what anybody may, and has rows below. */
+/* The subjects, each with a letter: anonymous, user without groups, reader, administrator, server,
+ * agent and site. A site has the permissions of a plain user, plus those in expected_of_site(). */
 enum who { ANONYMOUS, NOBODY, READER, ADMIN, SERVER, AGENT, SITE, WHO_COUNT };
 static const char subject_letters[WHO_COUNT + 1] = "-nrAsan";
 
-/* Who may: the letters of the subjects. */
+/* A fixed route. `allowed` lists the letters of the subjects that may use it. */
 struct fixed_row {
     const char *path;
     enum tt_http_method method;
@@ -62,16 +62,16 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/cluster/backup", TT_HTTP_GET, "A"},
 };
 
-/* Verbs by letter, in the order of enum tt_verb: get list watch create update patch delete
- * deletecollection(x). Agents are asked about what is theirs (name n1, pod `mine`, selector n1),
- * and must have nothing of anybody else's but what the last column says. Administrators have every
- * verb. */
+/* Verb letters in the order of enum tt_verb: get, list, watch, create, update, patch, delete and
+ * deletecollection (x). Agents are checked against their own objects (name or selector n1) and
+ * against those of other nodes, for which only the last column is allowed. Administrators have
+ * every verb. */
 static const char verb_letters[TT_VERB_COUNT + 1] = "glwcupdx";
 struct resource_row {
     const char *resource; /* "group/plural" or "group/plural/subresource" */
     const char *nobody, *reader, *server;
     const char *agent_own;
-    const char *agent_any; /* of what is not its own; to create is asked without a name */
+    const char *agent_any; /* on other nodes' objects; create has no name */
 };
 static const struct resource_row resource_rows[] = {
     {"/configmaps", "", "glw", "glw", "glw", ""},
@@ -253,7 +253,7 @@ struct matrix {
     struct tt_registry *registry;
     struct tt_kinds *kinds;
     struct tt_version *version;
-    struct tt_rbac *rbac; /* of the shipped roles */
+    struct tt_rbac *rbac; /* built from the default roles */
 };
 
 static int setup(void **state)
@@ -341,7 +341,7 @@ static const struct resource_row *resource_row(const struct tt_kind *kind, struc
     return NULL;
 }
 
-/* Of its own: the Site of its name. */
+/* Returns the verbs expected for a site. `own` means the Site object with the site's name. */
 static const char *expected_of_site(const struct resource_row *row, bool own)
 {
     static const struct resource_row rows[] = {
@@ -369,7 +369,7 @@ static const char *expected_verbs(const struct resource_row *row, enum who who, 
     case SERVER:
         return row->server;
     case AGENT:
-        /* Whom a create is for, the grant binds. Reviews are always one's own. */
+        /* The grant restricts the name in a create. A self-review is always the agent's own. */
         return own ? row->agent_own : row->agent_any;
     case SITE:
         return expected_of_site(row, own);

@@ -8,7 +8,7 @@
 
 #include "api/serve/path.h"
 
-/* Routes as features register them; nothing of this test calls one. */
+/* Serves as the handler of the test routes. It is never called. */
 static int handle(struct api_request *rq, struct tt_err *err)
 {
     (void)rq;

@@ -1,4 +1,4 @@
-/* How many connections to agents requests may hold, all together and those of one client. */
+/* Tests the limits on tunnels to agents, in total and per client. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,7 +24,7 @@ static void one_client_leaves_room_for_others(void **state)
         assert_int_equal(api_tunnel_take(&all[i], NULL), i == 4 || i >= 9 ? TT_EBUSY : TT_OK);
     }
     api_tunnel_give_back(&all[0]);
-    api_tunnel_give_back(&all[0]); /* nothing */
+    api_tunnel_give_back(&all[0]); /* a second release is a no-op */
     assert_int_equal(worker->tunnels.count, MAX - 1);
     assert_int_equal(api_tunnel_take(&all[9], NULL), TT_OK);
     for (size_t i = 0; i < REQUESTS; i++) {

@@ -1,4 +1,4 @@
-/* What services of Amazon may answer, and what the notation of shapes says. */
+/* Tests validation of mocked AWS service responses against their shapes, and the shape notation. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@
 
 struct wanted {
     const char *resource, *answer;
-    const char *problem; /* NULL: it is good */
+    const char *problem; /* NULL if valid */
     bool is_complete;
 };
 
@@ -57,7 +57,7 @@ static void an_answer_must_fit_its_operation(void **state)
     (void)state;
 }
 
-/* A name that leads nowhere would let everything through. */
+/* A dangling shape reference would accept any value. */
 static void every_shape_that_is_named_is_there(void **state)
 {
     for (const struct states_shape *shape = states_shapes; shape->name != NULL; shape++) {

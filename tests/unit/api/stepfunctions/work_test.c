@@ -1,4 +1,4 @@
-/* The index of free Tasks, against what a look at all of them finds. */
+/* Compares the index of unclaimed Tasks with a full scan. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,7 @@ struct bench {
     struct store_fixture fixture;
     struct states_work *work;
     struct tt_arena *scratch;
-    char phases[NAMES]; /* 0: there is none, 'f': free, 'r': taken */
+    char phases[NAMES]; /* 0: absent, 'f': unclaimed, 'r': running */
 };
 
 static int setup(void **state)
@@ -40,7 +40,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Of two resources, in turn. */
+/* Stores Task number `name` in `phase`, or deletes it for phase 0. Tasks alternate between two
+ * resources. */
 static void put(struct bench *b, unsigned name, char phase)
 {
     char key[100], json[200];
@@ -67,7 +68,7 @@ static void follow(struct bench *b)
     assert_true(is_whole);
 }
 
-/* Every choice is free and of that resource, and as many differ as there are. */
+/* Asserts that the index returns exactly the unclaimed Tasks of `resource`. */
 static void assert_found(struct bench *b, unsigned resource)
 {
     bool seen[NAMES] = {false};
@@ -107,7 +108,7 @@ static void it_finds_what_a_look_at_all_would(void **state)
     }
 }
 
-/* The thread has other requests: it is not held up by all that happened since the last poll. */
+/* Catching up is incremental, so a backlog does not block the thread's other requests. */
 static void a_long_pause_is_caught_up_with_in_steps(void **state)
 {
     enum { MANY = 10000 };

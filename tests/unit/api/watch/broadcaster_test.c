@@ -11,11 +11,11 @@
 
 enum { LINES_MAX = 256, LINE_SIZE = 4096 };
 
-/* A client: keeps the lines it got, can refuse them. */
+/* A fake client that records the lines it receives and can apply backpressure. */
 struct client {
     char line[LINES_MAX][LINE_SIZE];
     size_t count;
-    bool full; /* refuse with TT_EBUSY, but for the last word */
+    bool full; /* return TT_EBUSY, except for the final line */
     bool ended;
     struct tt_watch *watch;
 };
@@ -28,7 +28,7 @@ struct bench {
     struct tt_clock clock;
     uint64_t now_ms;
     struct client client[3];
-    struct tt_arena *arena; /* of selectors */
+    struct tt_arena *arena; /* holds the selectors */
 };
 
 static uint64_t bench_ns(void *ctx)
@@ -269,7 +269,7 @@ static void a_node_sees_its_own_pods(void **state)
     put_pod(bench, "x", "");
     put_pod(bench, "x", "n1");
     publish(bench);
-    put_pod(bench, "x", "n2"); /* nobody does that; but who had it is told */
+    put_pod(bench, "x", "n2"); /* unrealistic, but the old node must be notified */
     (void)store_fixture_delete(&bench->fixture, "o/core/pods/a/x");
     publish(bench);
     const struct client *client = bench->client;
@@ -281,10 +281,10 @@ static void a_node_sees_its_own_pods(void **state)
     assert_line(&client[1], 0, "ADDED", "\"name\":\"elsewhere\"");
     assert_line(&client[1], 1, "ADDED", "\"name\":\"x\"");
     assert_line(&client[1], 2, "DELETED", "\"name\":\"x\"");
-    assert_int_equal(client[2].count, 4); /* there; x: added, modified, gone with its node */
+    assert_int_equal(client[2].count, 4); /* "there", plus x added, modified and deleted */
 }
 
-/* What else a pod calls nodeName neither hides its node nor stands for it. */
+/* A label called nodeName neither hides nor replaces spec.nodeName. */
 static void a_label_is_no_node(void **state)
 {
     struct bench *bench = *state;
@@ -302,7 +302,7 @@ static void a_label_is_no_node(void **state)
     assert_int_equal(bench->client[1].count, 0);
 }
 
-/* Texts of a pod that look like its end, or like its node, before it. */
+/* An annotation contains text that resembles the end of the metadata and a spec.nodeName. */
 static void a_pod_comes_to_its_node_when_it_is_bound(void **state)
 {
 #define MARKED                                                                                     \
@@ -329,7 +329,7 @@ static void a_pod_comes_to_its_node_when_it_is_bound(void **state)
     assert_line(&client[2], 1, "DELETED", "\"volumes\":[]}}");
 }
 
-/* What users call spec.nodeName may be a number. */
+/* In a custom resource, spec.nodeName can be a number. */
 static void a_node_of_users_is_any_value(void **state)
 {
     static const char json[] =
@@ -404,7 +404,7 @@ static void listing_first_shows_what_is_there_then_what_comes(void **state)
     config.initial_end_bookmark = true;
     start_list(bench, 0, &config);
     (void)put(bench, "a", "x", "2");
-    publish(bench); /* the hub had not seen the first two either */
+    publish(bench); /* also publishes the first two writes */
     struct client *client = &bench->client[0];
     assert_int_equal(client->count, 4);
     assert_line(client, 0, "ADDED", "\"name\":\"x\"");
@@ -456,7 +456,7 @@ static void an_emptied_store_repeats_nothing(void **state)
     work(bench);
     bench->fixture.index = 100;
     for (char label[] = "1"; label[0] <= '4'; label[0]++) {
-        (void)put(bench, "a", "x", label); /* what the snapshot holds, with all its history */
+        (void)put(bench, "a", "x", label); /* the snapshot's contents, with full history */
     }
     publish(bench);
     assert_int_equal(client->count, 4);
@@ -514,7 +514,7 @@ static void compact(struct bench *bench, uint64_t revision)
     (void)store_fixture_apply(&bench->fixture, tt_command_compact(revision));
 }
 
-/* How many lines the first client has after another second. */
+/* Advances the clock by one second and returns the first client's line count. */
 static size_t lines_after_a_second(struct bench *bench)
 {
     publish(bench);
@@ -540,21 +540,21 @@ static void one_of_many_is_told_seldom_but_in_time(void **state)
         (void)put(bench, "a", "x", "1");
         assert_int_equal(lines_after_a_second(bench), 0);
     }
-    assert_int_equal(lines_after_a_second(bench), 1); /* now and then */
+    assert_int_equal(lines_after_a_second(bench), 1); /* once a minute */
     for (int i = 0; i < 1001; i++) {
         (void)put(bench, "a", "x", "1");
     }
     for (int i = 0; i < 9; i++) {
         assert_int_equal(lines_after_a_second(bench), 1);
     }
-    assert_int_equal(lines_after_a_second(bench), 2); /* sooner when much happens */
+    assert_int_equal(lines_after_a_second(bench), 2); /* sooner after many changes */
     revision = put(bench, "a", "x", "1");
     compact(bench, revision - 20);
     assert_int_equal(lines_after_a_second(bench), 2);
     for (int i = 0; i < 20; i++) {
         revision = put(bench, "a", "x", "1");
     }
-    compact(bench, revision - 30); /* what it was told is in the older half of the history */
+    compact(bench, revision - 30); /* its last revision is in the history's older half */
     assert_int_equal(lines_after_a_second(bench), 3);
     assert_int_equal(lines_after_a_second(bench), 3);
 }

@@ -1,5 +1,5 @@
-/* Each doctor_*.json of tests/golden/ctl is a look at a cluster, {"status", "metrics", "nodes"};
- * what it says comes out as doctor_*.txt. */
+/* Each tests/golden/ctl/doctor_*.json is a snapshot of a cluster, {"status", "metrics", "nodes"}.
+ * Its findings must match doctor_*.txt. */
 #include "ctl/cluster/doctor.h"
 
 #include "base/clock.h"

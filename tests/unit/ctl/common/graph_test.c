@@ -1,4 +1,4 @@
-/* Graphs of stacks: the changes of graph.json of tests/golden/ctl come out as graph_FORM.txt. */
+/* Tests Stack graphs: tests/golden/ctl/graph.json must render as graph_FORMAT.txt. */
 #include "ctl/common/graph.h"
 
 #include "tests/support/golden.h"

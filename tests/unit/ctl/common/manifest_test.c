@@ -1,4 +1,4 @@
-/* Manifests: splitting, lines, scalars, and input that means harm. */
+/* Tests manifest parsing: document splitting, line numbers, scalars and malicious input. */
 #include "ctl/common/manifest.h"
 
 #include <setjmp.h>
@@ -35,7 +35,7 @@ static int parse(struct fixture *fixture, const char *text)
     return ctl_manifest_parse(&fixture->manifest, tt_str_c(text), "f.yaml", &fixture->err);
 }
 
-/* The manifest's only object as compact JSON equals `json`. */
+/* Asserts that the manifest's only object, written as compact JSON, equals `json`. */
 static void assert_object(struct fixture *fixture, const char *json)
 {
     struct tt_buf text;
@@ -95,8 +95,8 @@ static void plain_scalars_become_what_kubernetes_makes_of_them(void **state)
                            "\"o\":\"yy\"}");
 }
 
-/* value: what kubectl 1.32 makes of a plain scalar; key: of the same as a key. NULL: it refuses,
- * too. */
+/* How kubectl 1.32 reads each plain scalar as a value and as a key. NULL means that kubectl rejects
+ * it. */
 static const struct {
     const char *text, *value, *key;
 } readings[] = {
@@ -158,7 +158,7 @@ static bool same_value(yyjson_mut_val *is, const char *json)
     return same;
 }
 
-/* One manifest makes one object, whoever applies it: what is not refused is as kubectl has it. */
+/* A manifest must yield the same object in tuttictl and kubectl, unless tuttictl rejects it. */
 static void scalars_and_keys_are_refused_or_read_as_kubectl_reads_them(void **state)
 {
     struct fixture *fixture = *state;

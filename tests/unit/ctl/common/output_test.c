@@ -1,4 +1,4 @@
-/* What is printed: YAML that reads back as it was, tables, paths, formats, exit codes. */
+/* Tests tuttictl's output: YAML round trips, tables, JSONPath, templates and exit codes. */
 #include "ctl/common/output.h"
 
 #include <setjmp.h>
@@ -53,7 +53,7 @@ static void lines_become_a_block(void **state)
                 "a: |\n  x\n   y\nb: |-\n  x\n  y\nc: |+\n  x\n\n");
 }
 
-/* Random objects: written as YAML and read by our own reader they are the same. */
+/* Writes random objects as YAML and checks that the manifest parser returns the same objects. */
 static void yaml_reads_back_as_it_was(void **state)
 {
     (void)state;
@@ -117,7 +117,7 @@ static void columns_line_up_and_nothing_steers_the_terminal(void **state)
     ctl_table_free(table);
 }
 
-/* What the writing of this table says on standard error. */
+/* Asserts that writing `table` prints `expected` to standard error. */
 static void assert_told(struct ctl_table *table, const char *expected)
 {
     FILE *file = tmpfile();
@@ -210,7 +210,7 @@ static void templates_are_filled(void **state)
     yyjson_doc_free(doc);
 }
 
-/* docs/guides/tuttictl.md promises them to scripts. */
+/* docs/guides/tuttictl.md documents these codes for use in scripts. */
 static void exit_codes_are_as_documented(void **state)
 {
     (void)state;

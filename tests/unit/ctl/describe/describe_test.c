@@ -1,5 +1,5 @@
-/* Pages of single objects: each NAME.json of tests/golden/ctl, {"object", "related"}, comes out as
- * NAME.txt. Which list is read beside an object is told by a path. */
+/* Tests `tuttictl describe`: each tests/golden/ctl/NAME.json, {"object", "related"}, must render as
+ * NAME.txt. Also checks the API path of each kind's related objects. */
 #include "ctl/describe/describe.h"
 
 #include <setjmp.h>

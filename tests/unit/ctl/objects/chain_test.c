@@ -1,5 +1,5 @@
-/* Why something is as it is: each why_*.json of tests/golden/ctl is a cluster, {"ask", "objects",
- * "lists"}, and the chain for `ask` comes out as why_*.txt. */
+/* Tests `tuttictl why`: each tests/golden/ctl/why_*.json describes a cluster, {"ask", "objects",
+ * "lists"}. The cause chain for the object in "ask" must match why_*.txt. */
 #include "ctl/objects/chain.h"
 
 #include "base/clock.h"

@@ -1,4 +1,4 @@
-/* tuttictl delete refuses what it cannot do before it looks for a server. */
+/* Tests that `tuttictl delete` rejects unsupported options before it connects to a server. */
 #include "ctl/commands.h"
 
 #include <setjmp.h>

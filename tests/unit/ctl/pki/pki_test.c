@@ -1,4 +1,4 @@
-/* tuttictl pki over files: nothing that cannot be had again is written over. */
+/* Tests that `tuttictl pki` never overwrites a file that cannot be recreated. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -14,10 +14,10 @@
 enum { PATH_SIZE = 512, WORDS_MAX = 12 };
 
 struct pki {
-    char dir[PATH_SIZE]; /* temporary; the authority lives there */
+    char dir[PATH_SIZE]; /* temporary directory that holds the CA */
 };
 
-/* Runs "pki init" or "pki issue" with --dir and these words; the result is its code. */
+/* Runs "pki NAME" with --dir and the arguments in `words`. Returns the command's error code. */
 static int run(const struct pki *pki, const char *name, const char *const *words)
 {
     char *argv[WORDS_MAX] = {(char *)(uintptr_t) "--dir", (char *)(uintptr_t)pki->dir};
@@ -58,7 +58,7 @@ static void read_all(const struct pki *pki, const char *name, struct tt_buf *ret
     assert_int_equal(tt_file_read(path, TT_PKI_PEM_SIZE_MAX, ret, NULL), TT_OK);
 }
 
-/* Runs `ISSUE` and says whether the file is what it was. */
+/* Asserts that issuing a certificate fails with TT_EEXISTS and leaves `file` unchanged. */
 static void assert_refused(const struct pki *pki, const char *role, const char *name,
                            const char *file)
 {

@@ -1,5 +1,5 @@
-/* Plans as people read them: each plan_*.json of tests/golden/ctl is an answer of the server, and
- * comes out as plan_*.txt. */
+/* Tests plan rendering: each tests/golden/ctl/plan_*.json is a server response and must render as
+ * plan_*.txt. */
 #include "ctl/stack/plan.h"
 
 #include "tests/support/golden.h"
@@ -19,7 +19,7 @@ static void assert_golden(const char *name, int exit_code)
 static void counts_come_first_and_what_is_lost_last(void **state)
 {
     (void)state;
-    assert_golden("plan_changes", CTL_IMPOSSIBLE); /* among others */
+    assert_golden("plan_changes", CTL_IMPOSSIBLE); /* one of the changes is impossible */
 }
 
 static void nothing_to_do_is_said_in_a_line(void **state)

@@ -1,4 +1,5 @@
-/* What a Terraform state becomes: names, what is against taking a resource over, arguments. */
+/* Tests importing a Terraform state: resource names, reasons that prevent adoption, and
+ * arguments. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -59,7 +60,7 @@ static void each_instance_has_an_address_and_a_label_of_its_own(void **state)
     assert_text(found.resources[0].alias, "west");
     assert_text(found.resources[1].address, "module.shop[\"x\"].aws_eip.web[1]");
     assert_text(found.resources[1].whole, "module.shop[\"x\"].aws_eip.web");
-    assert_text(found.resources[1].label, "aws-eip-web-1"); /* the short one is taken */
+    assert_text(found.resources[1].label, "aws-eip-web-1"); /* the short label is already in use */
     assert_text(found.resources[1].alias, "");
     assert_text(found.resources[2].label, "web-b-c");
 }

@@ -8,9 +8,9 @@
 enum { STEPS_MAX = 10000, SIGNALS_MAX = 1000, FILE_SIZE_MAX = 64 << 20, ARENA_MAX = 256 << 20 };
 
 struct cases {
-    struct tt_buf text;     /* the file */
-    struct tt_str rest;     /* of text: the lines to come */
-    struct tt_arena *arena; /* of the case that was given last */
+    struct tt_buf text;     /* file contents */
+    struct tt_str rest;     /* unread lines of text */
+    struct tt_arena *arena; /* holds the current case */
 };
 
 struct cases *cases_open(const char *path)
@@ -67,13 +67,13 @@ struct play {
     struct tt_arena *arena;
     yyjson_mut_val *the_case;
     struct tt_asl_run run;
-    struct tt_asl_outcome now;     /* after the last step */
-    struct events events;          /* so far */
-    bool is_used[256];             /* by index of the case's tasks */
-    struct tt_asl_signal *signals; /* to give, in order */
+    struct tt_asl_outcome now;     /* outcome of the last step */
+    struct events events;          /* events so far */
+    bool is_used[256];             /* indexed like the case's tasks */
+    struct tt_asl_signal *signals; /* queue of signals to deliver */
     size_t signal_first, signal_count;
-    size_t submitted_count; /* tasks whose TaskSubmitted was taken from the history */
-    const char *trouble;    /* NULL: none */
+    size_t submitted_count; /* TaskSubmitted events consumed from the history */
+    const char *trouble;    /* failure description, or NULL */
 };
 
 static void signal_later(struct play *play, struct tt_asl_signal signal)
@@ -93,7 +93,7 @@ static struct tt_str text_of(struct play *play, yyjson_mut_val *val)
     return text;
 }
 
-/* A cause that was recorded as JSON was a string. */
+/* Returns a recorded error or cause as a string. Values recorded as JSON are serialized. */
 static struct tt_str cause_of(struct play *play, yyjson_mut_val *val)
 {
     return val == NULL || yyjson_mut_is_null(val) ? TT_STR_NONE
@@ -106,7 +106,7 @@ static bool contains(struct tt_str text, const char *part)
     return tt_str_find_str(text, tt_str_c(part)) >= 0;
 }
 
-/* The first plan for the state that was not used yet; the last one again when all were. */
+/* Returns the first unused task result for `state`, or the last one if all are used. */
 static yyjson_mut_val *plan_for(struct play *play, struct tt_str state)
 {
     size_t i, count;
@@ -125,7 +125,7 @@ static yyjson_mut_val *plan_for(struct play *play, struct tt_str state)
     return last;
 }
 
-/* What the next task was handed over with, if that was recorded; "": it was not. */
+/* Returns the recorded output of the next TaskSubmitted event, or "" if there is none. */
 static struct tt_str submitted_with(struct play *play)
 {
     size_t i, count, seen = 0;
@@ -165,7 +165,7 @@ static void work_on(struct play *play, const struct tt_asl_task *task)
         signal.error = cause_of(play, tt_json_member(plan, TT_STR("error")));
         signal.cause = cause_of(play, tt_json_member(plan, TT_STR("cause")));
         signal_later(play, signal);
-    } /* timeout: nobody answers */
+    } /* for "timeout", no response is sent */
 }
 
 static void take_in(struct play *play)
@@ -236,7 +236,7 @@ static const char *differs(struct play *play)
                            : "";
 }
 
-/* An activity is there when somebody works for it. */
+/* Reports whether a resource exists. An activity exists only if the case has task results. */
 static bool has_resource(void *context, struct tt_str resource)
 {
     return contains(resource, ":") || tt_json_member(context, TT_STR("tasks")) != NULL;
@@ -252,7 +252,7 @@ struct tt_str case_run(struct tt_arena *arena, yyjson_mut_val *the_case)
     play.signals = tt_arena_alloc(arena, SIGNALS_MAX * sizeof *play.signals);
     struct tt_str text = text_of(&play, tt_json_member(the_case, TT_STR("definition")));
     if (tt_asl_machine_new(text, &faults, &machine, &err) != TT_OK) {
-        /* Some recordings are of servers that find out later. */
+        /* Some recordings come from servers that detect invalid definitions only at run time. */
         bool is_expected =
             tt_str_eq_c(tt_json_mut_get_str(the_case, "expected_status"), "FAILED") &&
             tt_json_mut_get_str(the_case, "expected_error").ptr == NULL;

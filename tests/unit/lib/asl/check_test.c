@@ -1,4 +1,5 @@
-/* Every fault of a definition is told once, with its place, its line and why. */
+/* Tests that each problem in a definition is reported once, with its line, its path and the
+ * reason. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -34,7 +35,7 @@ static void faults_are_told_with_line_and_place(void **state)
     }
 }
 
-/* Each is a fault today, and ran when it was written. */
+/* Each definition is invalid now but was accepted when it was stored. */
 static void what_was_accepted_once_runs_on(void **state)
 {
     static const char *const definitions[] = {
@@ -59,7 +60,7 @@ static void what_was_accepted_once_runs_on(void **state)
     }
 }
 
-/* What no version could run is a fault wherever it comes from. */
+/* A definition that no version could run is rejected even when it is already stored. */
 static void what_cannot_run_is_refused_in_any_case(void **state)
 {
     static const char text[] = "{\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"None\"}}}";

@@ -17,7 +17,7 @@ void events_add(struct events *events, const struct tt_asl_event *items, size_t 
 
 /* ---- values ---- */
 
-/* Recordings show a string that holds JSON as that JSON. */
+/* Parses a string that contains JSON, as recordings do. Returns other values unchanged. */
 static yyjson_mut_val *unfold(struct tt_arena *arena, yyjson_mut_val *val)
 {
     struct tt_str text = tt_json_mut_str_of(val);
@@ -30,7 +30,8 @@ static yyjson_mut_val *unfold(struct tt_arena *arena, yyjson_mut_val *val)
     return val;
 }
 
-/* "<uuid:1>", or a text with such a part. */
+/* Reports whether `val` contains a placeholder such as "<uuid:1>" or is a known placeholder
+ * word. */
 static bool is_placeholder(yyjson_mut_val *val)
 {
     static const char *const words[] = {
@@ -90,7 +91,7 @@ static struct tt_str text_of(struct tt_arena *arena, yyjson_mut_val *val)
     return text;
 }
 
-/* The member of a recorded event that has its details; NULL: it has none. */
+/* Returns the *EventDetails member of a recorded event, or NULL if it has none. */
 static yyjson_mut_val *details_of(yyjson_mut_val *recorded, struct tt_str *ret_name)
 {
     size_t i, count;
@@ -106,7 +107,7 @@ static yyjson_mut_val *details_of(yyjson_mut_val *recorded, struct tt_str *ret_n
     return NULL;
 }
 
-/* Not of the execution, but of where it ran or how it was told. */
+/* Reports whether a member describes the environment or the encoding instead of the execution. */
 static bool is_of_elsewhere(struct tt_str name)
 {
     static const char *const names[] = {"roleArn", "region", "workerName", "mapRunArn"};
@@ -123,7 +124,8 @@ static yyjson_mut_val *as_text(struct tt_arena *arena, yyjson_mut_val *val)
     return val != NULL ? yyjson_mut_strn(tt_json_new(arena), text.ptr, text.len) : NULL;
 }
 
-/* Clients are told what goes in and out as text; variables one by one. */
+/* Converts a member to the form that clients receive: payloads become JSON text, and so does each
+ * assigned variable. */
 static yyjson_mut_val *as_told(struct tt_arena *arena, struct tt_str name, yyjson_mut_val *val)
 {
     static const char *const payloads[] = {"input", "output", "parameters"};
@@ -146,13 +148,13 @@ static yyjson_mut_val *as_told(struct tt_arena *arena, struct tt_str name, yyjso
     return texts;
 }
 
-/* What a server says of a definition that does not fit its data is in words of its own. */
+/* Reports whether `val` is a runtime error message, whose wording depends on the server. */
 static bool is_own_words(yyjson_mut_val *val)
 {
     return tt_str_starts(tt_json_mut_str_of(val), TT_STR("An error occurred while executing"));
 }
 
-/* A member that one has and not the other, or another value; "": none. */
+/* Describes the first missing, extra or different member. Returns "" if there is none. */
 static const char *details_differ(struct tt_arena *arena, yyjson_mut_val *recorded,
                                   yyjson_mut_val *found)
 {
@@ -173,7 +175,7 @@ static const char *details_differ(struct tt_arena *arena, yyjson_mut_val *record
     yyjson_mut_obj_foreach(found, i, count, key, item)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        bool is_payload = as_told(arena, name, item) != item; /* some were not recorded */
+        bool is_payload = as_told(arena, name, item) != item; /* some payloads were not recorded */
         if (!is_of_elsewhere(name) && !is_payload && tt_json_member(recorded, name) == NULL) {
             return tt_arena_printf(arena, "%.*s is there", TT_STR_ARG(name));
         }
@@ -193,7 +195,7 @@ static const char *event_differs(struct tt_arena *arena, yyjson_mut_val *recorde
         return tt_arena_printf(arena, "it is %s, not %.*s", found->type, TT_STR_ARG(type));
     }
     if (is_in_log) {
-        return ""; /* which leaves out what it was told to */
+        return ""; /* logs omit details by configuration */
     }
     if (has_previous && (uint64_t)previous != found->previous) {
         return tt_arena_printf(arena, "it follows from %llu, not %lld",
@@ -214,7 +216,7 @@ static const char *tell(const struct events *events, size_t index, const char *w
                            TT_STR_ARG(tt_buf_view(&all)));
 }
 
-/* One without a place: any of ours will do that is not another's. */
+/* Matches an unordered recorded event with any event that is not matched yet. */
 static const char *find_event(const struct events *events, yyjson_mut_val *recorded, bool *is_taken)
 {
     const char *what = "it is missing";
@@ -231,9 +233,9 @@ static const char *find_event(const struct events *events, yyjson_mut_val *recor
     return what;
 }
 
-/* Whether it can be held against ours what an event follows from. Not behind branches: the
- * recorder took ParallelStateSucceeded away, whose number is missing. Nor of a distributed map's
- * exit, which followed now from the beginning of its run and now from its end. */
+/* Reports whether the event's previousEventId can be compared. It cannot after a Parallel state,
+ * where the recorder removed ParallelStateSucceeded and left a gap in the IDs. Nor can it for the
+ * exit of a distributed Map, which recordings link to either the start or the end of its run. */
 static bool has_previous(yyjson_mut_val *recorded, size_t index)
 {
     yyjson_mut_val *event = yyjson_mut_arr_get(recorded, index);

@@ -1,5 +1,5 @@
-/* Laws that hold for every definition: random ones, with the seed told. What the check takes comes
- * to an end, and however a run is cut into steps, it does the same. */
+/* Property tests over random definitions; the seed is printed. Every valid definition terminates,
+ * and the result does not depend on how a run is split into steps. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +12,7 @@
 
 enum { ROUNDS = 400, STEPS_MAX = 2000, TEXT_SIZE_MAX = 1 << 18 };
 
-/* ---- random machines: states lead to later ones only ---- */
+/* ---- random state machines, with forward transitions only ---- */
 
 static void write_states(struct tt_rng *rng, struct tt_buf *out, const char *prefix, int depth);
 
@@ -60,7 +60,7 @@ static void write_work(struct tt_rng *rng, struct tt_buf *out, const char *name,
     }
 }
 
-/* {"StartAt", "States"}: a chain, in which a Choice may lead over the next one. */
+/* Writes {"StartAt", "States"}: a chain of states in which a Choice may skip the next one. */
 static void write_states(struct tt_rng *rng, struct tt_buf *out, const char *prefix, int depth)
 {
     int count = 1 + (int)tt_rng_below(rng, 5);
@@ -90,8 +90,8 @@ static void write_states(struct tt_rng *rng, struct tt_buf *out, const char *pre
 
 struct end {
     enum tt_asl_status status;
-    char output[4096]; /* the beginning of it */
-    uint64_t entered;  /* states */
+    char output[4096]; /* truncated to fit */
+    uint64_t entered;  /* states entered */
 };
 
 static void count_states(const struct tt_asl_outcome *now, struct end *end)
@@ -101,7 +101,7 @@ static void count_states(const struct tt_asl_outcome *now, struct end *end)
     }
 }
 
-/* The first open task has an answer before time goes on. */
+/* Returns the next signal. An open task completes before time advances. */
 static struct tt_asl_signal next_signal(struct tt_asl_run *run, const struct tt_asl_outcome *now,
                                         uint64_t *open)
 {
@@ -115,7 +115,7 @@ static struct tt_asl_signal next_signal(struct tt_asl_run *run, const struct tt_
     return (struct tt_asl_signal){.kind = TT_ASL_TIME};
 }
 
-/* Tasks are answered one by one, by number: at most TASKS_MAX are open. */
+/* Tasks complete one at a time, in order. At most TASKS_MAX are tracked. */
 enum { TASKS_MAX = 1000 };
 
 static struct end run_to_end(const struct tt_asl_machine *machine, size_t transitions_max)
@@ -132,7 +132,7 @@ static struct end run_to_end(const struct tt_asl_machine *machine, size_t transi
     struct tt_asl_outcome now;
     struct end end = {.entered = 0};
     limits.transitions_max = transitions_max;
-    limits.told_size_max = transitions_max; /* of 1: an event is too much, too */
+    limits.told_size_max = transitions_max; /* with 1, every event also ends the step */
     int r = tt_asl_start(&run, &now, NULL);
     for (int steps = 0; r == TT_OK; steps++) {
         assert_true(steps < STEPS_MAX);
@@ -187,7 +187,7 @@ static void cutting_any_run_into_steps_changes_nothing(void **state)
         tt_asl_machine_free(machine);
         tt_arena_free(arena);
     }
-    assert_in_range(good, ROUNDS / 2, ROUNDS); /* or it would say little */
+    assert_in_range(good, ROUNDS / 2, ROUNDS); /* otherwise the test would be weak */
 }
 
 int main(void)

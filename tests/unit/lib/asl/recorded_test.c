@@ -1,7 +1,8 @@
-/* Executions, definitions and verdicts recorded from Step Functions itself and from public suites.
+/* Replays executions, definitions and validation results recorded from Step Functions and from
+ * public test suites.
  *
- * They lie in a folder of their own beside the sources, or where TT_ASL_CASES says; without it
- * these tests are skipped. What is left out, and why, stands in `exceptions`. */
+ * The data is in a directory beside the source tree, or in TT_ASL_CASES. Without it these tests are
+ * skipped. `exceptions` lists the excluded cases and the reasons. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +14,7 @@
 #include "tests/unit/lib/asl/cases.h"
 
 static const struct {
-    const char *name; /* a part of the case's */
+    const char *name; /* substring of the case name */
     const char *why;
 } exceptions[] = {
     {"test_wait_timestamppath[Z]", "its input was not recorded"},
@@ -28,9 +29,9 @@ static const struct {
     {"should validate ARNs by default", "other suites want other names taken"},
 };
 
-/* Of these only the types of events can be compared, or not even they. */
+/* Cases for which only the event types can be compared, or no events at all. */
 static const struct {
-    const char *name; /* a part of the case's */
+    const char *name; /* substring of the case name */
     const char *why;
     bool has_types;
 } odd_histories[] = {
@@ -55,8 +56,8 @@ static struct cases *open_cases(const char *file)
 }
 
 struct histories {
-    struct cases *cases; /* of histories.jsonl */
-    yyjson_mut_val *now; /* the one read last; NULL: none yet */
+    struct cases *cases; /* histories.jsonl */
+    yyjson_mut_val *now; /* last history read, or NULL */
 };
 
 static bool is_exception(yyjson_mut_val *the_case)
@@ -70,7 +71,8 @@ static bool is_exception(yyjson_mut_val *the_case)
     return false;
 }
 
-/* Cases that need what is not there: JSONata, items in files of S3. */
+/* Reports whether a case is disputed or needs an unsupported feature: JSONata, or items in S3
+ * files. */
 static bool is_out_of_reach(yyjson_mut_val *the_case)
 {
     yyjson_mut_val *needs = tt_json_member(the_case, TT_STR("needs"));
@@ -79,7 +81,8 @@ static bool is_out_of_reach(yyjson_mut_val *the_case)
            yyjson_mut_is_true(tt_json_member(the_case, TT_STR("disputed")));
 }
 
-/* Gives a case its history, if that was recorded: histories lie in the order of their cases. */
+/* Attaches the recorded history to a case, if there is one. Histories are in the same order as
+ * their cases. */
 static void add_history(struct histories *histories, struct tt_arena *arena, yyjson_mut_val *one)
 {
     struct tt_arena *unused;
@@ -146,7 +149,8 @@ static void recorded_executions_with_tasks_come_out_the_same(void **state)
     run_all("corpus_services.jsonl", 80);
 }
 
-/* Valid: no fault, or only such as are ours. */
+/* Checks that each definition in `file` has the expected validity. Diagnostics about unsupported
+ * features do not make a definition invalid. */
 static void check_all(const char *file, bool is_valid)
 {
     struct cases *cases = open_cases(file);

@@ -1,4 +1,4 @@
-/* Steps of executions: time, tasks, limits, and that a step is a function of what it is given. */
+/* Tests execution steps: time, tasks, limits and determinism. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -86,7 +86,7 @@ static void retries_come_later_and_later_up_to_the_longest_delay(void **state)
         assert_int_equal(give(&t, failure(&t, "E")), TT_OK);
         assert_int_equal(t.now.task_count, 0);
         wait_until_due(&t, delays_ms[i]);
-        assert_int_equal(t.now.tasks[0].number, first + i + 1); /* a key of its own */
+        assert_int_equal(t.now.tasks[0].number, first + i + 1); /* each attempt has its own number */
     }
     assert_int_equal(give(&t, failure(&t, "E")), TT_OK);
     assert_failed(&t, "E");
@@ -129,7 +129,7 @@ static void heartbeats_keep_a_task_until_its_deadline(void **state)
         assert_int_equal(give(&t, beat), TT_OK);
         assert_int_equal(t.now.event_count, 0);
     }
-    wait_until_due(&t, 7000); /* 25 s after the start, before the next silence would be too long */
+    wait_until_due(&t, 7000); /* the 25 s timeout precedes the heartbeat timeout */
     assert_failed(&t, "States.Timeout");
     assert_int_equal(t.now.cancelled[0], number);
     end(&t);
@@ -145,7 +145,7 @@ static void a_result_counts_once_and_only_while_it_is_waited_for(void **state)
           "{}");
     struct tt_asl_signal signal = {
         .kind = TT_ASL_TASK_SUCCEEDED, .token = t.now.tasks[0].token, .output = TT_STR("{\"x\":")};
-    assert_int_equal(give(&t, signal), TT_EBADREQUEST); /* no JSON: as if nothing had come */
+    assert_int_equal(give(&t, signal), TT_EBADREQUEST); /* invalid JSON: the signal has no effect */
     signal.output = TT_STR("{\"x\":1}");
     assert_int_equal(give(&t, signal), TT_OK);
     assert_int_equal(give(&t, signal), TT_ENOTFOUND);
@@ -192,7 +192,7 @@ static void cutting_a_run_into_steps_changes_nothing(void **state)
     struct trial whole, cut;
     begin(&whole, loop, "{\"l\":[1,2,3,4,5]}");
     assert_int_equal(whole.now.status, TT_ASL_SUCCEEDED);
-    begin(&cut, loop, "{\"l\":[]}"); /* only for its machine */
+    begin(&cut, loop, "{\"l\":[]}"); /* only to compile the state machine */
     cut.limits.transitions_max = 1;
     cut.run.begin.input = TT_STR("{\"l\":[1,2,3,4,5]}");
     size_t events = 0, steps = 1;
@@ -202,14 +202,14 @@ static void cutting_a_run_into_steps_changes_nothing(void **state)
         events += cut.now.event_count;
         assert_true(steps < 100);
     }
-    assert_true(steps >= 9); /* a state each */
+    assert_true(steps >= 9); /* one step per state */
     assert_int_equal(events, whole.now.event_count);
     assert_true(tt_json_equal(cut.now.output, whole.now.output));
     end(&whole);
     end(&cut);
 }
 
-/* {"l": [items of that many bytes]} */
+/* Returns {"l": [...]} with `count` strings of `size` bytes each. */
 static char *write_items(struct trial *t, size_t count, size_t size)
 {
     struct tt_buf text;
@@ -238,8 +238,8 @@ static char *write_items(struct trial *t, size_t count, size_t size)
 static const char each[] = EACH("\"v.$\":\"$$.Map.Item.Value\",\"in.$\":\"$\"");
 static const char plain[] = EACH("\"in.$\":\"$\"");
 
-/* Servers from before do not look for the items anew: each thread has to have its own, and what it
- * is for $$.Map.Item.Value where that can be asked for. */
+/* Asserts that each thread stores its item as input, and also for $$.Map.Item.Value if
+ * `in_context`. Older servers do not recompute the items. */
 static void assert_items_are_kept(const struct trial *t, bool in_context)
 {
     size_t i, count;
@@ -284,7 +284,7 @@ static void a_map_begins_as_many_items_as_there_is_room_for(void **state)
         wait_until_due(&t, t.now.wake_ms - t.run.moment.now_ms);
     }
     assert_int_equal(t.now.status, TT_ASL_SUCCEEDED);
-    assert_in_range(rounds, 5, 50); /* many at once, and not all */
+    assert_in_range(rounds, 5, 50); /* several items per round, but not all */
     end(&t);
 }
 
@@ -305,7 +305,8 @@ static void an_endless_loop_gets_no_more_than_its_share(void **state)
     end(&t);
 }
 
-/* Each turn doubles the value: shared, it costs nothing; written out, it would be 2^1000. */
+/* Each iteration doubles the value. Sharing makes that free in memory, but serialized it would
+ * reach 2^1000. */
 static void a_value_that_explodes_is_a_defined_error(void **state)
 {
     (void)state;
@@ -371,7 +372,7 @@ static const char branches[] =
     "\"B\":{\"Type\":\"Task\",\"Resource\":\"w\",\"Next\":\"C\"},"
     "\"C\":{\"Type\":\"Task\",\"Resource\":\"w\",\"End\":true}}}}}}]}}}";
 
-/* Answers a task; the state whose task comes next, "" when none does. */
+/* Completes a task. Returns the state of the next task, or "" if there is none. */
 static const char *do_task(struct trial *t, uint64_t number, const char *output)
 {
     const struct tt_asl_signal done = {
@@ -385,19 +386,19 @@ static void a_redrive_does_nothing_again_that_succeeded(void **state)
     (void)state;
     for (int is_stopped = 0; is_stopped < 2; is_stopped++) {
         struct trial t;
-        begin(&t, branches, "[1,2,3]"); /* tasks 1 of A, 2 and 3 of B for two items */
+        begin(&t, branches, "[1,2,3]"); /* task 1 is A; 2 and 3 are B for two items */
         assert_int_equal(t.now.task_count, 3);
         assert_string_equal(do_task(&t, 1, "\"a\""), "");
-        assert_string_equal(do_task(&t, 2, "0"), "C");      /* 4 */
-        assert_string_equal(do_task(&t, 4, "\"m1\""), "B"); /* 5, of the third item */
-        assert_string_equal(do_task(&t, 3, "0"), "C");      /* 6 */
+        assert_string_equal(do_task(&t, 2, "0"), "C");      /* starts task 4 */
+        assert_string_equal(do_task(&t, 4, "\"m1\""), "B"); /* starts task 5, for the third item */
+        assert_string_equal(do_task(&t, 3, "0"), "C");      /* starts task 6 */
         const struct tt_asl_signal end_it = {
             .kind = is_stopped ? TT_ASL_STOP : TT_ASL_TASK_FAILED, .task = 6, .error = TT_STR("E")};
         assert_int_equal(give(&t, end_it), TT_OK);
         assert_int_equal(t.now.status, is_stopped ? TT_ASL_ABORTED : TT_ASL_FAILED);
         t.run.begin.redrive_count = 1;
         assert_int_equal(give(&t, (struct tt_asl_signal){.kind = TT_ASL_REDRIVE}), TT_OK);
-        assert_int_equal(t.now.task_count, 2); /* of the second item's C and the third's B */
+        assert_int_equal(t.now.task_count, 2); /* C of the second item and B of the third */
         size_t c = tt_str_eq_c(t.now.tasks[0].state, "C") ? 0 : 1;
         assert_true(tt_str_eq_c(t.now.tasks[c].state, "C"));
         assert_true(tt_str_eq_c(t.now.tasks[1 - c].state, "B"));

@@ -1,4 +1,4 @@
-/* Expressions and what becomes of them. */
+/* Tests compilation and evaluation of CEL expressions. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -87,7 +87,7 @@ static void what_is_true(void **state)
         "object.?spec.replicas.optMap(n, n + 1).value() == 4",
         "!object.?status.optFlatMap(s, s.?phase).hasValue()",
         "optional.of(1).or(optional.none()).value() == 1",
-        /* What decides is enough, whatever is wrong with the rest. */
+        /* An operand that decides the result absorbs errors in the others. */
         "object.nothing == 1 || true",
         "!(variables.a && false)",
         "[0, 1].exists(i, 1 / i == 1)",
@@ -209,13 +209,13 @@ static void the_type_of_a_value_may_be_known(void **state)
     }
 }
 
-/* Those that Kubernetes has are told from those that nobody has. */
+/* Functions that Kubernetes has but tutti lacks are distinguished from unknown functions. */
 static void a_function_may_be_elsewhere(void **state)
 {
     struct fixture *f = *state;
     static const struct {
         const char *text;
-        int code; /* of compiling it */
+        int code; /* result of compilation */
     } cases[] = {
         {"duration('1h') == 1", TT_ENOTFOUND},
         {"sets.contains([1], [1])", TT_ENOTFOUND},

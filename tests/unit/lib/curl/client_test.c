@@ -1,4 +1,4 @@
-/* Requests to a real web server that behaves well or badly (web_server.py), over TLS. */
+/* Tests requests over TLS to a real web server (web_server.py) that can also misbehave. */
 #include "lib/curl/client.h"
 
 #include <signal.h>
@@ -14,11 +14,11 @@ struct world {
     struct fixture tls;
     struct tt_buf ca;             /* PEM */
     pid_t server;                 /* web_server.py */
-    int server_input;             /* it ends when this is closed */
-    unsigned port, plain_port;    /* of it */
+    int server_input;             /* the server exits when this is closed */
+    unsigned port, plain_port;    /* the server's HTTPS and HTTP ports */
     struct tt_web_client *client; /* under test */
-    struct tt_web_call *call;     /* the last one */
-    bool is_done;                 /* the last one is over; what follows is its end */
+    struct tt_web_call *call;     /* most recent call */
+    bool is_done;                 /* that call completed; its result follows */
     int code;
     uint32_t status;
     char body[TEXT_SIZE], message[TEXT_SIZE], location[TEXT_SIZE];
@@ -106,7 +106,7 @@ static int start(struct world *world, struct tt_web_request *request, const char
     request->ctx = world;
     world->is_done = false;
     int r = tt_web_start(world->client, request, &world->call, &err);
-    assert_false(world->is_done); /* never within start */
+    assert_false(world->is_done); /* never completes synchronously */
     return r;
 }
 
@@ -195,13 +195,13 @@ static void a_client_certificate_is_shown(void **state)
     assert_true(says(world, "\"has_certificate\": true"));
 }
 
-/* What the caller may conclude: nobody knows, or it did not happen. */
+/* The error code distinguishes an unknown outcome from a request that had no effect. */
 static void what_may_have_happened_is_told_from_what_has_not(void **state)
 {
     struct world *world = *state;
     struct tt_web_request late = {.timeout_ms = SOON_MS};
     while (call(world, late, "/hang") == TT_EUNAVAILABLE && late.timeout_ms < FIXTURE_TURN_MS_MAX) {
-        late.timeout_ms *= 2; /* a busy machine had not even sent it */
+        late.timeout_ms *= 2; /* a slow machine had not sent it yet */
     }
     assert_int_equal(world->code, TT_ETIMEOUT);
     assert_int_equal(call(world, GET(.timeout_ms = SOON_MS), "/hang"), TT_EUNAVAILABLE);
@@ -216,10 +216,10 @@ static void an_answer_that_was_lost_is_asked_for_with_the_same_token(void **stat
 {
     struct world *world = *state;
     struct tt_web_request request = {.token = TT_STR("once")};
-    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK); /* a kept connection */
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK); /* opens a keep-alive connection */
     assert_int_equal(call(world, request, "/lost"), TT_ETIMEOUT);
     assert_int_equal(call(world, request, "/lost"), TT_OK);
-    assert_true(says(world, "\"times\": 2")); /* not sent again behind our back */
+    assert_true(says(world, "\"times\": 2")); /* libcurl did not retry on its own */
 }
 
 static void answers_have_a_largest_size(void **state)
@@ -260,11 +260,11 @@ static void only_trusted_servers_are_talked_to(void **state)
     struct tt_buf own = world->ca;
     assert_int_equal(tt_pki_ca_new("other", tt_clock_wall_ms(tt_clock_real()), 0, &ca, NULL), 0);
     assert_int_equal(tt_pki_ca_cert_pem(ca, &world->ca, NULL), 0);
-    assert_int_equal(call(world, request, "/echo"), TT_ETLS); /* of another authority */
+    assert_int_equal(call(world, request, "/echo"), TT_ETLS); /* issued by a different CA */
     tt_buf_fini(&world->ca);
     tt_pki_ca_free(ca);
     world->ca = (struct tt_buf){.ptr = NULL};
-    assert_int_equal(call(world, request, "/echo"), TT_ETLS); /* the system's do not know it */
+    assert_int_equal(call(world, request, "/echo"), TT_ETLS); /* not trusted by the system CAs */
     world->ca = own;
     (void)snprintf(url, sizeof url, "https://127.0.0.2:%u/echo", world->port);
     request.url = tt_str_c(url); /* the server listens on 127.0.0.1 only */
@@ -279,7 +279,7 @@ static void plain_http_is_for_those_who_ask_for_it(void **state)
     struct tt_web_request request = GET(.url = tt_str_c(url));
     assert_int_equal(start(world, &request, ""), TT_EFORBIDDEN);
     request.allows_plain = true;
-    assert_int_equal(setenv("http_proxy", "http://127.0.0.1:1", 1), 0); /* not for us */
+    assert_int_equal(setenv("http_proxy", "http://127.0.0.1:1", 1), 0); /* must be ignored */
     assert_int_equal(call(world, request, ""), TT_OK);
     assert_int_equal(unsetenv("http_proxy"), 0);
 }
@@ -332,7 +332,7 @@ static void a_cancelled_request_ends_once_and_others_go_on(void **state)
     tt_web_cancel(world->call);
     assert_false(world->is_done);
     assert_true(fixture_turn_until(&world->tls, is_done, world));
-    assert_int_equal(world->code, TT_ECANCELED); /* it had not begun */
+    assert_int_equal(world->code, TT_ECANCELED); /* canceled before it was sent */
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
 }
 
@@ -355,8 +355,8 @@ static void there_are_only_so_many_at_a_time(void **state)
 }
 
 struct order {
-    char answers[8]; /* the first byte of each, as they came */
-    size_t count;    /* of them */
+    char answers[8]; /* first byte of each response, in arrival order */
+    size_t count;
 };
 
 static void note(void *ctx, const struct tt_web_end *end)
@@ -390,7 +390,8 @@ static bool has_begun(void *ctx)
     return tt_web_answers_size(((struct world *)ctx)->client) > 0;
 }
 
-/* The first one has taken all of it, and is half here; the last has no body and needs none. */
+/* The first response is half received and has reserved the whole buffer budget. The last has no
+ * body and needs no buffer. */
 static void an_answer_waits_until_there_is_room_for_it(void **state)
 {
     struct world *world = *state;

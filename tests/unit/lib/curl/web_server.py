@@ -1,7 +1,7 @@
-"""A web server that behaves well or badly, as the path says. For web_test.c.
+"""Web server for client_test.c. The request path selects normal or faulty behaviour.
 
-Usage: web_server.py DIR (server.crt, server.key, ca.crt). Prints the ports of https and http, and
-ends when its standard input does.
+Usage: web_server.py DIR, where DIR holds server.crt, server.key and ca.crt. Prints the HTTPS and
+HTTP ports, and exits when standard input is closed.
 """
 import hashlib
 import hmac
@@ -15,12 +15,12 @@ from http.client import HTTPMessage
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 BIG = b"x" * (1 << 20)
-released = threading.Event()  # by /release: what /half waits for
-seen = {}  # how often each Idempotency-Key came to /lost
+released = threading.Event()  # set by /release; /half waits for it
+seen = {}  # requests to /lost per Idempotency-Key
 
 
 def signature(secret, handler, body):
-    """Version 4 as AWS describes it, from what has arrived."""
+    """Returns the computed and the received AWS Signature Version 4 of a request."""
     fields = dict(
         part.strip().split("=", 1)
         for part in handler.headers["Authorization"].split(" ", 1)[1].split(",")
@@ -48,8 +48,9 @@ def signature(secret, handler, body):
 
 
 def check_signature():
-    """What signs here for comparison must itself do so as AWS has published it (get-vanilla and
-    post-x-www-form-urlencoded of its test suite)."""
+    """Verifies signature() against the get-vanilla and post-x-www-form-urlencoded cases of the AWS
+    test suite.
+    """
     scope = "AKIDEXAMPLE/20150830/us-east-1/service/aws4_request"
     cases = (
         ("GET", b"", "host;x-amz-date",
@@ -71,7 +72,7 @@ def check_signature():
 
 
 class Handler(BaseHTTPRequestHandler):
-    """One connection; the first part of the path is the name of a method below."""
+    """Serves one connection. The first path segment selects an on_* method."""
 
     protocol_version = "HTTP/1.1"
 
@@ -109,13 +110,13 @@ class Handler(BaseHTTPRequestHandler):
         self.answer(403, {"why": "no"})
 
     def on_hang(self, _):
-        self.rfile.read(1)  # until the other side gives up
+        self.rfile.read(1)  # until the client disconnects
 
     def on_lost(self, _):
         key = self.headers["Idempotency-Key"]
         seen[key] = seen.get(key, 0) + 1
         if seen[key] == 1:
-            self.close_connection = True  # done, and nobody hears of it
+            self.close_connection = True  # processed, but no response is sent
         else:
             self.answer(200, {"times": seen[key]})
 
@@ -151,7 +152,8 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Server(ThreadingHTTPServer):
-    """One thread a connection; clients that leave early are part of the tests."""
+    """Uses one thread per connection and ignores errors, since tests disconnect early on purpose.
+    """
 
     daemon_threads = True
 

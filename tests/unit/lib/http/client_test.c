@@ -1,4 +1,4 @@
-/* The HTTP client: how calls end, whatever happens to the connection. */
+/* Tests how HTTP client calls complete under each kind of connection failure. */
 #include "lib/http/client_internal.h"
 #include "tests/support/kept_port.h"
 #include "tests/unit/lib/http/web_call.h"
@@ -6,7 +6,7 @@
 static void every_call_of_many_is_answered_once(void **state)
 {
     (void)state;
-    enum { CALLS = 300 }; /* more than one connection's streams: some wait */
+    enum { CALLS = 300 }; /* exceeds the stream limit, so some calls queue */
     struct web web;
     web_open(&web, NULL);
     struct web_call *calls = test_calloc(CALLS, sizeof *calls);
@@ -42,7 +42,7 @@ static void deadline_ends_a_call(void **state)
                                     .timeout_ms = 150,
                                     .done = web_call_done,
                                     .ctx = &wc};
-    uint64_t start_ms = tt_loop_now_ms(web.fixture.loop); /* what deadlines are counted from */
+    uint64_t start_ms = tt_loop_now_ms(web.fixture.loop); /* the clock that deadlines use */
     fixture_must(tt_http_call_start(web.client, &wc.call, &err), &err);
     web_finish(&web, &wc);
     assert_int_equal(wc.code, TT_ETIMEOUT);
@@ -126,7 +126,7 @@ static void oversized_answer_ends_the_call(void **state)
     web_finish(&web, &wc);
     assert_int_equal(wc.code, TT_ETOOLARGE);
     tt_http_call_fini(&wc.call);
-    web_start(&web, &wc, "GET", "/big", TT_STR_NONE); /* the connection is still good */
+    web_start(&web, &wc, "GET", "/big", TT_STR_NONE); /* the connection is still usable */
     web_finish(&web, &wc);
     assert_int_equal(wc.code, 0);
     web_close(&web, &wc);
@@ -214,7 +214,8 @@ static void close_cancels_what_runs_and_what_waits(void **state)
     web_down(&web);
 }
 
-/* On either side: the client hears of it later than the server. */
+/* Reports whether both sides have closed the connection. The client notices later than the
+ * server. */
 static bool no_connection(void *ctx)
 {
     const struct web *web = ctx;

@@ -1,5 +1,5 @@
-/* Clients that mean harm: each flood is bounded, and an honest client is still served. Frames are
- * written by hand (RFC 9113 section 4.1): length 24, type 8, flags 8, stream 32. */
+/* Tests malicious clients: each flood is bounded, and a well-behaved client is still served. Frames
+ * are built by hand (RFC 9113 section 4.1): 24 bits length, 8 type, 8 flags and 32 stream. */
 #include <nghttp2/nghttp2.h>
 
 #include "tests/unit/lib/http/raw.h"
@@ -17,7 +17,7 @@ enum {
 enum { COMPRESSION_ERROR = 9, ENHANCE_YOUR_CALM = 11 };
 enum { END_STREAM = 1, END_HEADERS = 4 };
 
-/* GET https / with an :authority, from HPACK's static table: nothing to encode. */
+/* The header block of GET https / with an :authority, using only HPACK's static table. */
 static const char get_root[] = {(char)0x82, (char)0x87, (char)0x84, 0x41, 0x01, 'a'};
 
 static void put_frame(struct tt_buf *buf, int type, int flags, uint32_t stream,
@@ -101,7 +101,7 @@ static void endless_continuations_end_the_connection(void **state)
     web_down(&web);
 }
 
-/* A block of `count` fields of `size` bytes each behind that of get_root, in frames of 16 KiB. */
+/* Appends a header block of get_root plus `count` fields of `size` bytes each, in 16 KiB frames. */
 static void put_block(struct tt_buf *frames, uint32_t stream, size_t count, size_t size)
 {
     enum { PIECE = 16384 };
@@ -109,7 +109,7 @@ static void put_block(struct tt_buf *frames, uint32_t stream, size_t count, size
     tt_buf_init(&block, 4 << 20);
     tt_buf_append(&block, get_root, sizeof get_root);
     for (size_t i = 0; i < count; i++) {
-        size_t rest = size - 0x7f; /* an HPACK integer with a prefix of 7 bits */
+        size_t rest = size - 0x7f; /* HPACK integer with a 7-bit prefix */
         tt_buf_append(&block, "\0\1x\x7f", 4);
         for (; rest >= 0x80; rest >>= 7) {
             tt_buf_char(&block, (char)(0x80 | (rest & 0x7f)));
@@ -131,7 +131,8 @@ static void put_block(struct tt_buf *frames, uint32_t stream, size_t count, size
     tt_buf_fini(&block);
 }
 
-/* The payload of the first frame of this type on this stream; NONE: there is none yet. */
+/* Returns the payload of the first frame of `type` on `stream`, or TT_STR_NONE if none has
+ * arrived. */
 static struct tt_str find_frame(const struct raw *raw, int type, uint32_t stream)
 {
     struct tt_str rest = tt_buf_view(&raw->in);
@@ -154,7 +155,7 @@ static bool is_answered(void *ctx)
     return find_frame(ctx, F_HEADERS, 3).ptr != NULL || ((struct raw *)ctx)->closed;
 }
 
-/* :status of the answer on this stream, 0: there is none. */
+/* Returns the :status of the response on `stream`, or 0 if there is none. */
 static int status_on(const struct raw *raw, uint32_t stream)
 {
     struct tt_str block = find_frame(raw, F_HEADERS, stream);
@@ -171,8 +172,8 @@ static int status_on(const struct raw *raw, uint32_t stream)
     return (int)status;
 }
 
-/* Stream 1 with such a block, then an ordinary request on stream 3: what both are answered, or 0
- * and the code the connection ended with. */
+/* Sends a large header block on stream 1 and an ordinary request on stream 3. Asserts stream 1's
+ * `status` and the `goaway` error code; 0 means none. */
 static void assert_block(struct web *web, size_t count, size_t size, int status, int goaway)
 {
     struct raw raw;
@@ -204,8 +205,8 @@ static void header_blocks_over_the_limit_end_their_stream_only(void **state)
     assert_block(&web, 1, 65000, 431, 0);
     assert_block(&web, 4, 20000, 431, 0);
     assert_block(&web, 2, 60000, 431, 0);
-    assert_block(&web, 3, 44000, 0, ENHANCE_YOUR_CALM); /* more than is decoded */
-    assert_block(&web, 3, 60000, 0, ENHANCE_YOUR_CALM); /* more frames than nghttp2 takes */
+    assert_block(&web, 3, 44000, 0, ENHANCE_YOUR_CALM); /* exceeds the decoding limit */
+    assert_block(&web, 3, 60000, 0, ENHANCE_YOUR_CALM); /* exceeds nghttp2's frame limit */
     assert_block(&web, 1, 66000, 0, COMPRESSION_ERROR);
     web_down(&web);
 }
@@ -247,7 +248,7 @@ static void random_bytes_behind_the_preface_end_the_connection(void **state)
             tt_buf_append(&frames, &word, sizeof word);
         }
         raw_send(&raw, tt_buf_view(&frames));
-        tt_tls_stream_close(raw.stream); /* it may also wait for the rest of a frame */
+        tt_tls_stream_close(raw.stream); /* the server may be waiting for the rest of a frame */
         assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raw));
         raw_end(&web, &raw);
         tt_buf_fini(&frames);
@@ -312,8 +313,8 @@ static void connections_of_a_client_are_limited(void **state)
     web_down(&web);
 }
 
-/* As raw_connect, but the same limit holds for the handshake: a machine that stood still meanwhile
- * is asked again. */
+/* Connects with retries. The header timeout also applies to the handshake, which a stalled machine
+ * can exceed. */
 static void raw_connect_in_time(struct web *web, struct raw *raw)
 {
     int tries = 0;
@@ -356,7 +357,7 @@ static void body_bytes_of_a_client_are_limited(void **state)
     struct tt_http_limits limits = {.body_bytes_per_client_max = 100000};
     web_open(&web, &limits);
     web_start(&web, &held, "POST", "/hold", tt_str(web.big, 60000));
-    assert_true(fixture_turn_until(&web.fixture, one_is_held, &web)); /* two at once would race */
+    assert_true(fixture_turn_until(&web.fixture, one_is_held, &web)); /* concurrent requests would race */
     web_exchange(&web, &wc, "POST", "/echo", tt_str(web.big, 60000));
     assert_int_equal(wc.call.status, 429);
     tt_http_call_fini(&wc.call);

@@ -1,6 +1,7 @@
-/* gRPC over a unix socket, against a small server of our own on nghttp2: /echo one message back,
- * /three a stream of three in small pieces, /error no message, /cut no trailers, /hang nothing,
- * /compressed a flag we do not take. */
+/* Tests gRPC over a Unix socket against a small nghttp2 server. The path selects the response:
+ * /echo returns the message, /three streams three messages in small chunks, /error returns only a
+ * status, /cut omits the trailers, /hang never responds and /compressed sets the unsupported
+ * compression flag. */
 #include <nghttp2/nghttp2.h>
 
 #include "lib/http/grpc.h"
@@ -8,10 +9,10 @@
 
 struct peer {
     uv_pipe_t listener;
-    uv_pipe_t pipe; /* one connection is enough */
+    uv_pipe_t pipe; /* the only connection */
     nghttp2_session *session;
-    char path[64];     /* of the request being read */
-    char message[256]; /* its body */
+    char path[64];     /* path of the current request */
+    char message[256]; /* body of the current request */
     size_t message_size;
     char answer[512];
     size_t answer_size;
@@ -24,7 +25,7 @@ struct world {
     struct peer peer;
     struct tt_http_client *client;
     char socket[FIXTURE_PATH_SIZE];
-    int closing; /* handles of ours still open */
+    int closing; /* handles still open */
 };
 
 static nghttp2_nv nv_of(const char *name, const char *value)
@@ -41,7 +42,7 @@ static ssize_t peer_read(nghttp2_session *session, int32_t stream_id, uint8_t *b
     (void)source;
     struct peer *peer = user;
     size_t left = peer->answer_size - peer->answer_sent;
-    size_t piece = left < 7 ? left : 7; /* messages are cut anywhere */
+    size_t piece = left < 7 ? left : 7; /* splits messages at arbitrary offsets */
     assert_true(piece <= size);
     memcpy(buf, peer->answer + peer->answer_sent, piece);
     peer->answer_sent += piece;
@@ -365,7 +366,7 @@ static void deadline_ends_a_call(void **state)
     struct outcome o;
     ask(*state, &o, "/hang", false, 100);
     assert_int_equal(o.code, TT_ETIMEOUT);
-    ask(*state, &o, "/echo", false, 0); /* the connection lives */
+    ask(*state, &o, "/echo", false, 0); /* the connection is still usable */
     assert_int_equal(o.code, 0);
 }
 

@@ -1,4 +1,4 @@
-/* HTTP/1.1 as it is on the wire, and curl as a client we did not write. */
+/* Tests HTTP/1.1 on the wire, and with curl as an independent client. */
 #include <spawn.h>
 #include <sys/wait.h>
 
@@ -31,7 +31,7 @@ static bool route_with_odd_status(struct web *web, struct tt_http_exchange *ex)
     return true;
 }
 
-/* Answers of pods are passed on, whatever they say. */
+/* Proxied responses from pods can have any status code. */
 static void a_status_without_a_name_has_no_phrase(void **state)
 {
     (void)state;
@@ -66,7 +66,7 @@ static void pipelined_requests_are_answered_in_order(void **state)
     assert_true(fixture_turn_until(&web.fixture, one_is_held, &web));
     struct tt_str in = tt_buf_view(&raw.in);
     assert_true(tt_str_find_str(in, TT_STR("first")) < tt_str_find_str(in, TT_STR("second")));
-    assert_true(tt_str_find_str(in, TT_STR("last")) < 0); /* waits behind the held one */
+    assert_true(tt_str_find_str(in, TT_STR("last")) < 0); /* blocked by the held request */
     tt_http_respond_text(web.held[0], 200, "text/plain", TT_STR("held"));
     assert_true(raw_wait(&web, &raw, "last", 1));
     raw_end(&web, &raw);
@@ -131,7 +131,8 @@ static void oversized_expectation_is_refused_without_the_body(void **state)
     web_down(&web);
 }
 
-/* Each of these is a classic of request smuggling or plain garbage: one 400, then the end. */
+/* Each message is a request smuggling attempt or garbage. The server sends one 400 and closes the
+ * connection. */
 static void malformed_messages_end_the_connection(void **state)
 {
     (void)state;
@@ -149,7 +150,7 @@ static void malformed_messages_end_the_connection(void **state)
     struct web web;
     struct raw raw[COUNT];
     web_up(&web, NULL);
-    for (size_t i = 0; i < COUNT; i++) { /* all first: the server lingers with each for seconds */
+    for (size_t i = 0; i < COUNT; i++) { /* in parallel: each close lingers for seconds */
         raw_connect(&web, &raw[i], web.h1_tls);
         raw_text(&raw[i], bad[i]);
         if (!raw_wait(&web, &raw[i], "HTTP/1.1 400 Bad Request\r\n", 1)) {
@@ -243,7 +244,7 @@ static void curl_round_trip(struct web *web, char *version)
     (void)snprintf(url, sizeof url, "https://127.0.0.1:%u/echo", tt_http_server_port(web->server));
     fixture_must(tt_file_write_atomic(body, tt_str(web->big, 1 << 20), 0600, &err), &err);
     char *argv[] = {(char[]){"curl"},
-                    (char[]){"-q"}, /* whatever the user's .curlrc says */
+                    (char[]){"-q"}, /* ignores the user's .curlrc */
                     (char[]){"-sS"},
                     version,
                     (char[]){"--cacert"},
@@ -291,7 +292,7 @@ static bool may_sleep(void *ctx)
     return uv_backend_timeout(tt_loop_uv(web->fixture.loop)) != 0;
 }
 
-/* What was to be sent to it goes with the connection, and so must the reason to stay awake. */
+/* Closing a connection must discard its pending output, or the event loop would keep spinning. */
 static void a_client_that_hangs_up_lets_the_server_sleep(void **state)
 {
     (void)state;

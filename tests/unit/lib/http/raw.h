@@ -1,18 +1,21 @@
-/* A raw TLS connection to the server of web.h, for everything a decent client would not send.
+/* Provides a raw TLS connection to the server of web.h, for bytes that a correct client would not
+ * send.
  *
- * Ownership: raw_connect/raw_end. Thread: the test's. Errors: assertions. */
+ * Ownership: raw_end releases what raw_connect creates.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_LIB_HTTP_RAW_H
 #define TESTS_UNIT_LIB_HTTP_RAW_H
 
 #include "tests/unit/lib/http/web.h"
 
-/* A raw TLS connection: what was received, whether it ended. */
+/* A raw TLS connection with its received bytes and state. */
 struct raw {
-    struct tt_tls_stream *stream; /* NULL after closed */
+    struct tt_tls_stream *stream; /* NULL once closed */
     struct tt_buf in;
     bool opened;
     bool closed;
-    const char *wanted; /* for raw_has */
+    const char *wanted; /* text that raw_has searches for */
     size_t wanted_count;
 };
 
@@ -48,7 +51,8 @@ static inline bool raw_is_closed(void *ctx)
     return ((struct raw *)ctx)->closed;
 }
 
-/* False: it was closed before it opened; raw_end is due either way. */
+/* Connects and reports whether the connection opened. The caller must call raw_end in either
+ * case. */
 static inline bool raw_try_connect(struct web *web, struct raw *raw, struct tt_tls_context *tls)
 {
     struct tt_err err;
@@ -74,7 +78,7 @@ static inline void raw_connect(struct web *web, struct raw *raw, struct tt_tls_c
 
 static inline void raw_send(struct raw *raw, struct tt_str bytes)
 {
-    if (raw->stream) { /* the server may have cut it: then the write is refused, which is fine */
+    if (raw->stream) { /* the server may have closed it already */
         int r = tt_tls_stream_write(raw->stream, bytes);
         assert_true(r == 0 || r == TT_ECLOSED);
         tt_tls_stream_flush(raw->stream);
@@ -99,7 +103,7 @@ static inline bool raw_has(void *ctx)
     return found >= raw->wanted_count;
 }
 
-/* Waits until the text came count times. */
+/* Waits until `text` has been received `count` times. Returns false on timeout. */
 static inline bool raw_wait(struct web *web, struct raw *raw, const char *text, size_t count)
 {
     raw->wanted = text;

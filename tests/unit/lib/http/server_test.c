@@ -1,4 +1,4 @@
-/* The HTTP server as handlers and clients see it, over loopback TLS. */
+/* Tests the HTTP server from the side of handlers and clients, over loopback TLS. */
 #include "tests/unit/lib/http/web_call.h"
 
 static void h2_request_reaches_the_handler_and_back(void **state)
@@ -206,15 +206,16 @@ static void cut_ends_the_connections_of_an_identity(void **state)
     web_close(&web, &wc);
 }
 
-/* The second in which the client's certificate ends: it has whole seconds, so a time of our own
- * clock would be up to one second off. */
+/* Returns the expiry time of the client's certificate. Certificates have whole seconds, so a time
+ * computed from the test's clock could be up to one second off. */
 static uint64_t certificate_end_ms(const struct web *web)
 {
     assert_non_null(web->held[0]);
     return tt_http_peer(web->held[0])->not_after_ms;
 }
 
-/* Until the client has heard that its connection takes no more requests, they are refused. */
+/* Retries a request until it gets a response. Requests fail until the client learns that its
+ * connection is draining. */
 static void exchange_until_answered(struct web *web, struct web_call *wc)
 {
     int tries = 0;
@@ -269,7 +270,7 @@ static void what_outlives_its_certificate_for_long_is_cut(void **state)
     web_close(&web, &wc);
 }
 
-enum { AN_HOUR_MS = 3600 * 1000 }; /* it never comes to that */
+enum { AN_HOUR_MS = 3600 * 1000 }; /* never reached */
 
 static bool server_is_closed(void *ctx)
 {

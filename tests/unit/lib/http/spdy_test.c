@@ -1,4 +1,4 @@
-/* SPDY frames: what we write, byte by byte, and what we make of any bytes. */
+/* Tests SPDY framing: the exact bytes written, and parsing of arbitrary input. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,7 +23,7 @@ static void headers_go_out_in_stored_blocks(void **state)
     assert_memory_equal(out.ptr, first, sizeof first);
     tt_buf_reset(&out);
     tt_spdy_open(&spdy, 3, &header, 1, &out);
-    assert_int_equal(out.len, sizeof first - 2); /* zlib's own head comes once */
+    assert_int_equal(out.len, sizeof first - 2); /* the zlib header is sent only once */
     tt_buf_fini(&out);
     tt_spdy_fini(&spdy);
 }
@@ -33,7 +33,7 @@ static void events_are_the_same_in_pieces_of_any_size(void **state)
     (void)state;
     static const char bytes[] = "\x80\3\0\2\0\0\0\6\0\0\0\1zz"         /* reply */
                                 "\x80\3\0\4\0\0\0\4\0\0\0\0"           /* settings: skipped */
-                                "\0\0\0\1\1\0\0\5hello"                /* data, the last */
+                                "\0\0\0\1\1\0\0\5hello"                /* data with FIN */
                                 "\x80\3\0\6\0\0\0\4\0\0\0\2"           /* ping */
                                 "\x80\3\0\3\0\0\0\x8\0\0\0\5\0\0\0\1"; /* reset */
     for (size_t step = 1; step <= sizeof bytes; step++) {

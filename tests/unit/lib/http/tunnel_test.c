@@ -1,15 +1,15 @@
-/* Upgraded connections: our client against our server, and bytes as they are on the wire. */
+/* Tests upgraded connections, with the tunnel client and with raw bytes. */
 #include "lib/http/tunnel.h"
 #include "tests/unit/lib/http/raw.h"
 
-/* One client: what it was told. */
+/* A tunnel client and the events that it received. */
 struct end {
-    struct tt_http_tunnel *tunnel; /* NULL after closed */
+    struct tt_http_tunnel *tunnel; /* NULL once closed */
     struct tt_buf in;
     const char *wanted;
     char protocol[64];
     bool opened, closed;
-    struct tt_err err; /* code 0: it ended cleanly */
+    struct tt_err err; /* code 0 after a clean close */
 };
 
 static void end_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
@@ -57,7 +57,7 @@ static bool has_wanted(void *ctx)
     return tt_str_find_str(tt_buf_view(&end->in), tt_str_c(end->wanted)) >= 0;
 }
 
-/* ---- the server: /up echoes, but "bye" ends it; /no refuses ---- */
+/* ---- the server: /up echoes until "bye"; /no rejects the upgrade ---- */
 
 static void echo(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes)
 {
@@ -94,7 +94,7 @@ static void begin(struct web *web, struct end *end, const char *path)
     tt_buf_init(&end->in, 8 << 20);
     const struct tt_http_tunnel_config config = {
         .loop = web->fixture.loop,
-        .tls = web->h2_tls, /* asks for HTTP/1.1 all the same */
+        .tls = web->h2_tls, /* the tunnel still negotiates HTTP/1.1 */
         .host = "127.0.0.1",
         .port = tt_http_server_port(web->server),
         .method = "POST",

@@ -1,8 +1,8 @@
-/* Those who showed no certificate have little room, and give way to each other; who is known keeps
- * his place. */
+/* Tests that unauthenticated connections have tight limits and evict only each other, never
+ * authenticated ones. */
 #include "tests/unit/lib/http/raw.h"
 
-/* Clients without a certificate, too. */
+/* The server of web.h plus a TLS context for clients without a certificate. */
 struct street {
     struct web web;
     struct tt_tls_context *anonymous;
@@ -27,7 +27,7 @@ static void street_down(struct street *street)
     web_down(&street->web);
 }
 
-/* One request on a connection of its own; the answer's status line begins with this. */
+/* Sends `request` on a new connection and asserts that the response contains `status`. */
 static void assert_answer(struct street *street, struct tt_tls_context *tls, struct tt_str request,
                           const char *status)
 {
@@ -75,7 +75,7 @@ static void a_newcomer_takes_the_place_of_an_idle_stranger(void **state)
     for (int i = 0; i < ROOM; i++) {
         raw_connect(&street.web, &strangers[i], street.anonymous);
     }
-    raw_text(&strangers[0], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n"); /* it got on */
+    raw_text(&strangers[0], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n"); /* marks it as recently active */
     assert_true(raw_wait(&street.web, &strangers[0], " 200 OK", 1));
     raw_connect(&street.web, &late, street.anonymous);
     assert_true(fixture_turn_until(&street.web.fixture, raw_is_closed, &strangers[1]));
@@ -132,7 +132,7 @@ static void know_by_token(struct tt_http_exchange *ex)
     }
 }
 
-/* Terraform comes back with its state after hours, and on a new connection. */
+/* Terraform uploads its state hours later, on a new connection. */
 static void a_token_counts_for_the_request_that_shows_it(void **state)
 {
     (void)state;
@@ -158,7 +158,8 @@ struct drip {
     uint64_t last_ms;
 };
 
-/* A byte in each millisecond at most: a fast machine would reach the rate that is allowed. */
+/* Sends at most one byte per millisecond, because a fast machine would otherwise reach the minimum
+ * rate. Reports whether the connection is closed. */
 static bool drips_until_closed(void *ctx)
 {
     struct drip *drip = ctx;
@@ -170,7 +171,7 @@ static bool drips_until_closed(void *ctx)
     return drip->raw.closed;
 }
 
-/* Each byte is progress, and yet the request is never whole. */
+/* Every byte counts as activity, but the request never completes. */
 static void a_body_that_drips_is_cut_in_time(void **state)
 {
     (void)state;
@@ -181,7 +182,7 @@ static void a_body_that_drips_is_cut_in_time(void **state)
     street_up(&street, &limits);
     int tries = 0;
     while (!raw_try_connect(&street.web, raw, street.web.h1_tls) && ++tries < 50) {
-        raw_end(&street.web, raw); /* the same limit holds for the handshake */
+        raw_end(&street.web, raw); /* the timeout also applies to the handshake */
     }
     raw_text(raw, "POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 2000000\r\n\r\n");
     assert_true(fixture_turn_until(&street.web.fixture, drips_until_closed, &drip));

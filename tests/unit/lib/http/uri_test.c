@@ -1,4 +1,4 @@
-/* Percent-encoding, queries and paths. */
+/* Tests percent-encoding, query parsing and path splitting. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

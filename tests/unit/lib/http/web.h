@@ -1,8 +1,12 @@
-/* What the HTTP tests share: a server with a handler that does what the path asks, and a client.
+/* Provides the server and client that the HTTP tests share.
  *
- * Paths: /echo answers the body · /hold keeps the exchange in web.held · /big answers web.big_size
- * owned bytes · /stream begins a stream and keeps it in web.held · everything else 404.
- * Ownership: web_up/web_down. Thread: the test's. Errors: assertions. */
+ * The path selects the response: /echo returns the body, /hold keeps the exchange in web.held, /big
+ * returns "<" and web.big_size owned bytes, and /stream begins a stream and keeps it in web.held.
+ * Other paths return 404.
+ *
+ * Ownership: web_down releases what web_up creates.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_LIB_HTTP_WEB_H
 #define TESTS_UNIT_LIB_HTTP_WEB_H
 
@@ -25,13 +29,13 @@ struct web {
     size_t held_count;
     size_t big_size;
     char *big;
-    int released;  /* parts given back */
-    int cancelled; /* exchanges taken away */
+    int released;  /* response parts released */
+    int cancelled; /* exchanges canceled */
     int drained;   /* on_drain calls */
     int requests;
-    bool (*route)(struct web *web, struct tt_http_exchange *ex); /* asked first; may be NULL */
+    bool (*route)(struct web *web, struct tt_http_exchange *ex); /* tried first; may be NULL */
     void *route_ctx;
-    void (*announced)(struct tt_http_exchange *ex); /* of a large request; may be NULL */
+    void (*announced)(struct tt_http_exchange *ex); /* called for a large request; may be NULL */
     bool server_closed;
     bool client_closed;
     char last_path[128];

@@ -1,18 +1,19 @@
-/* Calls of the HTTP tests: one is started, finished with its outcome at hand, and ended.
+/* Provides helpers that start an HTTP call, wait for its result and release it.
  *
- * Ownership: the test's; what a call received is freed by tt_http_call_fini. Thread: the test's.
- * Errors: assertions. */
+ * Ownership: the test owns each call; tt_http_call_fini frees its response.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_LIB_HTTP_WEB_CALL_H
 #define TESTS_UNIT_LIB_HTTP_WEB_CALL_H
 
 #include "tests/unit/lib/http/web.h"
 
-/* A call and what came of it. */
+/* A call and its result. */
 struct web_call {
     struct tt_http_call call;
     int done;
-    int code;      /* of err; 0: answered */
-    size_t pieces; /* bytes seen by data */
+    int code;      /* error code; 0 if a response arrived */
+    size_t pieces; /* bytes passed to the data callback */
     char type[64]; /* content-type */
 };
 
@@ -59,14 +60,14 @@ static inline void web_finish(struct web *web, struct web_call *wc)
     assert_int_equal(wc->done, 1);
 }
 
-/* A server and its client. */
+/* Starts a server and creates a client for it. */
 static inline void web_open(struct web *web, const struct tt_http_limits *limits)
 {
     web_up(web, limits);
     web_client(web);
 }
 
-/* A whole call; its answer is there until its end (tt_http_call_fini). */
+/* Starts a call and waits for its completion. The response stays valid until tt_http_call_fini. */
 static inline void web_exchange(struct web *web, struct web_call *wc, const char *method,
                                 const char *path, struct tt_str body)
 {
@@ -74,7 +75,7 @@ static inline void web_exchange(struct web *web, struct web_call *wc, const char
     web_finish(web, wc);
 }
 
-/* The last call of a test. */
+/* Releases the test's last call and shuts down the server and client. */
 static inline void web_close(struct web *web, struct web_call *wc)
 {
     tt_http_call_fini(&wc->call);

@@ -1,4 +1,4 @@
-/* WebSocket frames: those of RFC 6455, and what breaks its rules. */
+/* Tests WebSocket framing with valid frames and with violations of RFC 6455. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -56,10 +56,10 @@ static void what_breaks_the_rules_is_told(void **state)
     (void)state;
     static const struct tt_str frames[] = {
         {"\x82\x01x12345", 8},           /* not masked */
-        {"\xc2\x80\0\0\0\0", 6},         /* an extension */
-        {"\x80\x80\0\0\0\0", 6},         /* goes on with nothing */
-        {"\x09\x80\0\0\0\0", 6},         /* a ping in parts */
-        {"\x88\xfe\x01\x00\0\0\0\0", 8}, /* a close that is too long */
+        {"\xc2\x80\0\0\0\0", 6},         /* reserved bit set */
+        {"\x80\x80\0\0\0\0", 6},         /* continuation without a message */
+        {"\x09\x80\0\0\0\0", 6},         /* fragmented ping */
+        {"\x88\xfe\x01\x00\0\0\0\0", 8}, /* oversized close frame */
     };
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
         struct tt_websocket socket = {0};

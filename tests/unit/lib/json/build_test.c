@@ -1,4 +1,4 @@
-/* Values from templates. */
+/* Tests building JSON values from templates. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

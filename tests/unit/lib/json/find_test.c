@@ -1,4 +1,4 @@
-/* Members are found in text without parsing it, and only where they are. */
+/* Tests finding members in JSON text without parsing it, with no false matches. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -60,7 +60,7 @@ static void assert_same_but_z(const char *a, const char *b, bool expected)
     struct tt_str x = tt_str_c(a), y = tt_str_c(b), name = TT_STR("z");
     assert_int_equal(tt_json_find_same_but(x, y, name), expected);
     assert_int_equal(tt_json_find_same_but(y, x, name), expected);
-    for (size_t size = 0; size < x.len; size++) { /* whatever it says, it reads no further */
+    for (size_t size = 0; size < x.len; size++) { /* checks only for out-of-bounds reads */
         (void)tt_json_find_same_but(tt_str_head(x, size), y, name);
     }
 }
@@ -78,7 +78,8 @@ static void one_member_may_differ(void **state)
     assert_same_but_z(plain, "{\"a\":{\"z\":2},\"b\":2}", false);
 }
 
-/* Brackets, quotes and backslashes where they mean nothing; long enough to cross blocks. */
+/* Returns a random string of brackets, quotes and backslashes, sometimes long enough to span scan
+ * blocks. */
 static yyjson_mut_val *any_string(struct tt_rng *rng, yyjson_mut_doc *doc)
 {
     char text[200];
@@ -147,7 +148,7 @@ static void text_that_ends_early_has_nothing(void **state)
 {
     (void)state;
     for (size_t size = 0; size < sizeof TEXT - 1; size++) {
-        char *copy = test_malloc(size + 1); /* its end is watched */
+        char *copy = test_malloc(size + 1); /* test_malloc guards the end */
         const struct tt_str text = tt_str(memcpy(copy, TEXT, size), size);
         const struct tt_str found[] = {tt_json_find_str(text, TT_STR("z"), TT_STR("q")),
                                        tt_json_find_str(text, TT_STR("spec"), TT_STR("node")),

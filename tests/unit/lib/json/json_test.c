@@ -1,4 +1,4 @@
-/* Parsing, values, comparing and writing. */
+/* Tests JSON parsing, value access, comparison and writing. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -288,7 +288,7 @@ static void a_value_is_within_what_says_more_and_the_same_as_what_does_not(void 
     }
 }
 
-/* For each choice of those that go. */
+/* Tries every subset of items to remove. */
 static void removing_items_on_the_way_skips_none(void **state)
 {
     struct fixture *f = *state;

@@ -1,4 +1,4 @@
-/* A merge into very many members gives what one into few gives, and soon. */
+/* Tests that a merge patch on a very large object is correct and fast. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 #include "lib/json/json.h"
 #include "lib/json/patch.h"
 
-enum { MEMBERS = 30000, CPU_S_MAX = 2 /* pairwise it takes minutes */ };
+enum { MEMBERS = 30000, CPU_S_MAX = 2 /* a quadratic merge takes minutes */ };
 
 static yyjson_mut_val *read(struct tt_arena *arena, struct tt_buf *text, yyjson_mut_doc **ret_doc)
 {
@@ -21,7 +21,7 @@ static yyjson_mut_val *read(struct tt_arena *arena, struct tt_buf *text, yyjson_
     return yyjson_mut_doc_get_root(*ret_doc);
 }
 
-/* Member i of the patch: i % 4 says whether it goes, changes, is merged into or is new. */
+/* Writes a patch in which i % 4 selects whether member i is removed, replaced, merged or added. */
 static void write_patch(struct tt_buf *text, int count)
 {
     tt_buf_c(text, "{\"first\":1");

@@ -1,4 +1,4 @@
-/* Laws that hold for every document and path: random ones, with the seed told. */
+/* Property tests of JSONPath over random documents and paths. The seed is printed. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,7 +19,7 @@ struct world {
     struct tt_rng rng;
     struct tt_arena *arena;
     yyjson_mut_doc *doc;
-    struct place *places; /* of all values but the root */
+    struct place *places; /* every value except the root */
     size_t count;
 };
 
@@ -44,7 +44,7 @@ static yyjson_mut_val *grow(struct world *w, int depth)
 
 static void note(struct world *w, const char *path, yyjson_mut_val *val);
 
-/* Every value below `val`, with the path that leads to it. */
+/* Records every value below `val` together with its path. */
 static void walk(struct world *w, const char *path, yyjson_mut_val *val)
 {
     size_t i, count;

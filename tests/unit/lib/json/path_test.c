@@ -1,4 +1,4 @@
-/* JSONPath: what paths lead to, what they may not, and how much they may cost. */
+/* Tests JSONPath: selection, syntax errors and cost limits. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -145,7 +145,7 @@ static void assert_puts(struct fixture *f, const char *text, int code, const cha
     if (code == TT_OK) {
         assert_json(root, wanted);
     }
-    assert_json(before, "{\"a\":{\"b\":1},\"l\":[1,2]}"); /* never changed */
+    assert_json(before, "{\"a\":{\"b\":1},\"l\":[1,2]}"); /* the original is unchanged */
 }
 
 static void references_place_a_value_into_a_copy(void **state)

@@ -1,4 +1,4 @@
-/* Regular expressions of users: what they match, what is refused, and that none takes long. */
+/* Tests user-supplied regular expressions: matching, rejected syntax and bounded run time. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -101,7 +101,8 @@ static void what_is_not_understood_is_refused(void **state)
     }
 }
 
-/* What takes others for ever; the work is counted, so it is the same on each machine. */
+/* These patterns take exponential or polynomial time in backtracking engines. Work is counted, not
+ * timed, so the result is the same on every machine. */
 static void hostile_patterns_take_little_work(void **state)
 {
     static const char *const cases[] = {"^(a+)+$", "^(a|a)*$", "^(a|aa)+$", "(.*)(.*)(.*)(.*)b$",

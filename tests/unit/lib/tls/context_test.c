@@ -1,4 +1,5 @@
-/* Contexts over time: reload, rotation of the CA under load, revocation, joining by a pinned CA. */
+/* Tests TLS contexts: reloading, CA rotation under load, revocation, and joining with a pinned
+ * CA. */
 #include "tests/unit/lib/tls/world.h"
 
 static void reload(struct tt_tls_context *context, bool expected)
@@ -29,7 +30,8 @@ static bool pair_has_echo(void *ctx)
     return ((struct pair *)ctx)->client.received_size > 0;
 }
 
-/* One connection, one echo, both ends clean. */
+/* Opens a connection, echoes one message and closes it cleanly. Stores the serial number of the
+ * server's certificate. */
 static void talk(struct world *world, char ret_server_serial[64])
 {
     struct pair pair;
@@ -85,7 +87,7 @@ static void bad_files_keep_the_old_material(void **state)
     assert_int_equal(tt_tls_context_reload(world->server_tls, &changed, NULL), TT_ETLS);
     talk(world, after);
     assert_string_equal(before, after);
-    issue_user(world, world->fixture.ca); /* a key that does not fit the certificate */
+    issue_user(world, world->fixture.ca); /* a key that does not match the certificate */
     TT_AUTO_BUF struct tt_buf other = {0};
     char user[FIXTURE_PATH_SIZE];
     assert_int_equal(
@@ -117,7 +119,7 @@ static void trust(struct world *world, const struct tt_pki_ca *a, const struct t
     reload(world->client_tls, true);
 }
 
-/* Two authorities of one name: only whose certificate is shown counts. */
+/* With two CAs of the same name, the expiry is that of the CA that issued the certificate. */
 static void it_is_known_when_the_certificate_and_its_authority_end(void **state)
 {
     enum { SHORT_S = 3600 * 24 * 40, LONG_S = TT_PKI_CA_VALIDITY_S_DEFAULT };
@@ -139,8 +141,9 @@ static void it_is_known_when_the_certificate_and_its_authority_end(void **state)
     trust(world, world->fixture.ca, world->fixture.ca);
 }
 
-/* Old CA → both trusted → server, then user from the new one → only the new one, with connections
- * made at every step and one that lives through all of it. */
+/* Trusts both CAs, reissues the server's and then the user's certificate from the new CA, and
+ * finally drops the old CA. New connections are made at every step, and one connection stays open
+ * throughout. */
 static void a_ca_is_rotated_under_load_without_an_error(void **state)
 {
     enum { STEPS = 5, TALKS = 20 };
@@ -265,7 +268,7 @@ static void a_joining_client_trusts_the_pinned_ca_only(void **state)
     assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
     assert_false(pair.client.opened);
 
-    pair_connect(&pair, &door, world->client_tls, NULL); /* with a certificate: known */
+    pair_connect(&pair, &door, world->client_tls, NULL); /* a certificate authenticates the client */
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_int_equal(pair.server.peer.role, TT_IDENTITY_USER);
     pair_close(&pair);

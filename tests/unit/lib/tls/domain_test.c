@@ -1,4 +1,4 @@
-/* ca.crt may hold several authorities: who is somebody here when one of them is another site's. */
+/* Tests which identities are accepted when ca.crt also contains the CA of another trust domain. */
 #include "lib/tls/pki_internal.h"
 #include "tests/unit/lib/tls/world.h"
 
@@ -9,7 +9,7 @@ static struct tt_pki_ca *authority(const char *cluster)
     return ca;
 }
 
-/* Both sides trust the fixture's authority and this one. */
+/* Makes both sides trust `other` in addition to the fixture's CA. */
 static void trust_too(struct world *world, const struct tt_pki_ca *other)
 {
     TT_AUTO_BUF struct tt_buf own = {0};
@@ -36,7 +36,8 @@ static void issue_user(struct world *world, const struct tt_pki_ca *ca)
                   "guest");
 }
 
-/* Is guest.crt somebody for the server? Its own side does not mind whom it talks to. */
+/* Reports whether the server accepts guest.crt. The client pins the CA, so it does not check the
+ * server's trust domain. */
 static bool guest_gets_in(struct world *world, struct pair *pair)
 {
     char pin[TT_PKI_FINGERPRINT_SIZE];
@@ -77,7 +78,7 @@ static void an_authority_cannot_speak_for_a_domain_that_is_not_its_own(void **st
     struct pair pair;
     TT_AUTO(tt_pki_ca) elsewhere = authority("elsewhere");
     trust_too(world, elsewhere);
-    memcpy(elsewhere->cluster, "test", sizeof "test"); /* what it will sign, not what it is */
+    memcpy(elsewhere->cluster, "test", sizeof "test"); /* signs for a domain that is not its own */
     issue_user(world, elsewhere);
     assert_false(guest_gets_in(world, &pair));
     assert_non_null(strstr(pair.server.error, "cannot speak for another one"));
@@ -95,7 +96,8 @@ static void two_authorities_of_one_domain_both_count(void **state)
     assert_true(guest_gets_in(world, &pair));
 }
 
-/* What a client makes of a server with this certificate; the error is in pair->client. */
+/* Reports whether the client accepts a server certificate that `ca` issued for `role`. The error is
+ * in pair->client. */
 static bool client_accepts(struct world *world, const struct tt_pki_ca *ca, enum tt_role role,
                            struct pair *pair)
 {

@@ -1,28 +1,29 @@
-/* Both ends of TLS connections for tests: a listening door, pairs of streams, and what happened to
- * each end.
+/* Provides both ends of TLS connections for tests: an acceptor, stream pairs and a record of each
+ * end's events.
  *
- * Ownership: streams free themselves; ends live on the test's stack until closed. Thread: the
- * test's. Errors: assertions. */
+ * Ownership: streams free themselves; ends stay on the test's stack until they are closed.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_LIB_TLS_ENDS_H
 #define TESTS_UNIT_LIB_TLS_ENDS_H
 
 #include "tests/unit/lib/tls/fixture.h"
 
-/* One end of a connection, with everything that happened to it. */
+/* One end of a connection and the events that it received. */
 struct end {
     struct fixture *fixture;
-    struct tt_tls_stream *stream; /* NULL after closed */
+    struct tt_tls_stream *stream; /* NULL once closed */
     bool echo;                    /* writes back what it reads */
     bool opened;
     bool closed;
-    bool failed; /* closed came with an error */
+    bool failed; /* closed with an error */
     size_t received_size;
-    uint64_t received_sum; /* of the bytes: order is checked by text */
+    uint64_t received_sum; /* sum of the bytes; text verifies their order */
     char text[256];        /* the first bytes */
     char error[512];
-    int code; /* of the error */
+    int code; /* error code */
     uint32_t writable_count;
-    struct tt_peer_identity peer; /* role NONE when there was none */
+    struct tt_peer_identity peer; /* role is NONE without a certificate */
     char alpn[32];
 };
 
@@ -92,7 +93,7 @@ struct door {
     struct fixture *fixture;
     struct tt_tls_context *tls;
     struct tt_tls_listener *listener;
-    struct end *next; /* who gets the next connection; NULL: it is closed */
+    struct end *next; /* receives the next connection; NULL closes it */
     bool closed;
 };
 
@@ -102,7 +103,7 @@ static inline void door_accepted(void *ctx, int fd, const char *remote)
     struct tt_err err;
     tt_err_init(&err);
     assert_true(remote[0] != '\0');
-    if (door->next == NULL) { /* nobody waits: a connection that was given up */
+    if (door->next == NULL) { /* an abandoned connection */
         (void)close(fd);
         return;
     }
@@ -172,7 +173,7 @@ static inline bool pair_is_closed(void *ctx)
     return pair->server.closed && pair->client.closed;
 }
 
-/* Ends the connection and lets both sides hear it. */
+/* Closes the connection and waits until both ends have seen the close. */
 static inline void pair_close(struct pair *pair)
 {
     if (pair->client.stream != NULL) {

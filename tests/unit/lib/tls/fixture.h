@@ -1,7 +1,9 @@
-/* What the TLS tests share: a temporary directory, a CA, files, contexts, and a loop that is turned
- * until something holds.
+/* Provides what the TLS tests share: a temporary directory, a CA, certificate files, contexts, and
+ * an event loop that runs until a condition holds.
  *
- * Ownership: fixture_up/fixture_down. Thread: the test's. Errors: assertions. */
+ * Ownership: fixture_down releases what fixture_up creates.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_LIB_TLS_FIXTURE_H
 #define TESTS_UNIT_LIB_TLS_FIXTURE_H
 
@@ -26,9 +28,9 @@ enum { FIXTURE_PATH_SIZE = 256, FIXTURE_TURN_MS_MAX = 60000 };
 
 struct fixture {
     char dir[FIXTURE_PATH_SIZE]; /* temporary */
-    struct tt_pki_ca *ca;        /* of cluster "test" */
-    struct tt_loop *loop;        /* turned by fixture_turn_until */
-    uv_timer_t tick;             /* wakes the loop so that conditions are looked at */
+    struct tt_pki_ca *ca;        /* CA of the cluster "test" */
+    struct tt_loop *loop;        /* run by fixture_turn_until */
+    uv_timer_t tick;             /* wakes the loop to recheck conditions */
 };
 
 static inline void fixture_must(int code, const struct tt_err *err)
@@ -137,7 +139,8 @@ static inline void fixture_down(struct fixture *fixture)
     fixture_must(tt_dir_remove_tree(fixture->dir, &err), &err);
 }
 
-/* Turns the loop until holds(ctx), at most FIXTURE_TURN_MS_MAX; false when it never held. */
+/* Runs the loop until holds(ctx) is true. Returns false if that does not happen within
+ * FIXTURE_TURN_MS_MAX. */
 static inline bool fixture_turn_until(struct fixture *fixture, bool (*holds)(void *ctx), void *ctx)
 {
     uint64_t end_ms = tt_clock_ms(tt_clock_real()) + FIXTURE_TURN_MS_MAX;

@@ -1,5 +1,5 @@
-/* Hostile certificates and clients: each forged certificate has one flaw, and a control without any
- * is accepted, so that a refusal can only be due to the flaw. */
+/* Tests malicious certificates and clients. Each forged certificate has one flaw and a control
+ * without flaws is accepted, so a rejection can only be due to the flaw. */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <openssl/err.h>
@@ -12,15 +12,15 @@
 
 struct forgery {
     const char *label;
-    const char *san; /* OpenSSL's notation; NULL: none */
-    const char *eku; /* likewise */
+    const char *san; /* in OpenSSL's notation, or NULL */
+    const char *eku; /* in OpenSSL's notation, or NULL */
     const char *common_name;
     long from_s; /* validity, relative to now */
     long to_s;
     bool foreign_ca; /* signed by another CA of the same subject */
     bool nul_in_uri; /* replaces the SAN: "spiffe://test/user/alice\0.evil" */
     bool is_ca;
-    bool twice; /* the SAN extension stands there twice */
+    bool twice; /* duplicates the SAN extension */
 };
 
 static void add_conf(X509 *cert, int nid, const char *value)
@@ -112,7 +112,8 @@ static void forge(const struct fixture *fixture, const struct forgery *forgery)
 
 static const struct forgery CONTROL = {.label = "control", UNFLAWED};
 
-/* Later initialisers override UNFLAWED's, which gcc and clang would warn about: so written out. */
+/* The fields are written out because gcc and clang warn when an initializer overrides one from
+ * UNFLAWED. */
 static const struct forgery FLAWED[] = {
     {.label = "expired",
      .san = ALICE,
@@ -232,7 +233,7 @@ static void flawed_client_certificates_are_refused(void **state)
     }
 }
 
-/* OpenSSL would not even load such a certificate to present it; another library might. */
+/* OpenSSL cannot load such a certificate to present it, but another library might. */
 static void a_certificate_with_its_san_twice_is_nobody(void **state)
 {
     struct world *world = *state;
@@ -329,7 +330,8 @@ static int on_new_session(SSL *ssl, SSL_SESSION *session)
     return 0;
 }
 
-/* A plain OpenSSL client: 1 handshake done and one byte echoed, 0 refused. */
+/* Connects with a plain OpenSSL client. Returns 1 if the handshake succeeds and one byte is echoed,
+ * and 0 if the server rejects the client. */
 static int raw_try(struct world *world, SSL_CTX *ctx, SSL_SESSION *resume,
                    SSL_SESSION **ret_session)
 {
@@ -394,7 +396,7 @@ static SSL_CTX *raw_ctx(const struct world *world, const char *file)
     return ctx;
 }
 
-/* A session of an authenticated client must not open the door for one without certificate. */
+/* A client without a certificate must not be able to resume an authenticated client's session. */
 static void no_session_can_be_resumed(void **state)
 {
     struct world *world = *state;
@@ -404,7 +406,7 @@ static void no_session_can_be_resumed(void **state)
     SSL_SESSION *second = NULL;
     session_count = 0;
     assert_int_equal(raw_try(world, with, NULL, &first), 1);
-    assert_int_equal(session_count, 0); /* no ticket came */
+    assert_int_equal(session_count, 0); /* no session ticket was issued */
     assert_int_equal(raw_try(world, without, first, &second), 0);
     SSL_SESSION_free(second);
     assert_int_equal(raw_try(world, with, first, &second), 1); /* a full handshake */

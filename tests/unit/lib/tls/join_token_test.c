@@ -1,4 +1,4 @@
-/* Join tokens: what opens, and what does not. */
+/* Tests the format and verification of join tokens. */
 #include "lib/tls/join_token.h"
 
 #include <setjmp.h>

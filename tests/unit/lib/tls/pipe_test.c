@@ -1,4 +1,4 @@
-/* Against a server in memory, whose certificate only we can vouch for. */
+/* Tests the TLS pipe against an in-memory server with a self-signed certificate. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -25,7 +25,7 @@ static void add_name(X509 *certificate, const char *names)
     X509_EXTENSION_free(extension);
 }
 
-/* ret_pem: its certificate; NULL: not asked for. */
+/* Creates a server. Appends its certificate to `ret_pem` unless that is NULL. */
 static SSL *server_new(struct tt_buf *ret_pem)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
@@ -59,7 +59,7 @@ static SSL *server_new(struct tt_buf *ret_pem)
     return ssl;
 }
 
-/* Gives the server what was sent; what it says into reply. */
+/* Feeds `received` to the server and appends its output to `reply`. */
 static void serve(SSL *server, struct tt_str received, struct tt_buf *reply)
 {
     char text[256];
@@ -76,7 +76,8 @@ static void serve(SSL *server, struct tt_str received, struct tt_buf *reply)
     }
 }
 
-/* What comes of a talk: TT_OK with the answer, or why there is none. */
+/* Runs one exchange and frees `server`. Returns TT_OK if the response arrived, and otherwise the
+ * error. */
 static int talk(SSL *server, const struct tt_tls_pipe_config *config)
 {
     struct tt_tls_pipe *tls = NULL;
@@ -116,7 +117,7 @@ static void a_server_that_must_be_known_shows_its_name_and_who_signed_it(void **
     config.ca_pem = tt_buf_view(&pem);
     config.server_name = "hook.live.svc";
     assert_int_equal(talk(known, &config), TT_OK);
-    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS); /* the same name, another key */
+    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS); /* same name, different key */
     tt_buf_reset(&pem);
     SSL *other = server_new(&pem);
     config.ca_pem = tt_buf_view(&pem);

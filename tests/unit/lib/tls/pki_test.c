@@ -1,4 +1,4 @@
-/* The certificate authority: what it signs, and what it refuses to. */
+/* Tests what the CA signs and what it rejects. */
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
@@ -100,8 +100,8 @@ static void info_reads_back_what_was_issued(void **state)
     assert_true(renew_ms < now_ms() + 17 * (uint64_t)HOUR_MS);
 }
 
-/* Generation after generation: as long as before, looked at often enough, never longer than a day,
- * of users 90. */
+/* A renewed certificate keeps the lifetime of its predecessor, up to one day (90 days for users),
+ * and expiry is checked often enough. */
 static void a_short_life_is_kept(void **state)
 {
     (void)state;
@@ -115,13 +115,13 @@ static void a_short_life_is_kept(void **state)
     assert_int_equal(tt_pki_look_every_ms(&identity), 10000);
     identity.not_after_ms = now + 365 * 24 * (uint64_t)HOUR_MS;
     assert_int_equal(tt_pki_successor_s(&identity), 24 * 3600);
-    identity.role = TT_IDENTITY_SITE; /* two thirds are left, should it be cut off */
+    identity.role = TT_IDENTITY_SITE; /* renews with two thirds left, to survive outages */
     identity.not_after_ms = now + TT_PKI_SITE_VALIDITY_S * (uint64_t)1000;
     assert_int_equal(tt_pki_renew_at_ms(&identity), now + 30 * 24 * (uint64_t)HOUR_MS);
     identity.not_after_ms = now + 365 * 24 * (uint64_t)HOUR_MS;
-    identity.role = TT_IDENTITY_USER; /* the link of a site may stand still for weeks */
+    identity.role = TT_IDENTITY_USER; /* a site agent can be offline for weeks */
     assert_int_equal(tt_pki_successor_s(&identity), TT_PKI_SITE_VALIDITY_S);
-    identity.not_after_ms = now - 1; /* ended: the shortest, not an overflow */
+    identity.not_after_ms = now - 1; /* expired: the minimum, with no overflow */
     assert_int_equal(tt_pki_successor_s(&identity), 1);
 }
 
@@ -144,12 +144,13 @@ static void a_certificate_never_outlives_its_ca(void **state)
     tt_pki_ca_free(ca);
 }
 
-/* One authority ends, another follows: the life that the first one's end cut is not for ever. */
+/* A lifetime that was shortened by the CA's expiry is restored when a successor CA renews the
+ * certificate. */
 static void a_life_that_was_cut_comes_back(void **state)
 {
     struct fixture *fixture = *state;
     static const struct {
-        uint64_t validity_s; /* asked for, under an authority with an hour left */
+        uint64_t validity_s; /* requested from a CA with one hour left */
         uint64_t successor_s;
     } cases[] = {{0, 24 * 3600}, {7200, 7200}, {365 * 24 * 3600, 24 * 3600}, {10, 10}};
     struct tt_pki_ca *ending = NULL;
@@ -177,7 +178,7 @@ static void a_life_that_was_cut_comes_back(void **state)
         fixture_must(
             tt_pki_reissue(fixture->ca, tt_buf_view(&cut), &subject, now_ms(), &again, &err), &err);
         fixture_must(tt_pki_cert_info(tt_buf_view(&again), &info, &err), &err);
-        assert_int_equal(info.identity.meant_s, 0); /* it has what it was to have */
+        assert_int_equal(info.identity.meant_s, 0); /* it has its full intended lifetime */
         assert_int_equal(tt_pki_successor_s(&info.identity), cases[i].successor_s);
     }
     tt_pki_ca_free(ending);
@@ -202,7 +203,7 @@ static void a_ca_survives_its_files_and_keeps_its_key_private(void **state)
     assert_int_equal(stat(key, &st), 0);
     assert_int_equal(st.st_mode & 0777, 0600);
     tt_pki_ca_free(ca);
-    ca = NULL; /* a leaf is no CA */
+    ca = NULL; /* a leaf certificate is not a CA */
     assert_int_equal(tt_pki_ca_load(fixture_path(fixture, "server.crt", cert),
                                     fixture_path(fixture, "server.key", key), &ca, NULL),
                      TT_EINVALID);
@@ -253,7 +254,8 @@ static struct tt_str csr_text(X509_REQ *csr, BIO **ret_bio)
     return tt_str(text, (size_t)size);
 }
 
-/* A request that asks to be a server and a CA, and has a subject of its own. */
+/* Returns a CSR that requests a server identity, CA status and its own subject. If `sign` is false,
+ * a different key signs it. */
 static X509_REQ *greedy_csr(EVP_PKEY *key, bool sign)
 {
     X509_REQ *csr = X509_REQ_new();

@@ -1,9 +1,9 @@
-/* Which certificates a revocation covers, and how operators name them. */
+/* Tests which certificates a revocation covers, and how operators specify identities. */
 #include "lib/tls/revocation.h"
 
 #include "tests/unit/lib/tls/fixture.h"
 
-static const char STORE[] = "s2"; /* whose revisions count now; "s1" was before it */
+static const char STORE[] = "s2"; /* the current store; "s1" preceded it */
 
 static struct tt_peer_identity holder(const char *store, uint64_t revision)
 {
@@ -36,7 +36,7 @@ static void an_identity_covers_what_was_issued_at_earlier_revisions(void **state
     struct tt_peer_identity since = holder(STORE, 50);
     assert_true(covers(STORE, &before));
     assert_false(covers(STORE, &since));
-    assert_true(covers("", &before)); /* a row that names no store is of the present one */
+    assert_true(covers("", &before)); /* a row without a store means the current one */
     assert_false(covers("", &since));
     before.name[1] = '2';
     assert_false(covers(STORE, &before));
@@ -45,7 +45,7 @@ static void an_identity_covers_what_was_issued_at_earlier_revisions(void **state
     assert_false(covers(STORE, &before));
 }
 
-/* Whatever it says about the time: the clock that said it may have been anywhere. */
+/* The issue time is irrelevant, because the issuer's clock may have been wrong. */
 static void a_certificate_that_shows_no_revision_never_outlives_a_revocation(void **state)
 {
     (void)state;
@@ -64,13 +64,13 @@ static void revisions_of_two_stores_are_not_compared(void **state)
 {
     (void)state;
     struct tt_peer_identity former = holder("s1", 99);
-    assert_true(covers(STORE, &former)); /* revoked since the recovery */
-    assert_false(covers("s1", &former)); /* let in again before it */
+    assert_true(covers(STORE, &former)); /* revoked after the recovery */
+    assert_false(covers("s1", &former)); /* readmitted before the recovery */
     former.issued_revision = 49;
     assert_true(covers("s1", &former));
     struct tt_peer_identity present = holder(STORE, 1);
-    assert_false(covers("s1", &present)); /* let in again since */
-    assert_true(covers("s0", &former));   /* two recoveries: who knows */
+    assert_false(covers("s1", &present)); /* readmitted after the recovery */
+    assert_true(covers("s0", &former));   /* two recoveries: order unknown, so revoked */
 }
 
 #define CLUSTER  "0a1b2c3d-0001-4001"
@@ -78,8 +78,8 @@ static void revisions_of_two_stores_are_not_compared(void **state)
 #define MADE     "-5e6f7a8b-0003-4003"
 #define ANEW     "-5e6f7a8b-0004-4004"
 
-/* An agent's list may be older than the restore, so that no store is known to be the present one.
- */
+/* An agent's list can predate a restore, in which case the agent does not know the current
+ * store. */
 static void without_a_present_store_later_revisions_of_a_restored_one_count(void **state)
 {
     (void)state;
@@ -87,13 +87,13 @@ static void without_a_present_store_later_revisions_of_a_restored_one_count(void
     struct tt_peer_identity identity = holder(RESTORED MADE, 1000);
     assert_false(tt_revocation_covers(&agent, "", &identity));
     assert_true(tt_revocation_covers(&agent, CLUSTER MADE, &identity));
-    identity.issued_revision = 49; /* of the store before */
+    identity.issued_revision = 49; /* issued by the previous store */
     assert_true(tt_revocation_covers(&agent, "", &identity));
     identity = holder(CLUSTER MADE, 50);
     assert_false(tt_revocation_covers(&agent, "", &identity));
     identity.issued_revision = 49;
     assert_true(tt_revocation_covers(&agent, "", &identity));
-    identity = holder(CLUSTER ANEW, 1000); /* begun at 1: its revisions say nothing */
+    identity = holder(CLUSTER ANEW, 1000); /* restarted at 1: revisions are not comparable */
     assert_true(tt_revocation_covers(&agent, "", &identity));
     identity = holder("", 0);
     assert_true(tt_revocation_covers(&agent, "", &identity));

@@ -1,4 +1,4 @@
-/* Sealing: what comes back, what must not. */
+/* Tests encryption at rest: round trips, tamper detection and key handling. */
 #include "lib/tls/seal.h"
 
 #include <setjmp.h>
@@ -22,7 +22,7 @@ static const struct tt_str PLAIN = {"correct horse battery staple", 28};
 
 struct world {
     char dir[256];
-    char path[4][288]; /* two root keys, a salt, spare */
+    char path[4][288]; /* two root keys, a salt and a scratch file */
     struct tt_seal_ring *ring;
 };
 
@@ -142,7 +142,7 @@ static void rotation_rewraps_and_then_needs_only_the_new_key(void **state)
     assert_int_equal(tt_seal_root_create(world->path[1], NULL), 0);
     assert_int_equal(tt_seal_ring_add_file(world->ring, world->path[1], NULL), 0);
     assert_int_not_equal(tt_seal_ring_active_id(world->ring), old_id);
-    assert_unseals(world->ring, &sealed); /* the old key still opens */
+    assert_unseals(world->ring, &sealed); /* the old key still decrypts */
     assert_int_equal(tt_seal_rewrap(world->ring, NAME, tt_buf_view(&sealed), &rewrapped, NULL), 0);
     assert_true(tt_seal_key_id(tt_buf_view(&rewrapped), &id));
     assert_int_equal(id, tt_seal_ring_active_id(world->ring));
@@ -161,7 +161,7 @@ static void a_passphrase_and_its_salt_give_the_same_key_everywhere(void **state)
     TT_AUTO(tt_seal_ring) a = tt_seal_ring_new();
     TT_AUTO(tt_seal_ring) b = tt_seal_ring_new();
     TT_AUTO(tt_seal_ring) c = tt_seal_ring_new();
-    /* A salt that is made by the way would be another key on each server. */
+    /* The salt must not be created implicitly, or each server would derive a different key. */
     assert_int_not_equal(tt_seal_ring_add_passphrase(a, passphrase, world->path[2], NULL), 0);
     assert_false(tt_path_exists(world->path[2]));
     assert_int_equal(tt_seal_salt_create(world->path[2], NULL), 0);

@@ -1,4 +1,4 @@
-/* The TLS stream over real sockets: what a user of it relies on. */
+/* Tests the guarantees of the TLS stream over real sockets. */
 #include <arpa/inet.h>
 #include <unistd.h>
 
@@ -40,7 +40,7 @@ static void close_delivers_what_was_queued(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    static char bytes[900000]; /* more than the sockets' buffers take at once */
+    static char bytes[900000]; /* larger than the socket buffers */
     memset(bytes, 'x', sizeof bytes);
     pair_connect(&pair, &world->door, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
@@ -55,7 +55,7 @@ static void close_delivers_what_was_queued(void **state)
 
 struct slice {
     struct pair *pair;
-    size_t size_wanted; /* received so far by the server */
+    size_t size_wanted; /* total bytes that the server must receive */
     uint64_t until_ms;  /* monotonic */
 };
 
@@ -70,7 +70,8 @@ static bool slice_time_is_up(void *ctx)
     return tt_clock_ms(tt_clock_real()) >= ((struct slice *)ctx)->until_ms;
 }
 
-/* The reader takes longer in all than a closing side waits for one that is dead. */
+/* Reading takes longer in total than the timeout after which a closing side abandons a dead
+ * peer. */
 static void a_slow_reader_gets_everything_after_close(void **state)
 {
     enum { SIZE = 24 << 20, SLICE = 2 << 20, PAUSE_MS = 250 };
@@ -142,11 +143,11 @@ static void a_full_queue_refuses_and_then_says_when_it_has_room(void **state)
     assert_true(fixture_turn_until(&world->fixture, is_stuck, &pair));
     tt_tls_stream_pause(pair.server.stream, true);
     size_t sent = 1;
-    for (bool stuck = false; !stuck;) { /* until neither socket nor queue takes more */
+    for (bool stuck = false; !stuck;) { /* until the socket and the queue are full */
         size_t queued = tt_tls_stream_queued(pair.client.stream);
         bool taken = tt_tls_stream_write(pair.client.stream, tt_str(bytes, sizeof bytes)) == 0;
         sent += taken ? sizeof bytes : 0;
-        assert_true(sent < (size_t)256 << 20); /* far more than the sockets hold */
+        assert_true(sent < (size_t)256 << 20); /* far more than the socket buffers hold */
         tt_tls_stream_flush(pair.client.stream);
         (void)uv_run(tt_loop_uv(world->fixture.loop), UV_RUN_ONCE);
         stuck = !taken && tt_tls_stream_queued(pair.client.stream) == queued;
@@ -219,13 +220,13 @@ static void a_refused_connection_is_told_once_through_closed(void **state)
     tt_err_init(&err);
     struct tt_tls_stream_config config = end_config(&pair.client, world->client_tls);
     fixture_must(tt_tls_stream_connect(&config, "127.0.0.1", 1, &pair.client.stream, &err), &err);
-    assert_false(pair.client.closed); /* never within the call */
+    assert_false(pair.client.closed); /* never completes synchronously */
     assert_true(fixture_turn_until(&world->fixture, client_has_closed, &pair));
     assert_true(pair.client.failed);
     assert_non_null(strstr(pair.client.error, "127.0.0.1:1"));
 }
 
-/* A listening socket nobody accepts from: TCP connects, TLS never answers. */
+/* The listener never accepts, so TCP connects but the TLS handshake gets no response. */
 static void a_silent_peer_times_out(void **state)
 {
     struct world *world = *state;

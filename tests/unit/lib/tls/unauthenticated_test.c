@@ -32,7 +32,7 @@ static void down(struct hall *hall)
     tt_strangers_free(hall->strangers);
 }
 
-/* Returns who went, -1: nobody. */
+/* Adds the connection in `slot` and returns the slot of the evicted connection, or -1. */
 static int come(struct hall *hall, size_t who, const char *remote)
 {
     struct tt_stranger *leaver = tt_strangers_add(hall->strangers, &hall->all[who], remote);
@@ -46,7 +46,7 @@ static void the_largest_crowd_makes_room(void **state)
     up(&hall);
     assert_int_equal(come(&hall, 0, "10.0.0.1:1"), -1);
     assert_int_equal(come(&hall, 1, "10.0.0.2:1"), -1);
-    for (size_t i = 2; i < MAX; i++) { /* one host, many addresses of its network */
+    for (size_t i = 2; i < MAX; i++) { /* one host using many addresses of its /64 */
         char remote[TT_REMOTE_SIZE];
         (void)snprintf(remote, sizeof remote, "[2001:db8:0:1::%zx]:77", i);
         assert_int_equal(come(&hall, i, remote), -1);
@@ -55,7 +55,7 @@ static void the_largest_crowd_makes_room(void **state)
     tt_stranger_progress(&hall.all[3]);
     assert_int_equal(come(&hall, MAX + 1, "[2001:db8:0:1:5::]:1"), 4);
     assert_int_equal(tt_strangers_count(hall.strangers), MAX);
-    tt_stranger_remove(&hall.all[50]); /* it is known now */
+    tt_stranger_remove(&hall.all[50]); /* it has authenticated */
     assert_int_equal(come(&hall, MAX + 2, "10.0.0.4:1"), -1);
     down(&hall);
 }
@@ -85,7 +85,7 @@ static void who_never_said_a_word_goes_first(void **state)
         (void)(i == 20 || tt_stranger_may_step(&hall.all[i], i));
     }
     assert_int_equal(come(&hall, MAX, "10.0.0.1:1"), 20);
-    assert_int_equal(come(&hall, MAX + 1, "10.0.0.2:1"), 0); /* not who has just come */
+    assert_int_equal(come(&hall, MAX + 1, "10.0.0.2:1"), 0); /* the newest connection is spared */
     down(&hall);
 }
 
@@ -113,7 +113,7 @@ static void handshakes_leave_time_for_others(void **state)
     assert_in_range(steps, 1, 10);
     assert_true(tt_stranger_may_step(&hall.all[0], 2));
     tt_stranger_remove(&hall.all[1]);
-    assert_true(tt_stranger_may_step(&hall.all[1], 1)); /* nobody's pace */
+    assert_true(tt_stranger_may_step(&hall.all[1], 1)); /* untracked connections are not throttled */
     down(&hall);
 }
 

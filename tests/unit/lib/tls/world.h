@@ -1,7 +1,8 @@
-/* Where most TLS tests take place: certificates, a listening door, contexts for both of its sides.
+/* Provides the setup of most TLS tests: certificates, an acceptor, and server and client contexts.
  *
- * Ownership: world_up and world_down are a test's setup and teardown. Thread: the test's.
- * Errors: assertions. */
+ * Ownership: world_up and world_down are a test's setup and teardown.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_LIB_TLS_WORLD_H
 #define TESTS_UNIT_LIB_TLS_WORLD_H
 

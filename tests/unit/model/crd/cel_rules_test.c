@@ -1,4 +1,5 @@
-/* Rules in CEL of users' kinds: what they say of values and changes, and which are refused. */
+/* Tests CEL validation rules of custom resources: evaluation on create and update, and rejection of
+ * invalid rules. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -46,7 +47,7 @@ static void assert_cause(const struct tt_issues *causes, const char *wanted, con
     }
 }
 
-/* The rules of .spec, whose fields are a number, a list with keys, one without, and a map. */
+/* A schema with `rules` on .spec, whose fields are two numbers, a keyed list and a map. */
 #define SPEC(rules)                                                                                \
     "{\"type\":\"object\",\"properties\":{\"spec\":{\"type\":\"object\","                          \
     "\"x-kubernetes-validations\":[" rules "],\"properties\":{\"n\":{\"type\":\"integer\","        \
@@ -61,7 +62,7 @@ static void assert_cause(const struct tt_issues *causes, const char *wanted, con
 static void rules_hold_for_values_and_changes(void **state)
 {
     static const struct {
-        const char *rules, *old, *now, *cause; /* of spec; cause "": it is fine */
+        const char *rules, *old, *now, *cause; /* for .spec; cause is "" if valid */
     } cases[] = {
         {"{\"rule\":\"self.n <= self.max__dash__n\"}", NULL, "{\"n\":1,\"max-n\":2}", ""},
         {"{\"rule\":\"self.n <= self.max__dash__n\"}", NULL, "{\"n\":3,\"max-n\":2}",
@@ -78,7 +79,7 @@ static void rules_hold_for_values_and_changes(void **state)
         {"", "{\"n\":3}", "{\"n\":2}", "spec.n: Invalid value: \"integer\": failed rule: self >= "},
         {"", "{\"n\":3}", "{\"n\":4}", ""},
         {"", NULL, "{\"n\":2}", ""},
-        {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":5}", ""}, /* it was so before */
+        {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":5}", ""}, /* unchanged value: ratcheted */
         {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":6}", "failed rule"},
         {"{\"rule\":\"oldSelf.hasValue() || self.n == 1\",\"optionalOldSelf\":true}", NULL,
          "{\"n\":2}", "failed rule"},
@@ -89,7 +90,7 @@ static void rules_hold_for_values_and_changes(void **state)
          "\"port\":4}]}",
          "spec.hosts[2].port: Invalid value: \"integer\": it stays"},
         {"", NULL, "{\"tags\":{\"a\":\"12\",\"b\":\"123\"}}", "spec.tags[b]: Invalid value: "},
-        {"{\"rule\":\"duration(self.n) == 1\"}", NULL, "{\"n\":3}", ""}, /* a Warning told of it */
+        {"{\"rule\":\"duration(self.n) == 1\"}", NULL, "{\"n\":3}", ""}, /* unsupported: skipped, with an earlier warning */
     };
     struct tt_arena *arena = *state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -109,7 +110,7 @@ static void rules_hold_for_values_and_changes(void **state)
     }
 }
 
-/* Each alone would be fine. */
+/* Each item is within the budget on its own. */
 static void all_rules_share_one_budget(void **state)
 {
     struct tt_arena *arena = *state;
@@ -127,14 +128,14 @@ static void all_rules_share_one_budget(void **state)
     schema_rules_judge(&causes, &rules, schema,
                        parse(arena, "[\"a\",\"b\",\"c\",\"d\",\"e\",\"f\",\"g\",\"h\"]"), NULL,
                        &work);
-    assert_int_equal(causes.count, 1); /* the first that finds no steps left ends it */
+    assert_int_equal(causes.count, 1); /* stops at the first rule over budget */
     assert_cause(&causes, "running out of cost budget", "budget");
 }
 
 static void rules_that_cannot_be_meant_are_refused(void **state)
 {
     static const struct {
-        const char *rules, *cause; /* of spec; cause "": it is taken */
+        const char *rules, *cause; /* for .spec; cause is "" if accepted */
     } cases[] = {
         {"{\"rule\":\"self.n == 1 && has(self.hosts)\"}", ""},
         {"{\"rule\":\"duration(self.n) == 1\"}", ""},
@@ -153,7 +154,7 @@ static void rules_that_cannot_be_meant_are_refused(void **state)
         {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".tags['a.b'\"}", "must be a valid path"},
         {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".tags['a.b']x\"}", "must be a valid path"},
         {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".n.\"}", "must be a valid path"},
-        {"{\"rule\":\"self.n ==\\n1\",\"message\":\"it is 1\\n\"}", ""}, /* as YAML's | has it */
+        {"{\"rule\":\"self.n ==\\n1\",\"message\":\"it is 1\\n\"}", ""}, /* trailing newline, as from a YAML block */
         {"{\"rule\":\"self.n == 1\",\"message\":\"it\\nis 1\"}", "must not contain line breaks"},
         {"{\"rule\":\"self.n == 1\",\"optionalOldSelf\":true}", "oldSelf is not used"},
         {"{\"rule\":\"self.n ==\\n1\"}", "message must be specified"},

@@ -1,5 +1,5 @@
-/* Kinds that users define: what is refused, and how objects of them are defaulted, pruned, checked
- * and shown. */
+/* Tests CustomResourceDefinitions: their validation, and the defaulting, pruning, validation and
+ * display of their objects. */
 #include "tests/unit/model/fixture.h"
 
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "model/render/openapi.h"
 #include "model/render/table.h"
 
-/* version: more members of the only version. */
+/* `version` holds additional JSON members of the only version. */
 #define DEFINITION(name, names, schema, version)                                                   \
     "{\"kind\":\"CustomResourceDefinition\",\"apiVersion\":\"apiextensions.k8s.io/v1\","           \
     "\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"group\":\"example.com\",\"scope\":"          \
@@ -171,7 +171,7 @@ static void definitions_that_cannot_be_served_are_refused(void **state)
     }
 }
 
-/* Each alone is harmless; together they would take minutes. */
+/* Each item is cheap to validate, but all together would take minutes. */
 static void no_schema_holds_up_a_check(void **state)
 {
     struct fixture *f = *state;
@@ -212,7 +212,7 @@ static void a_name_belongs_to_the_older_definition(void **state)
     assert_true(tt_kinds_defined(kinds, TT_STR("others.example.com"), &problem));
     assert_non_null(strstr(problem, "crontabs.example.com"));
     assert_null(tt_kinds_resource(kinds, TT_STR("example.com"), TT_STR("v1"), TT_STR("others")));
-    tt_registry_define(f->registry, &all[1], 1, 3); /* the older one is gone */
+    tt_registry_define(f->registry, &all[1], 1, 3); /* the older definition is deleted */
     struct tt_kinds *next = tt_registry_get(f->registry);
     assert_non_null(tt_kinds_resource(next, TT_STR("example.com"), TT_STR("v1"), TT_STR("others")));
     assert_null(tt_kinds_resource(next, TT_STR("example.com"), TT_STR("v1"), TT_STR("crontabs")));
@@ -276,7 +276,7 @@ static void what_was_stored_before_shows_new_defaults(void **state)
     assert_true(tt_str_ends(text, TT_STR("\"mode\":\"slow\",\"replicas\":3}}")));
     assert_true(tt_str_starts(tt_str_skip(text, splice), TT_STR("\"name\"")));
     text = tt_object_text(crontab(f), f->arena, tt_str_c(stored), 8, &splice);
-    assert_ptr_equal(text.ptr, stored); /* the definition was there: it says all */
+    assert_ptr_equal(text.ptr, stored); /* newer than the definition: nothing to default */
 }
 
 static void what_other_versions_are_stays_here(void **state)
@@ -305,7 +305,8 @@ static void what_other_versions_are_stays_here(void **state)
     }
 }
 
-/* Whoever writes a status leaves the spec alone: what that lacks, the definition fills in. */
+/* A status update leaves the spec unchanged, so validation must apply the defaults that the stored
+ * spec lacks. */
 static void a_status_counts_on_defaults_that_came_later(void **state)
 {
     static const char definition[] =

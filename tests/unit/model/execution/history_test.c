@@ -1,4 +1,4 @@
-/* What a row of the history leaves out is told all the same. */
+/* Tests that reading a history restores the data that its rows omit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include "model/execution/journal.h"
 
-/* Of an execution that started with [7]. */
+/* An Execution with the input [7]. */
 static const char execution[] =
     "{\"metadata\":{\"name\":\"e\",\"uid\":\"u\"},\"spec\":{\"stateMachine\":\"m\",\"input\":[7]}}";
 
@@ -88,7 +88,7 @@ static void the_first_input_is_that_of_the_object(void **state)
     const struct tt_asl_outcome now = {.events = events, .event_count = 4};
     assert_true(tt_journal_step(&b->journal, &now));
     struct tt_str row = tt_buf_view(tt_journal_row(&b->journal));
-    assert_true(tt_str_find_str(row, TT_STR("[7]")) < 0); /* once for all */
+    assert_true(tt_str_find_str(row, TT_STR("[7]")) < 0); /* the input is stored only in the object */
     assert_int_equal(tell(b, row), TT_OK);
     assert_told(b,
                 "{\"id\":1,\"previous\":0,\"timeMs\":5000,\"type\":\"ExecutionStarted\",\"key\":"
@@ -100,7 +100,7 @@ static void the_first_input_is_that_of_the_object(void **state)
                 "{\"id\":4,\"previous\":3,\"timeMs\":5000,\"type\":\"ParallelStateStarted\"}");
 }
 
-/* As they were written before ADR 0135. */
+/* Uses the row format from before ADR 0135. */
 static void rows_of_old_speak_for_themselves(void **state)
 {
     struct bench *b = *state;
@@ -115,7 +115,7 @@ static void rows_of_old_speak_for_themselves(void **state)
     assert_int_equal(tell(b, TT_STR("{\"event\":[]}")), TT_ECORRUPT);
 }
 
-/* The ids on a page of two rows, and where the next one begins. */
+/* Asserts the event IDs on a page over two rows, and the start of the next page. */
 static void assert_page(struct bench *b, struct tt_journal_page page, const char *wanted)
 {
     static const char *const rows[] = {
@@ -148,13 +148,13 @@ static void a_history_is_read_page_by_page(void **state)
     struct bench *b = *state;
     struct tt_journal_page page = {.count_max = 3, .size_max = SIZE_MAX};
     assert_page(b, page, "3 4 5 then 7");
-    page.from = 6; /* it was not kept */
+    page.from = 6; /* an ID that was not stored */
     assert_page(b, page, "7 then 0");
     page.is_reverse = true;
     assert_page(b, page, "5 4 3 then 0");
     page.from = 0;
     assert_page(b, page, "7 5 4 then 3");
-    page.size_max = 1; /* one always fits */
+    page.size_max = 1; /* one event always fits */
     assert_page(b, page, "7 then 5");
 }
 

@@ -1,12 +1,12 @@
-/* Which specs are refused and why: a file of cases in tests/golden/kinds for each kind. */
+/* Tests spec validation and its messages, with one file of cases per kind in tests/golden/kinds. */
 #include "tests/unit/model/fixture.h"
 
 #include "base/file.h"
 #include "model/object/object.h"
 
 static const struct {
-    const char *file;               /* below tests/golden/kinds */
-    const char *api_version, *kind; /* whose specs these are */
+    const char *file;               /* relative to tests/golden/kinds */
+    const char *api_version, *kind;
 } books[] = {
     {"policies.json", "networking.k8s.io/v1", "NetworkPolicy"},
     {"placements.json", "site.tutti.dev/v1", "Placement"},
@@ -38,7 +38,7 @@ static int check(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *
 
 static void check_case(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *golden)
 {
-    struct tt_str types = tt_json_mut_get_str(golden, "types"); /* what policies default to */
+    struct tt_str types = tt_json_mut_get_str(golden, "types"); /* expected default policyTypes */
     struct tt_str says = tt_json_mut_get_str(golden, "says");
     int r = check(f, kind, golden);
     if (says.len == 0) {

@@ -1,5 +1,5 @@
-/* The key layout: prefixes select exactly their objects, and a hostile name cannot leave its place.
- */
+/* Tests the key layout: prefixes select exactly their objects, and a malicious name cannot escape
+ * its prefix. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

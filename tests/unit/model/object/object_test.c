@@ -1,4 +1,5 @@
-/* Objects from body to stored form: decoding, defaults, preparing, validation. */
+/* Tests the path from request body to stored object: decoding, defaulting, preparation and
+ * validation. */
 #include "tests/unit/model/fixture.h"
 
 #include <time.h>
@@ -7,8 +8,8 @@
 
 enum {
     NOW_MS = 1767323045,
-    MANY = 30000,  /* names that fit into one object */
-    CPU_S_MAX = 2, /* of work that grows with them; that of each with each takes longer */
+    MANY = 30000,  /* keys that fit into one object */
+    CPU_S_MAX = 2, /* linear work fits; quadratic work does not */
 };
 
 static const struct tt_kind *kind_of(struct fixture *f, const char *api_version, const char *kind)
@@ -62,7 +63,7 @@ static const char *encoded(struct fixture *f, const struct tt_object *object, ui
     return f->buf.ptr;
 }
 
-/* True when a cause at this field starts with this message. */
+/* Reports whether a cause for `field` starts with `message`. */
 static bool has_cause(struct fixture *f, const char *field, const char *message)
 {
     for (size_t i = 0; i < f->issues.count; i++) {
@@ -206,7 +207,8 @@ static void a_full_deployment_passes_strict_validation_and_gets_defaults(void **
     }
 }
 
-/* As a pod tolerates a node in trouble: for so long, by how many entries. */
+/* Creates a pod with `tolerations` and asserts that it has `count` tolerations, each with
+ * tolerationSeconds equal to `seconds`. */
 static void assert_tolerated(struct fixture *f, const char *tolerations, const char *seconds,
                              size_t count)
 {
@@ -233,7 +235,7 @@ static void a_pod_tolerates_a_node_in_trouble_for_five_minutes(void **state)
 {
     struct fixture *f = *state;
     assert_tolerated(f, "", "300", 2);
-    assert_tolerated(f, "\"tolerations\":[{\"operator\":\"Exists\"}],", "-1", 1); /* for ever */
+    assert_tolerated(f, "\"tolerations\":[{\"operator\":\"Exists\"}],", "-1", 1); /* unlimited */
     assert_tolerated(f,
                      "\"tolerations\":[{\"key\":\"node.kubernetes.io/unreachable\",\"operator\":"
                      "\"Exists\",\"effect\":\"NoExecute\",\"tolerationSeconds\":300}],",
@@ -244,7 +246,7 @@ static void a_pod_tolerates_a_node_in_trouble_for_five_minutes(void **state)
                      "7", 1);
 }
 
-/* A default must not take the place of a zero that somebody wrote. */
+/* A default must not replace an explicit zero. */
 static void a_zero_that_means_something_stays(void **state)
 {
     struct fixture *f = *state;
@@ -360,7 +362,7 @@ static void string_data_of_a_secret_becomes_data(void **state)
                            "\"data\":{\"a\":\"YQ==\",\"b\":\"YmI=\"},\"type\":\"Opaque\"}"));
 }
 
-/* ,"PREFIX0":VALUE,… MANY times, without the first comma. */
+/* Writes MANY comma-separated members "PREFIX00000":VALUE, "PREFIX00001":VALUE and so on. */
 static void write_names(struct tt_buf *text, const char *prefix, const char *value)
 {
     for (int i = 0; i < MANY; i++) {
@@ -479,12 +481,13 @@ static void generation_follows_spec_and_only_spec(void **state)
     assert_int_equal(tt_json_mut_get_i64(scaled.root, "metadata.generation", 0), 2);
 }
 
-/* A node's agent says what became of its volumes: it gets no room for anything else. */
+/* A node's agent writes the status of its volumes and must not be able to store anything else
+ * there. */
 static void whoever_reports_about_a_volume_notes_nothing_beside_it(void **state)
 {
     static const struct {
-        const char *kind; /* of the object */
-        bool is_taken;    /* the annotation that comes with its status */
+        const char *kind;
+        bool is_taken;    /* the status update's annotation is stored */
     } cases[] = {{"PersistentVolume", false}, {"PersistentVolumeClaim", true}};
     struct fixture *f = *state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -541,7 +544,7 @@ static void immutable_fields_stay(void **state)
     assert_true(has_cause(f, "type", "Invalid value: \"other\": field is immutable"));
 }
 
-/* It was stored before there was a rule against it. */
+/* The spec was stored before validation rejected it. */
 static void a_placement_may_keep_the_spec_that_it_has(void **state)
 {
     static const char json[] =
@@ -563,7 +566,7 @@ static void a_placement_may_keep_the_spec_that_it_has(void **state)
     }
 }
 
-/* Names of pools could have dots once. */
+/* ServerPool names could contain dots in earlier versions. */
 static void an_object_may_keep_the_name_that_it_has(void **state)
 {
     static const char json[] =
@@ -578,7 +581,7 @@ static void an_object_may_keep_the_name_that_it_has(void **state)
                      TT_OK);
 }
 
-/* Versions of the language were not looked at once. */
+/* Earlier versions did not validate the definition's Version field. */
 static void a_state_machine_may_keep_the_definition_that_it_has(void **state)
 {
     static const char json[] =
@@ -600,7 +603,8 @@ static void a_state_machine_may_keep_the_definition_that_it_has(void **state)
     }
 }
 
-/* Another site begins the work anew, with as many replicas as it is told. */
+/* On failover, another site recreates the workload with the number of replicas that the Placement
+ * assigns. */
 static void lost_work_that_scales_itself_needs_a_count(void **state)
 {
     struct fixture *f = *state;
@@ -612,7 +616,7 @@ static void lost_work_that_scales_itself_needs_a_count(void **state)
     assert_int_equal(tt_object_validate(&placement, &f->issues, &f->err), TT_OK);
 }
 
-/* Sets were stored with such bounds before there was a rule against them. */
+/* DaemonSets were stored with these bounds before validation rejected them. */
 static void a_daemon_set_may_keep_the_bounds_that_it_has(void **state)
 {
     static const char json[] =
@@ -664,7 +668,7 @@ static void of_a_pod_only_a_few_fields_may_change(void **state)
     assert_true(has_cause(f, "spec", "Forbidden: pod updates may not change fields"));
 }
 
-/* The text is the one that an edited copy of the whole object gives. */
+/* The result must equal the encoding of a full copy of the object with the new status. */
 static void another_status_is_written_into_the_stored_form(void **state)
 {
     static const char *const statuses[] = {"{\"phase\":\"Pending\"}", "{\"phase\":\"Running\"}"};
@@ -673,7 +677,7 @@ static void another_status_is_written_into_the_stored_form(void **state)
     struct tt_object object = created(f, pod,
                                       "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"containers\":[{"
                                       "\"name\":\"c\",\"image\":\"\\\"i\\u0007\"}]}}");
-    (void)tt_json_remove_path(object.root, "status"); /* the first one is appended */
+    (void)tt_json_remove_path(object.root, "status"); /* the first status is appended */
     for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++) {
         TT_AUTO_BUF struct tt_buf text;
         yyjson_doc *before = NULL;

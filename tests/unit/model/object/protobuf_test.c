@@ -1,4 +1,4 @@
-/* Protobuf bodies as kubectl 1.32 sent them, and malformed ones. */
+/* Tests protobuf bodies captured from kubectl 1.32, and malformed ones. */
 #include "tests/unit/model/fixture.h"
 
 #include "base/rng.h"
@@ -87,9 +87,10 @@ static void a_deployment_of_kubectl_passes_strict_validation(void **state)
                             "Always"));
 }
 
-/* Cut between fields of the envelope it is a body of its own: of an object without content, or
- * without the encoding's name. Cut anywhere else it must not pass for one with less in it. */
-/* Some parts have a message on the wire where JSON has the value itself. */
+/* Note for every_truncation_is_rejected: a body truncated between envelope fields is still valid;
+ * it lacks the object's content or the encoding name. Any other truncation must be rejected instead
+ * of decoding as a smaller object. */
+/* Some fields are wrapper messages in protobuf but plain values in JSON. */
 static void a_definition_of_a_client_library_becomes_json(void **state)
 {
     assert_json(
@@ -141,13 +142,13 @@ static void every_truncation_is_refused(void **state)
     }
 }
 
-/* The length of the whole fits, that of a part does not. */
+/* The outer length is correct, but a nested field is truncated. */
 static void a_part_that_is_cut_off_is_refused(void **state)
 {
     static const char *const bodies[] = {
-        /* the value of a map entry: data {"a": cut} */
+        /* The value of a map entry in data is truncated. */
         "6b3873000a0f0a0276311209436f6e6669674d6170120812060a0161120562",
-        /* the seconds of a time: metadata.deletionTimestamp {1: cut} */
+        /* The seconds of metadata.deletionTimestamp are truncated. */
         "6b3873000a0f0a0276311209436f6e6669674d617012060a044a020880",
     };
     for (size_t i = 0; i < sizeof bodies / sizeof bodies[0]; i++) {

@@ -1,8 +1,8 @@
-/* When others may rely on an object, and what is missing until then. */
+/* Tests when an object counts as ready, and the reason that is reported until then. */
 #include "model/object/ready.h"
 #include "tests/unit/model/fixture.h"
 
-/* missing: what is not there yet; "" when it is ready. */
+/* Asserts the reason why the object is not ready. `missing` is "" for a ready object. */
 static void expect(const char *group, const char *kind, const char *json, const char *missing)
 {
     char text[TT_MISSING_SIZE];
@@ -71,14 +71,14 @@ static void a_site_is_ready_when_it_is_heard(void **state)
     expect("infra.tutti.dev", "Server", old, "the change has not been seen yet");
 }
 
-/* Whether its schema says that somebody tells how it is. */
+/* Reports whether the kind's schema has status.conditions. */
 static bool has_conditions(const struct tt_kind *kind)
 {
     const struct tt_field *status = tt_type_field(kind->type, TT_STR("status"));
     return status != NULL && tt_type_field(status->type, TT_STR("conditions")) != NULL;
 }
 
-/* A kind that waits for a condition that nobody writes would have its stack rolled back. */
+/* Waiting for a condition that no controller sets would cause the object's Stack to roll back. */
 static void only_kinds_with_conditions_are_waited_for(void **state)
 {
     struct fixture *f = *state;

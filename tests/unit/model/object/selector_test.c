@@ -1,4 +1,4 @@
-/* Label and field selectors: what parses, what matches. */
+/* Tests parsing and matching of label and field selectors. */
 #include "tests/unit/model/fixture.h"
 
 #include "model/object/selector.h"

@@ -1,4 +1,5 @@
-/* Objects that are stored in other words than their clients use, and versions beside each other. */
+/* Tests kinds that are stored under a different API version than clients use, and objects that
+ * store several versions side by side. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -37,7 +38,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* What is stored of a body; in the arena. */
+/* Returns the stored form of a request body, allocated in the arena. */
 static struct tt_str store(struct fixture *f, const struct tt_kind *kind, const char *json,
                            uint32_t *ret_splice)
 {
@@ -99,14 +100,14 @@ static void what_v1_has_no_words_for_is_kept(void **state)
     struct tt_str read = tt_object_text(v1, f->arena, TT_STR(scaler), 0, &splice);
     assert_non_null(strstr(read.ptr, "\"targetCPUUtilizationPercentage\":70"));
     assert_null(strstr(read.ptr, "\"metrics\":["));
-    /* Written back as it was read. */
+    /* Writes the object back unchanged. */
     struct tt_str again = store(f, v1, read.ptr, &splice);
     assert_non_null(strstr(again.ptr, "\"averageUtilization\":70"));
     assert_non_null(strstr(again.ptr, "\"averageValue\":\"1Gi\""));
     assert_null(strstr(again.ptr, "autoscaling.alpha.kubernetes.io"));
 }
 
-/* The annotations that hold parts of the spec meanwhile are not for those who only report. */
+/* A status update must not change the annotations that temporarily hold parts of the spec. */
 static void a_status_in_other_words_leaves_the_spec_alone(void **state)
 {
     struct fixture *f = *state;
@@ -148,7 +149,7 @@ static void selectors_use_the_words_of_their_dialect(void **state)
                      TT_OK);
     assert_int_equal(tt_field_selector_stored(f->arena, selector, home, &selector, NULL), TT_OK);
     assert_true(tt_field_selector_match(selector, yyjson_doc_get_root(doc)));
-    /* Who reports it has two places in v1. */
+    /* In v1, the reporter can be in either of two fields. */
     assert_int_equal(tt_field_selector_parse(f->arena, TT_STR("source=me"), &selector, NULL),
                      TT_OK);
     assert_true(tt_field_selector_match(selector, yyjson_doc_get_root(doc)));

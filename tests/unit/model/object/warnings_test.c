@@ -1,4 +1,4 @@
-/* What a pod asks for and does not get yet is said; what it gets is not. */
+/* Tests that unsupported fields produce warnings and supported fields do not. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 #include "model/object/warnings.h"
 
-/* The advice on an object, one a line. */
+/* Writes the warnings for an object to `text`, one per line. */
 static void advise(const char *api_version, const char *kind, const char *json, struct tt_buf *text)
 {
     struct tt_registry *registry = NULL;

@@ -1,4 +1,4 @@
-/* Patches: the cases of tests/golden/kinds/patches.json, and bounds. */
+/* Tests patches against tests/golden/kinds/patches.json, and their limits. */
 #include "tests/unit/model/fixture.h"
 
 #include "base/file.h"
@@ -20,7 +20,7 @@ static enum tt_patch_type type_of(struct tt_str name)
                                               : TT_PATCH_STRATEGIC;
 }
 
-/* 0 when the case came out as written. */
+/* Runs a golden case. Returns 0 if the result is as expected. */
 static int run_case(struct fixture *f, yyjson_mut_val *golden)
 {
     struct tt_str api = tt_json_mut_get_str(golden, "apiVersion");

@@ -1,5 +1,5 @@
-/* Server-side apply: the stories of tests/golden/kinds/managed.json, each a row of writes to one
- * object by several managers, and bounds. */
+/* Tests server-side apply and its limits. Each case in tests/golden/kinds/managed.json is a
+ * sequence of writes to one object by several managers. */
 #include "tests/unit/model/fixture.h"
 
 #include "base/file.h"
@@ -17,7 +17,7 @@ static struct tt_object object_of(struct fixture *f, const struct tt_kind *kind,
     return object;
 }
 
-/* One write; object is as it was when it is refused. */
+/* Performs one write. Leaves `object` unchanged if the write is rejected. */
 static int write_once(struct fixture *f, struct tt_object *object, yyjson_mut_val *step)
 {
     const struct tt_manager manager = {
@@ -36,7 +36,7 @@ static int write_once(struct fixture *f, struct tt_object *object, yyjson_mut_va
         assert_int_equal(
             tt_managed_set(&next, was != NULL ? tt_json_copy(next.doc, was) : NULL, &f->err),
             TT_OK);
-        if (!tt_str_eq_c(manager.name, "-")) { /* that is the control plane */
+        if (!tt_str_eq_c(manager.name, "-")) { /* "-" is the control plane */
             r = tt_managed_update(&next, object, sent, &manager, &f->err);
         }
     } else {
@@ -81,7 +81,7 @@ static bool is_same(struct fixture *f, const char *what, yyjson_mut_val *found,
     return false;
 }
 
-/* {"<manager> <operation>": <its fields>} */
+/* Returns the managed fields as {"<manager> <operation>": <fields>}. */
 static yyjson_mut_val *owners_in(struct fixture *f, const struct tt_object *object)
 {
     yyjson_mut_val *owners = yyjson_mut_obj(object->doc);
@@ -167,7 +167,7 @@ static void the_same_again_changes_nothing(void **state)
     struct tt_object config = config_map(f, 3);
     manager.now_ms += 60000;
     assert_int_equal(tt_managed_apply(&again, &config, &manager, &f->issues, &f->err), TT_OK);
-    assert_true(tt_json_equal(object.root, again.root)); /* the time, too */
+    assert_true(tt_json_equal(object.root, again.root)); /* including the timestamp */
 }
 
 static void maps_too_large_to_compare_are_refused(void **state)
@@ -201,7 +201,7 @@ static void managers_are_bounded(void **state)
     for (int i = 0; i < TT_MANAGED_APPLIERS_MAX; i++) {
         struct tt_object config = config_map(f, 1);
         manager.name = tt_str_c(tt_arena_printf(f->arena, "a%d", i));
-        assert_int_equal(r, TT_OK); /* only the last one is too many */
+        assert_int_equal(r, TT_OK); /* only the last apply exceeds the limit */
         r = tt_managed_apply(&object, &config, &manager, &f->issues, &f->err);
     }
     assert_int_equal(r, TT_EINVALID);

@@ -1,4 +1,5 @@
-/* The three-way merge: who wins, what goes, what stays, per kind of list. */
+/* Tests the three-way merge: which side wins and which fields are removed or kept, for each kind of
+ * list. */
 #include "model/patch/three_way.h"
 
 #include <setjmp.h>
@@ -44,7 +45,8 @@ static yyjson_mut_doc *read(struct fixture *fixture, const char *text)
     return doc;
 }
 
-/* Deployment `spec.template.spec` and friends: live + last + next gives wanted. */
+/* Asserts that merging the Deployment documents in `in` (live, last applied, next) yields
+ * `expected`. */
 static void assert_merge(struct fixture *fixture, const char *const in[3], const char *wanted)
 {
     const struct tt_kind *kind =
@@ -141,7 +143,7 @@ static void null_removes(void **state)
     assert_merge(*state, in, "{\"spec\":{\"replicas\":1}}");
 }
 
-/* Bytes as kubectl 1.32 writes them. */
+/* The expected bytes are those that kubectl 1.32 writes. */
 static void the_annotation_has_the_form_of_kubectl(void **state)
 {
     struct fixture *fixture = *state;
@@ -185,7 +187,8 @@ static void a_large_manifest_is_kept_as_its_hash(void **state)
     assert_true(tt_str_eq_c(tt_json_mut_get_str(root, "metadata.uid"), "u"));
 }
 
-/* As apply does it: all three say it the same way before they are compared. */
+/* Normalizes `doc` and returns its root. Apply does this to all three documents before comparing
+ * them. */
 static yyjson_mut_val *folded(struct fixture *fixture, const char *kind, yyjson_mut_doc *doc)
 {
     const char *version = strcmp(kind, "Secret") == 0 ? "v1" : "apps/v1";

@@ -1,5 +1,5 @@
-/* What is served from schemas: tables (tests/golden/kinds/tables.json), discovery, OpenAPI, Status.
- */
+/* Tests the documents generated from schemas: tables (tests/golden/kinds/tables.json), discovery,
+ * OpenAPI and Status. */
 #include "tests/unit/model/fixture.h"
 
 #include "base/clock.h"
@@ -10,7 +10,7 @@
 #include "model/render/openapi.h"
 #include "model/render/table.h"
 
-/* The buffer's text, which must be one JSON document. */
+/* Parses the fixture's buffer, which must hold one JSON document, and returns the root. */
 static yyjson_val *parsed(struct fixture *f)
 {
     yyjson_doc *doc = NULL;
@@ -37,7 +37,7 @@ static void assert_str(yyjson_val *root, const char *pointer, const char *expect
     assert_string_equal(yyjson_get_str(at(root, pointer)), expected);
 }
 
-/* The item of a list whose member says this. */
+/* Returns the item of `list` whose `member` equals `value`. */
 static yyjson_val *item_of(yyjson_val *root, const char *list, const char *member,
                            const char *value)
 {
@@ -242,7 +242,7 @@ static void the_older_document_has_every_kind(void **state)
     assert_str(root, "/swagger", "2.0");
     assert_str(root, "/definitions/io.k8s.api.core.v1.Pod/properties/spec/allOf/0/$ref",
                "#/definitions/io.k8s.api.core.v1.PodSpec");
-    (void)at(root, "/definitions/io.k8s.api.core.v1.PodSpec/properties/containers"); /* is there */
+    (void)at(root, "/definitions/io.k8s.api.core.v1.PodSpec/properties/containers"); /* asserts that it exists */
     assert_null(strstr(f->buf.ptr, "#/components/"));
 }
 

@@ -1,4 +1,4 @@
-/* Quantities, durations, ages. */
+/* Tests parsing and formatting of quantities, durations and ages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

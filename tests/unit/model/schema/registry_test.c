@@ -1,4 +1,5 @@
-/* The registry under threads: readers hold snapshots while a writer adds and removes kinds. */
+/* Tests the registry under concurrency: readers hold snapshots while a writer adds and removes
+ * kinds. */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -34,7 +35,7 @@ struct reader {
     pthread_t thread;
     struct tt_registry *registry;
     size_t seen;  /* snapshots with the added kind */
-    size_t wrong; /* snapshots that did not make sense */
+    size_t wrong; /* inconsistent snapshots */
 };
 
 static void *read_snapshots(void *arg)
@@ -86,7 +87,7 @@ static void a_snapshot_outlives_its_registry(void **state)
     tt_registry_define(registry, &things, 1, 1);
     struct tt_kinds *kinds = tt_registry_get(registry);
     uint64_t generation = tt_kinds_generation(kinds);
-    tt_registry_define(registry, &things, 1, 2); /* nothing new */
+    tt_registry_define(registry, &things, 1, 2); /* unchanged definition */
     assert_int_equal(tt_registry_generation(registry), generation);
     struct tt_definition changed = things;
     changed.revision = 3;
@@ -101,7 +102,7 @@ static void a_snapshot_outlives_its_registry(void **state)
     tt_kinds_unref(next);
 }
 
-/* However many kinds the program will have. */
+/* The registry must not limit the number of built-in kinds. */
 static void there_may_be_any_number_of_schema_files(void **state)
 {
     enum { MORE = 300, SCHEMA_SIZE = 512 };
@@ -131,7 +132,8 @@ static void there_may_be_any_number_of_schema_files(void **state)
     tt_free(texts);
 }
 
-/* A text that found no room would be an empty one to whoever reads the schema. */
+/* A string that exceeded the unit's size limit would otherwise appear empty to readers of the
+ * schema. */
 static void a_schema_too_large_for_its_unit_is_refused(void **state)
 {
     struct kinds_unit *unit = NULL;

@@ -1,4 +1,4 @@
-/* The schema files themselves: everything that people are shown is described in them. */
+/* Tests the schema files: every kind, column and field that users see has a description. */
 #include <glob.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@
 enum { FILE_SIZE_MAX = 1 << 20, DEPTH_MAX = 16 };
 
 struct walk {
-    const char *path; /* of the file */
+    const char *path; /* schema file being checked */
     size_t fields;
     size_t undescribed;
 };
@@ -83,8 +83,8 @@ static void every_kind_column_and_field_is_described(void **state)
     assert_int_equal(walk.undescribed, 0);
 }
 
-/* Users' kinds may have thousands of fields that begin and end alike: in one place of the table
- * they would hold up whoever looks for one. */
+/* A custom kind may have thousands of fields with a common prefix and suffix. Hash collisions among
+ * them would slow down field lookups. */
 static void names_that_are_alike_lie_apart(void **state)
 {
     enum { NAMES = 10000 };

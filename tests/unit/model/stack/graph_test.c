@@ -1,4 +1,4 @@
-/* What a Stack says, read: which order it gives, and what is wrong with it, told by field. */
+/* Tests reading a Stack's spec: the dependency order, and the errors reported for each field. */
 #include "model/stack/graph.h"
 
 #include <setjmp.h>
@@ -32,7 +32,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* The order as "a b c", or the first issue as "field: message"; in the arena. */
+/* Returns the dependency order as "a b c", or the first issue as "field: message". The string is in
+ * the arena. */
 static const char *reading(struct fixture *fixture, const char *spec)
 {
     yyjson_doc *doc = NULL;
@@ -157,7 +158,7 @@ static void each_stack_is_read_or_its_fault_is_named(void **state)
     assert_int_equal(failed, 0);
 }
 
-/* So many ConfigMaps, each with a parameter of half a megabyte. */
+/* Returns the result of read_spec() for `count` ConfigMaps that each use a parameter of 500 kB. */
 static const char *reading_of_copies(struct fixture *fixture, unsigned count)
 {
     TT_AUTO_BUF struct tt_buf spec;

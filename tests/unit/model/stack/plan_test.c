@@ -1,4 +1,5 @@
-/* Golden plans: what is stored and what is wished, and every line of what would be done. */
+/* Tests plans against golden output: each test gives the stored and the desired objects and checks
+ * the planned changes. */
 #include "model/stack/plan.h"
 
 #include <setjmp.h>
@@ -46,14 +47,14 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     return true;
 }
 
-/* Nobody may read objects called "hidden". */
+/* Denies reading objects named "hidden". */
 static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
 {
     (void)ctx;
     return tt_str_eq_c(ref->name, "hidden") ? TT_FAIL(err, TT_EFORBIDDEN, "unseen") : TT_OK;
 }
 
-/* Nobody may write objects called "theirs". */
+/* Denies writing objects named "theirs". */
 static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
 {
     (void)ctx;
@@ -81,7 +82,7 @@ static void write_fields(struct tt_buf *text, yyjson_mut_val *fields)
     }
 }
 
-/* A line per change and field; in the arena. */
+/* Returns the plan for `objects` as text in the arena, with one line per change and per field. */
 static const char *plan(struct fixture *fixture, const char *objects)
 {
     yyjson_doc *doc = NULL;
@@ -156,7 +157,7 @@ static void put_row(struct fixture *fixture, const char *key, const char *json)
     (void)store_fixture_op(&fixture->store, &op);
 }
 
-/* A Stack that has come up: its spec and status, and more of its metadata. */
+/* Stores an already applied Stack with the given spec and status. `more` is additional metadata. */
 static void put_stack(struct fixture *fixture, const char *name, const char *more, const char *spec,
                       const char *status)
 {
@@ -167,7 +168,8 @@ static void put_stack(struct fixture *fixture, const char *name, const char *mor
                         name, more, spec, status));
 }
 
-/* It cannot be changed, is the shop's, and says "a": "1". */
+/* Stores the immutable ConfigMap "fixed", which belongs to the Stack "shop" and contains "a":
+ * "1". */
 static void put_fixed(struct fixture *fixture)
 {
     put(fixture, "o/core/configmaps/default/fixed",
@@ -232,7 +234,7 @@ static void secrets_are_not_shown(void **state)
         "  data[password] isSecret=true\n");
 }
 
-/* Nor is a parameter that goes into one, also by way of an inner stack. */
+/* A parameter that flows into a Secret is hidden, even when it passes through a nested Stack. */
 static void parameters_of_secrets_are_not_shown(void **state)
 {
 #define GIVEN(parameters, resources)                                                               \
@@ -255,7 +257,8 @@ static void parameters_of_secrets_are_not_shown(void **state)
 #undef GIVEN
 }
 
-/* A stack with a resource that changes for good, one that is fixed, and one that is gone. */
+/* The Stack has an immutable resource that changes and two removed resources, one of them
+ * retained. */
 static void a_changed_stack_says_what_is_replaced_and_what_goes(void **state)
 {
     struct fixture *fixture = *state;
@@ -284,7 +287,7 @@ static void a_changed_stack_says_what_is_replaced_and_what_goes(void **state)
                 "delete default/shop old ConfigMap old - -\n");
 }
 
-/* What the system says of the old object says nothing of the new one. */
+/* The status of the old object does not predict the status of its replacement. */
 static void who_uses_what_is_replaced_changes_too(void **state)
 {
     struct fixture *fixture = *state;
@@ -303,8 +306,8 @@ static void who_uses_what_is_replaced_changes_too(void **state)
                                  "  data[n] before=\"3\" unknown=\"web.status.replicas\"\n"));
 }
 
-/* It lies where the row says, and its successor has the next name that is free; who refers to it
- * sees that. */
+/* The inventory row names the current object. The replacement gets the next free name, and
+ * references resolve to that name. */
 static void a_replacement_that_is_made_first_has_another_name(void **state)
 {
     struct fixture *fixture = *state;
@@ -408,7 +411,7 @@ static void an_inner_stack_that_retains_lets_go_of_its_objects(void **state)
                                                     "release default/in old ConfigMap old - -\n"));
 }
 
-/* Servers are of the same group as Stacks. */
+/* Servers are in the same API group as Stacks. */
 static void a_server_that_goes_takes_nothing_from_a_stack_of_its_name(void **state)
 {
     struct fixture *fixture = *state;
@@ -422,8 +425,8 @@ static void a_server_that_goes_takes_nothing_from_a_stack_of_its_name(void **sta
     assert_null(strstr(plan(fixture, SHOP("")), "ConfigMap old"));
 }
 
-/* The plan for a DNSRecordSet of the shop's, called "a", whose wish has these; "new" is not there
- * yet. */
+/* Returns the plan that changes the DNSRecordSet of the Stack "shop" (record name "a") to `name`
+ * and `value`. The Stack's resource "new" does not exist yet. */
 static const char *plan_record(struct fixture *fixture, const char *more, const char *name,
                                const char *value)
 {
@@ -460,8 +463,8 @@ static void an_unknown_value_hides_no_replacement(void **state)
                "update default/shop r DNSRecordSet r spec.name cannot be changed, and"));
 }
 
-/* The shop's "f", which cannot be changed, is to hold this; beside "new", which is not there yet.
- */
+/* Asserts that setting `data` on the immutable resource "f" of the Stack "shop" plans a replacement
+ * for the reason `why`. The Stack's resource "new" does not exist yet. */
 static void assert_fixed(struct fixture *fixture, const char *kind, const char *data,
                          const char *why)
 {
@@ -498,7 +501,7 @@ static void what_is_certain_is_told_from_what_is_known_later(void **state)
 #undef LATER
 }
 
-/* No resource of the shop needs "k". */
+/* No resource of the Stack "shop" depends on "k". */
 static void a_change_reaches_another_stack_by_way_of_an_output(void **state)
 {
 #define OUTPUTS "\"outputs\":{\"o\":\"${k.data.a}\"},"
@@ -531,7 +534,7 @@ static void a_change_that_an_earlier_stack_has_not_seen_says_so(void **state)
 #undef USER
 }
 
-/* Apply replaces the list as a whole, whatever the annotation remembers. */
+/* Apply replaces the whole list, regardless of the last-applied annotation. */
 static void what_somebody_has_added_to_a_resource_is_told(void **state)
 {
     struct fixture *fixture = *state;
@@ -552,7 +555,7 @@ static void what_somebody_has_added_to_a_resource_is_told(void **state)
         strstr(plan(fixture, SHOP(PART_MAP("a", ""))), "spec.resources[a].protect before=true\n"));
 }
 
-/* It is nearly as large as an object may be, so that its step is found twice. */
+/* The Stack is close to the object size limit, so its change is computed twice. */
 static void an_edit_of_all_resources_of_the_largest_stack_has_room(void **state)
 {
     struct fixture *fixture = *state;

@@ -1,4 +1,5 @@
-/* Snapshots wait for the end of a burst, while the log has room. */
+/* Tests that snapshots are deferred until a write burst ends, as long as the log is within its
+ * limit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +15,7 @@ static void a_log_that_grows_fast_is_a_burst_until_it_does_not(void **state)
     (void)state;
     struct burst burst = {.looked_ms = 1000};
     burst_see(&burst, 1900, 300 * MIB);
-    assert_false(burst.is_on); /* not a second yet */
+    assert_false(burst.is_on); /* less than a second has passed */
     burst_see(&burst, 2000, 300 * MIB);
     assert_true(burst.is_on);
     burst_see(&burst, 3000, 300 * MIB + MIB / 2);

@@ -1,4 +1,4 @@
-/* When the fate of what was forwarded is settled, and what is not. */
+/* Tests when the outcome of a forwarded proposal becomes known. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@ enum { COUNT = 3 * FORWARDED_BUCKETS };
 static struct attempt attempts[COUNT];
 static struct forwarded forwarded;
 
-/* One attempt per term: requests 11, 12, …, of terms 1, 2, … */
+/* Adds `count` attempts, one per term: requests 11, 12, ... in terms 1, 2, ... */
 static void fill(size_t count)
 {
     forwarded_init(&forwarded);
@@ -41,7 +41,7 @@ static void an_entry_of_a_later_term_settles_all_earlier_ones_in_order(void **st
     assert_ptr_equal(forwarded_settled(&forwarded, 3), &attempts[0]);
     assert_ptr_equal(forwarded_settled(&forwarded, 3), &attempts[1]);
     assert_null(forwarded_settled(&forwarded, 3));
-    assert_ptr_equal(forwarded_take(&forwarded, 13), &attempts[2]); /* still among them */
+    assert_ptr_equal(forwarded_take(&forwarded, 13), &attempts[2]); /* still pending */
 }
 
 static void what_was_taken_is_not_settled(void **state)
@@ -61,7 +61,7 @@ static void a_snapshot_hides_what_was_meant_for_its_term_or_an_earlier_one(void 
     (void)state;
     fill(3);
     forwarded_hide(&forwarded, 2);
-    forwarded_hide(&forwarded, 1); /* hidden once, hidden for good */
+    forwarded_hide(&forwarded, 1); /* an attempt remains hidden */
     for (size_t i = 0; i < 3; i++) {
         assert_ptr_equal(forwarded_settled(&forwarded, 9), &attempts[i]);
         assert_int_equal(attempts[i].hidden, i < 2);
@@ -76,7 +76,7 @@ static void each_of_many_is_found_by_its_request(void **state)
     (void)state;
     fill(COUNT);
     for (size_t i = 0; i < COUNT; i++) {
-        size_t at = i * 7 % COUNT; /* a permutation: 7 does not divide it */
+        size_t at = i * 7 % COUNT; /* a permutation: 7 does not divide COUNT */
         assert_ptr_equal(forwarded_take(&forwarded, 11 + at), &attempts[at]);
     }
     assert_null(forwarded_settled(&forwarded, UINT64_MAX));

@@ -1,10 +1,11 @@
-/* Members whose disk was put back to an older state, and the file by which the others know. */
+/* Tests detection of members whose disk was restored to an older state, and the watermark file that
+ * their peers use to detect it. */
 #include "raft/node/marks.h"
 
 #include "raft/storage/disk_memory.h"
 #include "tests/unit/raft/node/node_cluster.h"
 
-/* What a copy of a server's disk has, taken while it runs. */
+/* The state in a backup of a running server's disk. */
 struct copy {
     uint64_t term;
     uint64_t voted_for;
@@ -16,7 +17,7 @@ static struct copy copy_of(const struct server *server)
     return (struct copy){server->disk.term, server->disk.voted_for, server->entry_count};
 }
 
-/* Of a server that is down. */
+/* Restores the disk of a stopped server from `copy`. */
 static void put_back(struct server *server, const struct copy *copy)
 {
     assert_null(server->node);
@@ -35,8 +36,9 @@ static void write_one(struct cluster *cluster, const char *text)
     assert_int_equal(write.code, 0);
 }
 
-/* Three servers that have written, copies of them from then, and another write behind. They are
- * down. `info_ms` later everybody has heard how far everybody is. */
+/* Returns a stopped cluster of three servers that committed two writes. `copies` receives their
+ * disk state from between the writes. The cluster ran for longer than `info_ms` afterwards, so
+ * every member knows its peers' watermarks. */
 static struct cluster *cluster_with_copies(struct copy copies[3])
 {
     struct cluster *cluster = cluster_new(3, 3);
@@ -70,7 +72,7 @@ static void a_member_with_an_older_copy_of_its_disk_ends_itself(void **state)
     cluster_free(cluster);
 }
 
-/* With one of the others alone: what it wrote down is enough. */
+/* A single peer is enough to detect the stale disk, using its persisted watermarks. */
 static void an_older_copy_is_refused_after_all_were_down(void **state)
 {
     (void)state;
@@ -82,7 +84,7 @@ static void an_older_copy_is_refused_after_all_were_down(void **state)
     cluster_run(cluster, 10000);
     assert_int_equal(cluster->servers[0].fault, TT_ECONFLICT);
     assert_int_equal(cluster->servers[1].fault, 0);
-    assert_null(cluster_leader(cluster)); /* they would have lost the second write */
+    assert_null(cluster_leader(cluster)); /* electing one could lose the second write */
     server_start(&cluster->servers[2]);
     write_one(cluster, "three");
     cluster_free(cluster);
@@ -139,11 +141,11 @@ static void whoever_only_lost_power_is_taken_back(void **state)
     cluster_free(cluster);
 }
 
-/* ---- the file ---- */
+/* ---- watermark file ---- */
 
 static bool is_member(const void *ctx, uint64_t member_id)
 {
-    const uint64_t *present = ctx; /* 0 at the end */
+    const uint64_t *present = ctx; /* zero-terminated */
     while (*present != 0 && *present != member_id) {
         present++;
     }
@@ -161,7 +163,7 @@ static void marks_only_rise_and_are_there_again(void **state)
     assert_int_equal(tt_disk_mkdir(disk, "m", NULL), 0);
     assert_int_equal(tt_marks_load(disk, "m", "c", &marks, NULL), 0);
     assert_null(tt_marks_find(&marks, 1));
-    for (uint64_t id = 1; id <= TT_MARKS_MAX + 5; id++) { /* who left first makes room */
+    for (uint64_t id = 1; id <= TT_MARKS_MAX + 5; id++) { /* the oldest former member is evicted */
         tt_marks_raise(&marks, &(struct tt_mark){id, 2 * id, 10 * id}, is_member, present);
     }
     tt_marks_raise(&marks, &(struct tt_mark){20, 41, 7}, is_member, present);

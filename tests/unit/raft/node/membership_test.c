@@ -1,4 +1,4 @@
-/* Configurations as bytes and the legal steps between them. */
+/* Tests the encoding of cluster configurations and the validation of membership changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -65,7 +65,7 @@ static void refuses_every_truncation_and_random_damage_without_reading_beyond(vo
     assert_int_equal(tt_membership_encode(&before, &bytes, NULL), 0);
     struct tt_membership after;
     for (size_t size = 0; size + 8 <= bytes->size; size++) {
-        char *copy = tt_xmemdup(bytes->ptr, size + (size == 0)); /* asan sees a byte too many */
+        char *copy = tt_xmemdup(bytes->ptr, size + (size == 0)); /* exact size, so ASan detects an overread */
         assert_int_not_equal(tt_membership_decode(tt_str(copy, size), &after, NULL), 0);
         tt_free(copy);
     }
@@ -128,7 +128,7 @@ static void what_no_certificate_or_connection_could_fit_is_not_added(void **stat
     (void)snprintf(bad.name, sizeof bad.name, "s/4");
     assert_int_equal(tt_membership_add(&membership, &bad, NULL), TT_EBADREQUEST);
     assert_int_equal(membership.count, 3);
-    /* One that an older build took must not be in the way of its own removal. */
+    /* A member with an invalid address, accepted by an older build, must still be removable. */
     struct tt_bytes *bytes;
     (void)snprintf(membership.members[2].peer_address, sizeof bad.peer_address, "nonsense");
     assert_int_equal(tt_membership_encode(&membership, &bytes, NULL), 0);
@@ -143,7 +143,7 @@ static void a_voter_is_removed_only_while_a_majority_of_the_rest_is_reachable(vo
     assert_int_equal(tt_membership_remove(&membership, 3, 1, NULL), TT_ECONFLICT);
     assert_int_equal(tt_membership_remove(&membership, 3, 2, NULL), 0);
     assert_int_equal(tt_membership_remove(&membership, 2, 1, NULL), 0);
-    assert_int_equal(tt_membership_remove(&membership, 1, 0, NULL), TT_ECONFLICT); /* the last */
+    assert_int_equal(tt_membership_remove(&membership, 1, 0, NULL), TT_ECONFLICT); /* last member */
     assert_int_equal(tt_membership_remove(&membership, 7, 1, NULL), TT_ENOTFOUND);
     assert_true(tt_membership_sole_voter(&membership, 1));
 }
@@ -154,7 +154,7 @@ static void a_committed_configuration_proves_who_was_removed(void **state)
     struct tt_membership committed = voters(3);
     struct tt_membership none = {.count = 0};
     const uint64_t added_at_50 = TT_MEMBER_ID_BASE + 50;
-    assert_false(tt_membership_proves_removed(&committed, 1, 4)); /* of another first start */
+    assert_false(tt_membership_proves_removed(&committed, 1, 4)); /* from a different bootstrap */
     assert_true(tt_membership_proves_removed(&committed, 2, 4));
     assert_false(tt_membership_proves_removed(&committed, 2, 3));            /* a member */
     assert_false(tt_membership_proves_removed(&committed, 49, added_at_50)); /* not yet known */

@@ -1,9 +1,11 @@
-/* A cluster of nodes for the unit tests; node_cluster.h says what it is for.
+/* Implements the unit test cluster described in node_cluster.h.
  *
- * Happy path: cluster_run advances the virtual clock by single milliseconds, ticks the nodes whose
- * timer is due, and after each delivers frames and completes log requests until nothing moves.
- * Failure modes: only those a test sets: `cut` loses frames, `log_held` holds completions back,
- * server_crash forgets all but the durable entries. */
+ * Happy path: cluster_run advances the virtual clock one millisecond at a time, ticks the nodes
+ * whose timer is due, and then delivers frames and completes log requests until the cluster is
+ * idle.
+ *
+ * Failure modes: only those that a test injects. `cut` drops frames, `log_held` holds back
+ * completions, and server_crash discards all but the durable state. */
 #include "tests/unit/raft/node/node_cluster.h"
 
 #include <stdio.h>
@@ -157,7 +159,7 @@ static void server_log_submit(void *ctx, struct tt_wal_req *req)
     server->log_last = &req->msg.next;
 }
 
-/* Makes one request durable in `entries`. */
+/* Applies one log request to the server's durable state. */
 static void server_log_apply(struct server *server, struct tt_wal_req *req)
 {
     uint64_t from = req->truncate_from;
@@ -247,14 +249,13 @@ void server_start(struct server *server)
     struct tt_err err;
     tt_err_init(&err);
     assert_int_equal(tt_node_start(server->node, &server->disk, &err), 0);
-    if (server->disk.first_index == 1 && server->entry_count == 0) { /* it joins */
+    if (server->disk.first_index == 1 && server->entry_count == 0) { /* a joining server */
         const struct tt_membership *first = &server->cluster->first;
         tt_node_introduce(server->node, 1, first->members, first->count);
     }
     tt_node_turn(server->node);
 }
 
-/* `voters` of `count` servers form the cluster; the others are fresh. */
 struct cluster *cluster_new(size_t count, size_t voters)
 {
     struct cluster *cluster = TT_NEW(struct cluster);
@@ -354,7 +355,7 @@ static bool cluster_deliver(struct cluster *cluster)
     return true;
 }
 
-/* Everything that can happen without time passing. */
+/* Delivers frames and completes log requests until the cluster is idle, without advancing time. */
 static void cluster_settle(struct cluster *cluster)
 {
     bool any = true;

@@ -1,8 +1,9 @@
-/* A few nodes in one process for the unit tests: a virtual clock, a log queue in memory whose
- * completions wait until they are let through, frames delivered in order, and a state machine that
- * keeps what was applied. Nothing fails here unless a test makes it; tests/sim is for the rest.
+/* Runs a few nodes in one process for unit tests, with a virtual clock, an in-memory log whose
+ * completions can be held, in-order frame delivery, and a state machine that records applied
+ * commands. Nothing fails unless a test injects the failure; tests/sim covers random failures.
  *
- * Ownership: the caller frees the cluster, and with it all servers and what they keep. Thread: one.
+ * Ownership: the caller frees the cluster, which owns its servers and their state.
+ * Thread: single-threaded.
  * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RAFT_NODE_NODE_CLUSTER_H
 #define TESTS_UNIT_RAFT_NODE_NODE_CLUSTER_H
@@ -35,61 +36,63 @@ struct server {
     struct tt_node *node; /* NULL: not running */
     struct tt_clock clock;
     uint64_t timer_ms;
-    bool cut;                 /* frames from and to it are lost */
-    bool log_held;            /* completions wait */
-    struct tt_msg *log_first; /* requests out, in order */
+    bool cut;                 /* partitioned: its frames are dropped */
+    bool log_held;            /* log completions are held back */
+    struct tt_msg *log_first; /* pending log requests, in order */
     struct tt_msg **log_last;
-    uint64_t leading;                         /* as told by the node */
-    uint64_t removed_index;                   /* as told by the node */
-    int fault;                                /* code of the fault, 0 = none */
-    size_t snapshot_takes;                    /* snapshots begun; none ends by itself */
-    struct tt_node_snapshot *snapshot_taking; /* the last of them */
-    uint64_t log_kept_from;                   /* of the last SNAPSHOT record */
-    size_t snapshot_reads;                    /* pieces asked for; the test gives them */
-    uint64_t snapshot_read_offset;            /* of the last of them */
-    size_t snapshot_stages;                   /* pieces to keep; the test says what came of it */
+    uint64_t leading;                         /* term in which it leads; 0 if it does not */
+    uint64_t removed_index;                   /* as reported by the node */
+    int fault;                                /* code of the fatal error; 0 if none */
+    size_t snapshot_takes;                    /* snapshots started; the test completes them */
+    struct tt_node_snapshot *snapshot_taking; /* most recently started snapshot */
+    uint64_t log_kept_from;                   /* from the last SNAPSHOT record */
+    size_t snapshot_reads;                    /* chunks requested; the test supplies them */
+    uint64_t snapshot_read_offset;            /* offset of the last requested chunk */
+    size_t snapshot_stages;                   /* chunks staged; the test reports the result */
     uint64_t skew;                            /* added to its state hash */
     char *applied[APPLIED_MAX];
     size_t applied_count;
     size_t published_count;
-    struct tt_node_disk disk; /* the durable state */
-    struct tt_marks marks;    /* likewise: what it had heard of the others when it crashed */
+    struct tt_node_disk disk; /* durable state */
+    struct tt_marks marks;    /* peers' watermarks, persisted at the crash */
     struct tt_wal_entry *entries;
     size_t entry_count;
-    uint64_t entry_base; /* index before the first of them: that of a snapshot, or 0 */
+    uint64_t entry_base; /* index before entries[0]: a snapshot's, or 0 */
 };
 
 struct cluster {
     uint64_t now_ms;
-    struct tt_membership first; /* the first configuration */
+    struct tt_membership first; /* initial configuration */
     struct server servers[CLUSTER_MAX];
     size_t count;
     struct tt_list frames;
-    size_t answered; /* ops of any kind */
+    size_t answered; /* completed operations of any kind */
 };
 
-/* `voters` of `count` servers form the cluster; the others are fresh. */
+/* Creates `count` servers. The first `voters` of them form the cluster; the others are empty. */
 struct cluster *cluster_new(size_t count, size_t voters);
 void cluster_free(struct cluster *cluster);
 
-/* Lets time pass, and everything happen that can. */
+/* Advances the clock by `ms`, running all timers, deliveries and log completions. */
 void cluster_run(struct cluster *cluster, uint64_t ms);
 
-/* The server that leads and can be reached; NULL if none. */
+/* Returns the leader that is not partitioned, or NULL if there is none. */
 struct server *cluster_leader(struct cluster *cluster);
 
-/* Runs until there is a leader, which it returns. */
+/* Runs the cluster until it has a leader, and returns the leader. */
 struct server *cluster_elect(struct cluster *cluster);
 
-/* Starts a server from its durable state, or ends its node as a crash does. */
+/* server_start() starts a server from its durable state. server_crash() simulates a crash. */
 void server_start(struct server *server);
 void server_crash(struct server *server);
 
-/* What is durable becomes a snapshot and an empty log, as right after an install. It is down. */
+/* Replaces the log of a stopped server with a snapshot and an empty log, as after a snapshot
+ * install. */
 void server_compact(struct server *server);
 
-/* Proposes `text` through `op`, which must live until its code is no longer 1. */
-size_t cluster_frames(const struct cluster *cluster); /* on their way */
+/* cluster_frames() returns the number of frames in flight. propose() proposes `text` through `op`,
+ * which must remain valid while its code is 1 (pending). */
+size_t cluster_frames(const struct cluster *cluster);
 void propose(struct server *server, struct tt_propose_op *op, const char *text);
 
 #endif

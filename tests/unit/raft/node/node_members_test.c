@@ -1,10 +1,11 @@
-/* Who is heard, and what for: a frame of the right form from the wrong server does nothing. */
+/* Tests which senders may send which messages: a well-formed frame from an unauthorized server has
+ * no effect. */
 #include "tests/unit/raft/node/node_cluster.h"
 
 enum { STRANGER = 4000, FAR = 1000 };
 
-/* A frame as a peer of that id would send it; the transport has let it through. It claims to have
- * all there is, so that nobody takes it for one with an older disk. */
+/* Delivers a frame from the peer `from`, as if the transport had accepted it. The frame claims a
+ * complete log, so that the receiver does not suspect a stale disk. */
 static void say(struct server *to, uint64_t from, Tt__Peer__Message *message, const char *payload)
 {
     message->ballot = 2 * FAR;
@@ -69,7 +70,8 @@ static void ask_to_lead(struct server *to, uint64_t from, uint64_t term)
     say(to, from, &message, "");
 }
 
-/* Whoever hears that from a voter ends itself: its disk must be an older copy. */
+/* Claims that the receiver once had more state. A server that receives this claim from a voter
+ * concludes that its disk is stale and exits. */
 static void claim_to_know_better(struct server *to, uint64_t from)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -120,7 +122,7 @@ static void ask_for_an_index(struct server *to, uint64_t from)
     say(to, from, &message, "");
 }
 
-/* Tells of a configuration of `members` at `index`. */
+/* Announces a configuration of `members` at `index`. */
 static void tell(struct server *to, uint64_t from, uint64_t index,
                  const struct tt_membership *members)
 {
@@ -153,7 +155,7 @@ static void change(struct cluster *cluster, struct tt_change_op *op, enum tt_cha
     assert_int_equal(op->code, 0);
 }
 
-/* Everything that server can say to all, with the highest of terms. */
+/* Sends every kind of Raft message from `from` to the other servers, with a very high term. */
 static void abuse(struct cluster *cluster, uint64_t from)
 {
     for (size_t i = 0; i < 3; i++) {
@@ -194,7 +196,7 @@ static void a_stranger_is_not_heard_whatever_it_says(void **state)
     forward(leader, STRANGER, "forged");
     ask_for_a_removal(leader, STRANGER, leader->id % 3 + 1);
     ask_for_an_index(leader, STRANGER);
-    assert_int_equal(cluster_frames(cluster), frames); /* not even an answer */
+    assert_int_equal(cluster_frames(cluster), frames); /* not even a response */
     assert_untouched(cluster, leader, term);
     assert_int_equal(leader->applied_count, applied + 1);
     cluster_free(cluster);
@@ -240,7 +242,7 @@ static void a_spare_hands_in_writes_and_neither_leads_nor_votes(void **state)
     cluster_free(cluster);
 }
 
-/* The name of the certificate counts with the id. */
+/* Both the id and the name in the certificate must match. */
 static void a_member_is_known_by_its_id_and_name(void **state)
 {
     (void)state;
@@ -252,7 +254,8 @@ static void a_member_is_known_by_its_id_and_name(void **state)
     cluster_free(cluster);
 }
 
-/* Away while 4 came, 3 went and 4 took over: what it has does not name its leader. */
+/* While the follower is partitioned, server 4 joins, another server is removed and 4 becomes
+ * leader. The follower's configuration therefore does not contain its leader. */
 static void a_follower_that_was_away_hears_a_leader_it_cannot_know(void **state)
 {
     (void)state;
@@ -295,14 +298,14 @@ static void only_a_member_with_a_log_vouches_for_others(void **state)
     tell(leader, STRANGER, 900, &more);
     tell(leader, 4, 900, &more);
     assert_false(tt_node_is_member(leader->node, STRANGER, "x"));
-    tell(leader, leader->id % 3 + 1, 1, &more); /* older than what is known here */
+    tell(leader, leader->id % 3 + 1, 1, &more); /* older than the leader's configuration */
     assert_false(tt_node_is_member(leader->node, STRANGER, "x"));
     tell(leader, leader->id % 3 + 1, 900, &more);
     assert_true(tt_node_is_member(leader->node, STRANGER, "x"));
     cluster_free(cluster);
 }
 
-/* A joining server that nobody introduced hears nobody. */
+/* A joining server ignores all senders except the members introduced to it. */
 static void a_new_server_hears_whom_it_was_told_of(void **state)
 {
     (void)state;
@@ -325,7 +328,7 @@ static void a_removal_and_its_command_are_one_entry(void **state)
     struct tt_change_op op = {.code = 1, .kind = TT_CHANGE_REMOVE, .member.id = gone->id};
     cluster_run(cluster, 100);
     size_t applied = leader->applied_count;
-    op.command = tt_bytes_new("?", 1); /* nobody could apply it: nothing is removed */
+    op.command = tt_bytes_new("?", 1); /* invalid command: no member is removed */
     tt_node_change(follower->node, &op);
     cluster_run(cluster, 100);
     assert_int_equal(op.code, TT_ECORRUPT);
@@ -342,7 +345,7 @@ static void a_removal_and_its_command_are_one_entry(void **state)
         assert_int_equal(rest[i]->applied_count, applied + 1);
         assert_string_equal(rest[i]->applied[applied], "Trevoke"); /* with the leader's stamp */
     }
-    /* From the log after a restart, too. */
+    /* The command is also replayed from the log after a restart. */
     server_crash(follower);
     server_start(follower);
     cluster_run(cluster, 1000);

@@ -1,4 +1,5 @@
-/* What clients ask of the node besides writes: linearizable reads and membership changes. */
+/* Tests the node's client operations other than writes: linearizable reads and membership
+ * changes. */
 #include "tests/unit/raft/node/node_cluster.h"
 
 static void read_at(struct server *server, struct tt_read_op *op)
@@ -120,7 +121,7 @@ static void a_server_that_does_not_answer_is_not_promoted(void **state)
     assert_int_equal(op.code, 0);
     change(leader, &op, TT_CHANGE_PROMOTE, 2);
     cluster_run(cluster, 31000);
-    assert_int_equal(op.code, TT_EUNAVAILABLE); /* and nothing was appended */
+    assert_int_equal(op.code, TT_EUNAVAILABLE); /* nothing was appended */
     cluster_free(cluster);
 }
 
@@ -158,7 +159,7 @@ static void writes_queue_until_the_next_leader_has_stored_everything(void **stat
     cluster_run(cluster, 200);
     tt_node_view(leader->node, &view);
     assert_int_equal(op.code, 1);
-    assert_int_not_equal(leader->leading, 0); /* it was not asked to take over yet */
+    assert_int_not_equal(leader->leading, 0); /* the transfer has not started yet */
     assert_int_equal(view.last_index, last_index);
     next->log_held = false;
     cluster_run(cluster, 200);
@@ -236,13 +237,13 @@ static void a_removal_is_believed_unless_a_newer_configuration_says_otherwise(vo
     struct server *leader = cluster_elect(cluster);
     struct server *follower = &cluster->servers[leader == &cluster->servers[0]];
     struct tt_change_op op;
-    tt_node_hear_removed(follower->node, 1); /* with it, as it knows */
+    tt_node_hear_removed(follower->node, 1); /* its configuration at 1 includes it */
     assert_int_equal(state_of(follower), TT_STATE_FOLLOWER);
     assert_int_equal(follower->removed_index, 0);
     change(leader, &op, TT_CHANGE_REMOVE, follower->id);
     cluster_run(cluster, 300);
     assert_int_equal(op.code, 0);
-    assert_int_not_equal(state_of(follower), TT_STATE_REMOVED); /* nobody has told it */
+    assert_int_not_equal(state_of(follower), TT_STATE_REMOVED); /* it has not been notified */
     tt_node_hear_removed(follower->node, 7);
     tt_node_hear_removed(follower->node, 9);
     assert_int_equal(state_of(follower), TT_STATE_REMOVED);
@@ -271,7 +272,7 @@ static void a_server_does_not_ask_for_its_own_removal(void **state)
     cluster_free(cluster);
 }
 
-/* Rule 9: the core has room for one configuration that is not committed, a snapshot for none. */
+/* Rule 9: the core can hold one uncommitted configuration, but a snapshot cannot hold any. */
 static void no_snapshot_is_begun_during_a_change(void **state)
 {
     (void)state;
@@ -286,7 +287,7 @@ static void no_snapshot_is_begun_during_a_change(void **state)
     cluster_run(cluster, 100);
     followers[0]->cut = followers[1]->cut = true;
     change(leader, &removal, TT_CHANGE_REMOVE, followers[0]->id);
-    cluster_run(cluster, 20); /* appended, and nobody to commit it with */
+    cluster_run(cluster, 20); /* appended, but no quorum to commit it */
     change(leader, &snapshot, TT_CHANGE_SNAPSHOT, 0);
     cluster_run(cluster, 100);
     assert_int_equal(removal.code, 1);
@@ -298,7 +299,8 @@ static void no_snapshot_is_begun_during_a_change(void **state)
     cluster_free(cluster);
 }
 
-/* Has the leader take a snapshot; the entries that stay in its log up to there. */
+/* Takes a snapshot on the leader and returns how many entries up to the snapshot's index remain in
+ * its log. */
 static uint64_t kept_behind_a_snapshot(struct cluster *cluster, struct server *leader)
 {
     struct tt_change_op op;
@@ -329,7 +331,7 @@ static void what_stays_behind_a_snapshot_is_bounded_in_entries_and_bytes(void **
     (void)state;
     struct cluster *cluster = cluster_new(1, 1);
     struct server *leader = cluster_elect(cluster);
-    char large[4096 - 4 + 1]; /* with the size before it: 4096 */
+    char large[4096 - 4 + 1]; /* 4096 bytes with the length prefix */
     memset(large, 'x', sizeof large - 1);
     large[sizeof large - 1] = '\0';
     cluster_run(cluster, 100);

@@ -1,4 +1,4 @@
-/* The node: elections, commits, forwarding, batching, restarts. */
+/* Tests the node: elections, commits, forwarding, batching and restarts. */
 #include "tests/unit/raft/node/node_cluster.h"
 
 static void three_servers_elect_one_leader_and_commit(void **state)
@@ -8,7 +8,7 @@ static void three_servers_elect_one_leader_and_commit(void **state)
     struct server *leader = cluster_elect(cluster);
     struct tt_propose_op op;
     propose(leader, &op, "one");
-    assert_int_equal(op.code, 1); /* never from within the submitting call */
+    assert_int_equal(op.code, 1); /* never completes synchronously */
     cluster_run(cluster, 100);
     assert_int_equal(op.code, 0);
     assert_int_equal(op.revision_first, 1);
@@ -36,7 +36,8 @@ static void a_follower_forwards_and_answers_after_it_has_applied(void **state)
     cluster_free(cluster);
 }
 
-/* Queued, without a turn: the caller keeps a reference on the command. */
+/* Queues a proposal without running a turn. Returns the command, with a reference for the
+ * caller. */
 static struct tt_bytes *queue(struct server *server, struct tt_propose_op *op, const char *text)
 {
     struct tt_bytes *command = tt_bytes_new(text, strlen(text));
@@ -203,7 +204,8 @@ static void everybody_misses(struct cluster *cluster, uint64_t id)
     }
 }
 
-/* The election timeout is half a second at least; each of three may be the one that is killed. */
+/* The election timeout is at least 500 ms. The test repeats so that any of the three servers may be
+ * the one that crashes. */
 static void a_leader_whose_process_is_gone_is_replaced_without_the_election_timeout(void **state)
 {
     (void)state;
@@ -222,8 +224,8 @@ static void a_leader_whose_process_is_gone_is_replaced_without_the_election_time
     cluster_free(cluster);
 }
 
-/* Rule 11: 500 ms twice at most (a follower refuses pre-votes until its own timer fires), and what
- * the votes take. */
+/* Rule 11: replacement takes at most twice 500 ms, because a follower rejects pre-votes until its
+ * own timer fires, plus the time for the votes. */
 static void a_silent_leader_is_replaced_after_its_timeouts(void **state)
 {
     (void)state;
@@ -242,7 +244,8 @@ static void a_silent_leader_is_replaced_after_its_timeouts(void **state)
     cluster_free(cluster);
 }
 
-/* Rule 10: without pre-votes its term would have grown, and the leader would have to go. */
+/* Rule 10: without pre-votes, the partitioned server's term would grow and force the leader to step
+ * down. */
 static void a_server_that_was_cut_off_deposes_nobody(void **state)
 {
     (void)state;
@@ -267,11 +270,11 @@ static void servers_that_start_together_do_not_wait_for_the_election_timeout(voi
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
-    cluster_run(cluster, 350); /* the timeout is 500 ms at least */
+    cluster_run(cluster, 350); /* the timeout is at least 500 ms */
     struct server *leader = cluster_leader(cluster);
     assert_non_null(leader);
     uint64_t term = leader->leading;
-    for (size_t i = 0; i < 3; i++) { /* one that starts beside a leader changes nothing */
+    for (size_t i = 0; i < 3; i++) { /* restarting a follower causes no election */
         struct server *server = &cluster->servers[i];
         if (server != leader) {
             server_crash(server);
@@ -308,11 +311,11 @@ static void an_isolated_leader_does_not_know_the_outcome(void **state)
     cluster_run(cluster, 9900);
     assert_int_equal(op.code, 1);
     cluster_run(cluster, 200);
-    assert_int_equal(op.code, TT_ETIMEOUT); /* its deadline */
+    assert_int_equal(op.code, TT_ETIMEOUT); /* deadline expired */
     assert_int_equal(leader->leading, 0);
     leader->cut = false;
     cluster_run(cluster, 3000);
-    assert_int_equal(leader->published_count, 0); /* it was replaced */
+    assert_int_equal(leader->published_count, 0); /* the entry was overwritten */
     cluster_free(cluster);
 }
 
@@ -342,7 +345,7 @@ static void what_an_isolated_leader_had_appended_goes_to_the_next_one(void **sta
     cluster_free(cluster);
 }
 
-/* The time in which a leader that is gone is replaced. */
+/* Crashes the leader and runs the cluster long enough to elect another. */
 static void replace(struct cluster *cluster, struct server *leader)
 {
     server_crash(leader);
@@ -350,7 +353,7 @@ static void replace(struct cluster *cluster, struct server *leader)
     cluster_run(cluster, 210);
 }
 
-/* One of the two followers will lead, the other one forwards again. */
+/* One of the two followers becomes leader; the other forwards the proposal again. */
 static void what_never_reached_a_leader_that_died_is_written_by_the_next_one(void **state)
 {
     (void)state;
@@ -363,13 +366,13 @@ static void what_never_reached_a_leader_that_died_is_written_by_the_next_one(voi
         replace(cluster, leader);
         assert_int_equal(op.code, 0);
         everybody_has_applied_once(cluster, "x");
-        cluster_run(cluster, 11000); /* nothing follows later */
+        cluster_run(cluster, 11000); /* no duplicate arrives later */
         everybody_has_applied_once(cluster, "x");
         cluster_free(cluster);
     }
 }
 
-/* Both followers hold the entry, and neither has said so. */
+/* Both followers have the entry, but neither has acknowledged it. */
 static void what_a_leader_that_died_had_sent_to_the_others_is_written_once(void **state)
 {
     (void)state;
@@ -397,7 +400,7 @@ static void deliver_frame(struct server *to, uint64_t from, Tt__Peer__Message *m
                           const char *attachment)
 {
     const struct tt_mark *mark = tt_marks_find(tt_node_marks(to->node), from);
-    message->ballot = mark ? mark->ballot : 0; /* it has forgotten nothing */
+    message->ballot = mark ? mark->ballot : 0; /* consistent with the sender's watermark */
     message->stored = mark ? mark->index : 0;
     struct tt_bytes *parts[] = {peer_encode(peer_cluster_hash("test"), message),
                                 tt_bytes_new(attachment, strlen(attachment))};
@@ -441,7 +444,7 @@ static void a_leader_appends_only_what_was_meant_for_its_term(void **state)
     cluster_free(cluster);
 }
 
-/* As a reconciler does, whose plan was made as the leader of this term. */
+/* Proposes `text` for `term` only, like a controller that reconciled as the leader of that term. */
 static void propose_in(struct server *server, uint64_t term, struct tt_propose_op *op,
                        const char *text)
 {
@@ -539,8 +542,8 @@ static void nothing_leaves_before_the_vote_is_durable(void **state)
     cluster_free(cluster);
 }
 
-/* Rule 7: a server whose log is empty behind a snapshot must begin there, or it never stands for
- * election. */
+/* Rule 7: a server with a snapshot and an empty log must start its log at the snapshot, or it never
+ * stands for election. */
 static void an_empty_log_goes_on_behind_its_snapshot(void **state)
 {
     (void)state;
@@ -570,7 +573,7 @@ static void an_empty_log_goes_on_behind_its_snapshot(void **state)
     cluster_free(cluster);
 }
 
-/* Rule 5: the core asks again every two seconds while the file is on its way. */
+/* Rule 5: the core repeats its request every two seconds while the file is in transit. */
 static void a_snapshot_is_sent_in_one_stream(void **state)
 {
     (void)state;
@@ -592,7 +595,8 @@ static void a_snapshot_is_sent_in_one_stream(void **state)
     cluster_free(cluster);
 }
 
-/* Rule 7: as when power failed between an installed file and its record in the log. */
+/* Rule 7: simulates a power failure between installing a snapshot file and recording it in the
+ * log. */
 static void a_log_that_contradicts_its_snapshot_is_dropped(void **state)
 {
     (void)state;
@@ -667,8 +671,8 @@ static void deliver_hash(struct server *to, uint64_t from, uint64_t index, uint6
     deliver_frame(to, from, &message, "");
 }
 
-/* The leader's hash arrives before the follower knows of the commit, the third member's before
- * that: nothing comes after its own. */
+/* The third member's hash arrives first, then the leader's, both before the follower learns of the
+ * commit. No hash arrives after the follower computes its own. */
 static void a_member_that_is_late_and_differs_from_the_majority_stops(void **state)
 {
     (void)state;

@@ -1,4 +1,4 @@
-/* The commands in an entry's payload. */
+/* Tests packing commands into an entry's payload. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -47,7 +47,8 @@ static void commands_come_back_in_order_with_their_origin(void **state)
     tt_buf_fini(&payload);
 }
 
-/* Wherever it is cut: whole commands, then corruption, unless the cut is between two. */
+/* A truncated payload yields whole commands and then TT_ECORRUPT, unless it ends between two
+ * commands. */
 static void a_payload_that_is_cut_is_corrupt(void **state)
 {
     (void)state;

@@ -1,4 +1,4 @@
-/* Disks with little room: one of them stops nobody. */
+/* Tests low disk space: one full disk does not stop the cluster. */
 #include "raft/replica_core.h"
 #include "raft/storage/disk_memory.h"
 #include "tests/unit/raft/node/node_cluster.h"
@@ -57,7 +57,8 @@ static void a_follower_without_room_follows_on_and_is_fed_later(void **state)
     cluster_free(cluster);
 }
 
-/* Two servers have only a snapshot of this size for the third. */
+/* Returns a lagging third server, which the other two can update only with a snapshot of
+ * `file_size` bytes. */
 static struct server *cluster_behind(struct cluster *cluster, uint64_t file_size)
 {
     struct server *late = &cluster->servers[2];
@@ -74,7 +75,7 @@ static struct server *cluster_behind(struct cluster *cluster, uint64_t file_size
     return late;
 }
 
-/* The leader's next piece of a MiB arrives, and is kept. */
+/* Delivers the leader's next 1 MiB chunk to `late` and stages it. */
 static void piece_arrives(struct server *leader, struct server *late)
 {
     static const uint8_t bytes[MIB];
@@ -103,17 +104,17 @@ static void a_snapshot_is_received_only_while_there_is_room_for_all_of_it(void *
     tt_node_disk_free(late->node, 164 * MIB);
     cluster_run(cluster, 5000);
     assert_int_equal(leader->snapshot_reads, 1);
-    tt_node_disk_free(late->node, 163 * MIB); /* one more is its own */
+    tt_node_disk_free(late->node, 163 * MIB); /* the missing 1 MiB is the staged chunk */
     piece_arrives(leader, late);
     assert_int_equal(leader->snapshot_reads, 2);
-    tt_node_disk_free(late->node, 161 * MIB); /* two are its own, another is not */
+    tt_node_disk_free(late->node, 161 * MIB); /* 2 MiB are staged; another 1 MiB is missing */
     piece_arrives(leader, late);
     cluster_run(cluster, 20000);
     assert_int_equal(leader->snapshot_reads, 2);
     tt_node_disk_free(late->node, GIB);
     cluster_run(cluster, 5000);
     assert_int_equal(leader->snapshot_reads, 3);
-    assert_int_equal(leader->snapshot_read_offset, 2 * MIB); /* it goes on from there */
+    assert_int_equal(leader->snapshot_read_offset, 2 * MIB); /* resumes at that offset */
     assert_int_equal(late->fault, 0);
     cluster_free(cluster);
 }
@@ -152,7 +153,7 @@ static void a_snapshot_that_is_given_up_leaves_its_room(void **state)
     const struct tt_disk *disk = tt_disk_memory_disk(memory);
     struct replica_core *core = TT_NEW(struct replica_core);
     const struct tt_node_snapshot meta = {.index = 7, .term = 1, .file_size = 1000};
-    /* It stops: what comes of a piece is told to no node. */
+    /* A stopping core does not report staging results to a node. */
     core->stopping = true;
     core->env = (struct replica_env){.disk = disk, .run = run_at_once, .idle = nobody_waits};
     tt_list_init(&core->jobs);
@@ -164,7 +165,7 @@ static void a_snapshot_that_is_given_up_leaves_its_room(void **state)
     snapshots.stage(snapshots.ctx, &meta, 0, tt_bytes_new(bytes, sizeof bytes));
     assert_int_equal(files_in(disk, dir), 1);
     snapshots.stage(snapshots.ctx, &meta, sizeof bytes, tt_bytes_new(bytes, sizeof bytes));
-    assert_int_equal(files_in(disk, dir), 0); /* longer than was offered */
+    assert_int_equal(files_in(disk, dir), 0); /* longer than the announced size */
     tt_datadir_free(core->datadir);
     tt_free(core);
 }

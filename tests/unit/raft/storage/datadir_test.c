@@ -1,4 +1,5 @@
-/* The data directory: all or nothing at bootstrap, one process at a time, corrupt ones aside. */
+/* Tests the data directory: atomic bootstrap, exclusive locking, and quarantine of corrupt
+ * members. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

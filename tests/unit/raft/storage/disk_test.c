@@ -1,4 +1,5 @@
-/* The system's disk: writes around the page cache mix with others, and leave nothing in memory. */
+/* Tests the system disk: direct writes can be mixed with buffered writes, and they bypass the page
+ * cache. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -52,7 +53,8 @@ static int unmake(void **state)
     return 0;
 }
 
-/* Ranges at any place, aligned ones through aligned memory, against a copy in memory. */
+/* Writes random aligned and unaligned ranges from an aligned buffer, and compares the file with an
+ * in-memory model. */
 static void direct_and_other_writes_read_back_alike(void **state)
 {
     struct fixture *fixture = *state;
@@ -98,8 +100,9 @@ static size_t pages_in_memory(const char *path)
     return count;
 }
 
-/* Whether a plain direct write of the whole file takes it out of memory here. Some file systems and
- * devices refuse such writes, some take them for others, and some know nothing but memory. */
+/* Reports whether a plain O_DIRECT write of the whole file evicts it from the page cache. Some file
+ * systems and devices reject direct writes, some treat them as buffered, and some exist only in
+ * memory. */
 static bool has_direct_writes(const struct fixture *fixture, const uint8_t *bytes)
 {
     int fd = open(fixture->path, O_WRONLY | O_CLOEXEC | O_DIRECT);

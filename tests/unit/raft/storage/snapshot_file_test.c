@@ -1,4 +1,4 @@
-/* Snapshot files: what went in comes out, to a peer too; damage of any byte is found. */
+/* Tests snapshot files: round trips, transfer to a peer, and detection of damage to any byte. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +20,7 @@ static struct tt_disk_memory *disk_new(void)
     return memory;
 }
 
-/* Bytes that zstd cannot make disappear. */
+/* Fills `bytes` with data that zstd can compress only to about half. */
 static void fill(uint8_t *bytes, size_t size, uint64_t seed)
 {
     struct tt_rng rng;
@@ -54,7 +54,7 @@ static int snapshot_write(const struct tt_disk *disk, uint64_t index, size_t siz
     return r;
 }
 
-/* 0 when it reads back as it was written. */
+/* Returns 0 if the snapshot reads back as it was written. */
 static int snapshot_check(const struct tt_disk *disk, uint64_t index, size_t size)
 {
     struct tt_snapshot_file *file = NULL;
@@ -203,7 +203,8 @@ static void a_crash_while_writing_leaves_the_old_snapshot_and_no_half_one(void *
             assert_int_equal(names[0].index, 2);
             assert_int_equal(snapshot_check(disk, 2, 600000), 0);
         }
-        /* The log knows only of the first: the second goes, and what was interrupted. */
+        /* The log records only the first snapshot, so the second and any partial file are
+         * deleted. */
         const struct tt_snapshot_name recorded = {.index = 1, .term = 3};
         assert_int_equal(tt_snapshot_file_settle(disk, DIR, &recorded, NULL), 0);
         assert_null(tt_disk_memory_path(memory, 1));
@@ -237,15 +238,15 @@ static void retention_keeps_the_newest_and_the_pinned(void **state)
     tt_disk_memory_free(memory);
 }
 
-/* A memory disk that can shrink files and counts how. Static because the operations of a file have
- * no context of their own; one test uses it. */
+/* A memory disk that supports shrinking files and records each shrink. It is static because file
+ * operations have no context pointer; only one test uses it. */
 static struct {
     struct tt_disk disk;
-    struct tt_disk_ops ops;           /* the memory's, but for open */
-    struct tt_disk_file_ops file_ops; /* the memory's, with shrink */
+    struct tt_disk_ops ops;           /* the memory disk's, except for open */
+    struct tt_disk_file_ops file_ops; /* the memory disk's, plus shrink */
     const struct tt_disk *memory;
     unsigned count;
-    uint64_t size; /* of the last */
+    uint64_t size; /* size after the last shrink */
     char path[128];
 } shrinking;
 
@@ -287,11 +288,11 @@ static void a_large_file_is_given_back_in_pieces_under_a_name_that_nobody_reads(
     struct tt_pace *pace = tt_pace_new(100);
     const struct tt_snapshot_retention retention = {.keep = 1, .pace = pace};
     assert_int_equal(tt_snapshot_file_retain(&shrinking.disk, DIR, &retention, NULL), 0);
-    assert_in_range(shrinking.count, 2, 8); /* half of SIZE is left of it in the file */
+    assert_in_range(shrinking.count, 2, 8); /* the file is compressed to half of SIZE */
     assert_in_range(shrinking.size, 1, 8 << 20);
     assert_true(tt_str_ends(tt_str_c(shrinking.path), TT_STR(".old")));
     assert_non_null(tt_disk_memory_path(memory, 0));
-    assert_null(tt_disk_memory_path(memory, 1)); /* only the second is left */
+    assert_null(tt_disk_memory_path(memory, 1)); /* only the second snapshot remains */
     assert_int_equal(snapshot_check(&shrinking.disk, 2, 100), 0);
     tt_pace_free(pace);
     tt_disk_memory_free(memory);

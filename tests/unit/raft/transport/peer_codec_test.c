@@ -1,4 +1,5 @@
-/* Peer messages: what goes out comes in again; what breaks a limit does not. */
+/* Tests the peer message codec: valid messages round-trip, and messages that violate a limit are
+ * rejected. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -28,7 +29,7 @@ static struct tt_bytes *frame_of(uint64_t cluster, Tt__Peer__Message *message, c
     return frame;
 }
 
-/* Encodes, decodes, and says what came of it. */
+/* Encodes and decodes a message, and returns the result of decoding. */
 static int through_with(Tt__Peer__Message *message, const char *attachment)
 {
     struct tt_bytes *frame = frame_of(CLUSTER, message, attachment);
@@ -76,7 +77,7 @@ static void entries_need_a_fitting_term_and_a_known_type(void **state)
     assert_int_equal(append_through(3, RAFT_CHANGE, "no configuration"), TT_EPROTO);
 }
 
-/* Entries of these sizes, with that attachment behind the head. */
+/* Returns an AppendEntries frame with entries of the given sizes, followed by `attachment`. */
 static struct tt_bytes *entries_frame(const uint32_t *sizes, size_t count, const char *attachment)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -158,7 +159,7 @@ static void pieces_outlive_their_frame(void **state)
     struct tt_bytes *last = peer_piece_take(&attachment, 3);
     assert_ptr_equal(large->ptr, end - 503); /* no copy */
     assert_ptr_equal(last->ptr, end - 3);
-    assert_true(small->ptr < frame->ptr || small->ptr >= end); /* does not hold the rest */
+    assert_true(small->ptr < frame->ptr || small->ptr >= end); /* copied, so it does not pin the frame */
     peer_message_free(message);
     tt_bytes_unref(frame);
     assert_true(tt_str_eq(tt_bytes_view(small), TT_STR("ab")));
@@ -264,7 +265,7 @@ static void a_frame_of_another_cluster_is_refused(void **state)
     assert_int_equal(decode(frame, &again), TT_EPROTO);
     tt_bytes_unref(frame);
     assert_int_not_equal(peer_cluster_hash("a"), peer_cluster_hash("b"));
-    assert_int_equal(peer_cluster_hash("a"), UINT64_C(0xaf63dc4c8601ec8c)); /* on the wire */
+    assert_int_equal(peer_cluster_hash("a"), UINT64_C(0xaf63dc4c8601ec8c)); /* part of the wire format */
 }
 
 static void a_snapshot_survives_the_wire(void **state)

@@ -1,4 +1,5 @@
-/* The peer book: first met, first known, whatever happens to the file. */
+/* Tests the peer directory: the first incarnation seen for a member is permanent, including across
+ * crashes and file damage. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -78,7 +79,8 @@ static void a_recovered_cluster_begins_with_an_empty_book(void **state)
     tt_peer_book_free(book);
 }
 
-/* What could not be written down was not met; what was met survives a crash. */
+/* An incarnation that could not be persisted is not recorded, and a recorded one survives a
+ * crash. */
 static void nobody_is_met_before_it_is_durable(void **state)
 {
     struct world *world = *state;

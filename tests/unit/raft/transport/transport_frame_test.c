@@ -1,4 +1,4 @@
-/* The wire format between servers: frames in any pieces, and hellos. */
+/* Tests the wire format between servers: frames split at any point, and hello messages. */
 #include "raft/transport/transport_frame.h"
 
 #include <setjmp.h>

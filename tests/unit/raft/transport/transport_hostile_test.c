@@ -1,4 +1,4 @@
-/* What the peer transport does with peers that are none, or say what no peer would. */
+/* Tests the peer transport against non-members and peers that violate the protocol. */
 #include "tests/unit/raft/transport/transport_world.h"
 
 static void a_corrupt_frame_closes_the_connection(void **state)
@@ -36,20 +36,20 @@ static void an_oversized_frame_closes_the_connection(void **state)
     assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
 }
 
-/* A right certificate, and an id above all that were ever given. */
+/* The server has a valid certificate, but an id higher than any that was ever assigned. */
 static void a_server_that_is_no_member_is_refused_until_it_is_one(void **state)
 {
     struct world *world = *state;
     node_up(world, 1);
     node_up(world, 2);
-    node_knows(world, 1, 1); /* itself */
+    node_knows(world, 1, 1); /* only itself */
     node_knows(world, 2, 2);
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
     send_text(world, 2, 1, 1);
     const uint64_t refused_count = world->nodes[1].stats.refused_count;
-    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > refused_count + 1); /* with the text */
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > refused_count + 1); /* also rejected with a frame queued */
     assert_false(world->nodes[2].reachable[1]);
-    assert_int_equal(tt_peer_book_known(world->nodes[1].book, 2), 0); /* and leaves no trace */
+    assert_int_equal(tt_peer_book_known(world->nodes[1].book, 2), 0); /* it is not recorded */
     node_knows(world, 1, 2);
     WAIT_UNTIL(world, all_reachable(world, 2));
     assert_int_equal(world->nodes[1].text_count, 0);
@@ -59,7 +59,8 @@ static void a_server_that_is_no_member_is_refused_until_it_is_one(void **state)
     WAIT_UNTIL(world, !world->nodes[1].reachable[2] && !world->nodes[2].reachable[1]);
 }
 
-/* A spare that says it knows us by another data directory: nothing of ours is lost with it. */
+/* A non-voter claims to know this member by another data directory. The claim is ignored, because
+ * no acknowledged state depends on a non-voter. */
 static void the_word_of_a_spare_ends_nobody(void **state)
 {
     struct world *world = *state;
@@ -83,7 +84,7 @@ static void the_word_of_a_spare_ends_nobody(void **state)
     world->nodes[2].port = 0;
 }
 
-/* Connections that begin a handshake and leave it at that. */
+/* Opens `count` connections that start a TLS handshake and never finish it. */
 static void strangers_come(const struct world *world, int *fds, size_t count)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET,
@@ -97,7 +98,8 @@ static void strangers_come(const struct world *world, int *fds, size_t count)
     }
 }
 
-/* However many: they take neither the place of who comes after them nor of who is in. */
+/* Unauthenticated connections, however many, displace neither a new member connection nor an
+ * established one. */
 static void strangers_give_way_to_members(void **state)
 {
     enum { CROWD = 400 };
@@ -129,9 +131,9 @@ static void bad_hellos_are_refused(void **state)
         uint64_t to;
         uint8_t type;
     } const cases[] = {
-        {2, 9, TT_FRAME_HELLO}, /* meant for someone else */
+        {2, 9, TT_FRAME_HELLO}, /* addressed to another member */
         {1, 1, TT_FRAME_HELLO}, /* claims to be the server itself */
-        {0, 1, TT_FRAME_HELLO}, /* no member */
+        {0, 1, TT_FRAME_HELLO}, /* invalid member id */
         {2, 1, TEXT},           /* not a hello */
     };
     raw_world(world);

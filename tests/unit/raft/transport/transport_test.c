@@ -1,4 +1,5 @@
-/* The peer transport with real certificates on loopback: delivery, refusals, bounds. */
+/* Tests the peer transport on loopback with real certificates: delivery, refused connections and
+ * limits. */
 #include "tests/unit/raft/transport/transport_world.h"
 
 static void three_servers_reach_each_other_in_order(void **state)
@@ -32,7 +33,7 @@ static void snapshot_pieces_do_not_delay_a_heartbeat(void **state)
 {
     enum { PIECES = 24, PIECE_SIZE = 512 << 10 };
     struct world *world = *state;
-    world->tweak.receive_window_size = 256 << 10; /* each piece waits for the core's confirmation */
+    world->tweak.receive_window_size = 256 << 10; /* each chunk waits for the core's confirmation */
     cluster_up(world, 2);
     for (int i = 0; i < PIECES; i++) {
         send_blob(world, 1, 2, TT_TRANSPORT_BULK, PIECE_SIZE);
@@ -43,7 +44,7 @@ static void snapshot_pieces_do_not_delay_a_heartbeat(void **state)
     WAIT_UNTIL(world, world->nodes[2].blob_count == PIECES);
 }
 
-/* Node 2's core stops draining: node 1 must neither block nor grow. */
+/* When node 2's core stops draining, node 1 must neither block nor use unbounded memory. */
 static void a_hung_peer_costs_a_bounded_queue(void **state)
 {
     enum { QUEUE_SIZE = 2 << 20, WINDOW_SIZE = 1 << 20 };
@@ -53,8 +54,8 @@ static void a_hung_peer_costs_a_bounded_queue(void **state)
     cluster_up(world, 2);
     struct node *sender = &world->nodes[1];
     uint64_t end_ms = tt_clock_ms(tt_clock_real()) + WAIT_MS;
-    /* Until a second report tells of more: the queue may overflow before the window is full, but
-     * not a report's second long. */
+    /* Sends until a second stats report shows more overflows. The queue may overflow before the
+     * window is full, but not for the whole second between two reports. */
     uint64_t first_count = 0;
     while ((first_count == 0 || sender->stats.overflow_count == first_count) &&
            tt_clock_ms(tt_clock_real()) < end_ms) {
@@ -67,10 +68,10 @@ static void a_hung_peer_costs_a_bounded_queue(void **state)
     assert_true(sender->stats.queued_size_peak <= QUEUE_SIZE);
     assert_true(sender->stats.dropped_count >= 1);
     assert_int_equal(world->nodes[2].blob_count, 0);
-    (void)tt_mailbox_drain(world->nodes[2].box); /* all that its memory had to hold */
+    (void)tt_mailbox_drain(world->nodes[2].box); /* everything that it had buffered */
     assert_true(world->nodes[2].blob_size >= WINDOW_SIZE - PART_SIZE);
     assert_true(world->nodes[2].blob_size <= WINDOW_SIZE + PART_SIZE);
-    /* Awake again: it recovers. What is sent before that may be lost. */
+    /* The transport recovers once node 2 drains again. Frames sent before that may be lost. */
     end_ms = tt_clock_ms(tt_clock_real()) + WAIT_MS;
     while (world->nodes[2].text_count == 0 && tt_clock_ms(tt_clock_real()) < end_ms) {
         send_text(world, 1, 2, 1);
@@ -89,7 +90,7 @@ static void send_pieces(struct world *world, struct tt_bytes *piece, size_t coun
     tt_transport_send(world->nodes[1].transport, 2, TT_TRANSPORT_FAST, BLOB, parts, count);
 }
 
-/* Shared or not: what a peer may make us keep is counted by what is to be sent to it. */
+/* The queue limit counts the bytes to be sent to a peer, even if the parts share memory. */
 static void every_piece_counts_in_the_queue(void **state)
 {
     enum { QUEUE_SIZE = 1 << 20, MOST = QUEUE_SIZE / PART_SIZE };
@@ -114,7 +115,7 @@ static void a_restarted_peer_is_dialled_again(void **state)
     cluster_up(world, 2);
     node_down(world, 2);
     WAIT_UNTIL(world, !world->nodes[1].reachable[2]);
-    WAIT_UNTIL(world, world->nodes[1].absent[2]); /* and it is seen that nobody listens */
+    WAIT_UNTIL(world, world->nodes[1].absent[2]); /* the closed port is detected */
     node_up(world, 2);
     node_knows(world, 2, 2);
     WAIT_UNTIL(world, world->nodes[1].reachable[2] && world->nodes[2].reachable[1]);
@@ -123,7 +124,7 @@ static void a_restarted_peer_is_dialled_again(void **state)
     WAIT_UNTIL(world, world->nodes[2].last_value == 7);
 }
 
-/* Node 1 would wait for half a minute at least; node 2 reaches it and so is up. */
+/* Node 1 would back off for at least 30 s, but node 2's incoming connection shows that it is up. */
 static void a_peer_that_reaches_us_is_dialled_at_once(void **state)
 {
     struct world *world = *state;
@@ -137,7 +138,7 @@ static void a_peer_that_reaches_us_is_dialled_at_once(void **state)
     WAIT_UNTIL(world, world->nodes[1].reachable[2]);
 }
 
-/* Node 1 says it is member 3, but its certificate names s1. */
+/* Node 1 claims to be member 3, but its certificate names s1. */
 static void a_member_id_that_is_not_in_the_certificate_is_refused(void **state)
 {
     struct world *world = *state;
@@ -154,7 +155,7 @@ static void a_member_id_that_is_not_in_the_certificate_is_refused(void **state)
     world->nodes[3].port = 0;
 }
 
-/* The table says that member 2 is s2, but at its address answers s3. */
+/* The peer table names member 2 as s2, but s3 listens at its address. */
 static void a_peer_of_another_name_is_not_talked_to(void **state)
 {
     struct world *world = *state;
@@ -165,7 +166,7 @@ static void a_peer_of_another_name_is_not_talked_to(void **state)
     tt_transport_set_peers(world->nodes[1].transport, &member, 1);
     struct tt_member first = member_of(world, 1);
     tt_transport_set_peers(world->nodes[3].transport, &first, 1);
-    /* 3 reaches 1 only if 1 knew it: it does not, so that is refused as well. */
+    /* Node 1 does not know node 3, so the connection from 3 to 1 is refused as well. */
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count >= 1);
     assert_false(world->nodes[1].reachable[2]);
     assert_false(world->nodes[3].reachable[1]);
@@ -173,7 +174,7 @@ static void a_peer_of_another_name_is_not_talked_to(void **state)
     world->nodes[2].port = 0;
 }
 
-/* By server 1: a configuration of the first servers. */
+/* Sets server 1's committed configuration to the first `count` servers. */
 static void commit(struct world *world, uint64_t index, size_t count)
 {
     struct tt_membership membership = {.count = count};
@@ -188,7 +189,7 @@ static void a_removed_member_is_cut_off_and_told_once_that_is_committed(void **s
     struct world *world = *state;
     cluster_up(world, 3);
     commit(world, 1, 3);
-    node_knows(world, 1, 2); /* its newest configuration is without 3, but not committed */
+    node_knows(world, 1, 2); /* an uncommitted configuration without 3 */
     WAIT_UNTIL(world, !world->nodes[3].reachable[1] && !world->nodes[1].reachable[3]);
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
     assert_int_equal(world->nodes[3].removed_index, 0);
@@ -199,7 +200,8 @@ static void a_removed_member_is_cut_off_and_told_once_that_is_committed(void **s
     assert_true(world->nodes[1].reachable[2] && world->nodes[2].removed_index == 0);
 }
 
-/* It has no log that could prove it: one false word to each would end all members. */
+/* A non-voter has no log to prove a removal. If it were trusted, one false notice to each member
+ * would stop the whole cluster. */
 static void a_spare_is_not_believed_that_somebody_was_removed(void **state)
 {
     struct world *world = *state;
@@ -209,14 +211,15 @@ static void a_spare_is_not_believed_that_somebody_was_removed(void **state)
     struct tt_member teller = member_of(world, 1);
     teller.role = TT_ROLE_SPARE;
     tt_transport_set_peers(world->nodes[3].transport, &teller, 1);
-    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1); /* 3 came again after the word */
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1); /* node 3 reconnected after the notice */
     assert_int_equal(world->nodes[3].removed_index, 0);
     teller.role = TT_ROLE_VOTER;
     tt_transport_set_peers(world->nodes[3].transport, &teller, 1);
     WAIT_UNTIL(world, world->nodes[3].removed_index == 77);
 }
 
-/* Its certificate is revoked with its removal: it would never hear why nobody talks with it. */
+/* Removal revokes the member's certificate. Without the notice, the member would never learn why
+ * its connections are refused. */
 static void a_removed_member_is_told_although_its_certificate_is_revoked(void **state)
 {
     struct world *world = *state;
@@ -229,7 +232,7 @@ static void a_removed_member_is_told_although_its_certificate_is_revoked(void **
     WAIT_UNTIL(world, world->nodes[3].reachable[1]);
     tt_tls_context_revoke(world->server_tls[1], "", &revoked, 1);
     WAIT_UNTIL(world, !world->nodes[3].reachable[1]);
-    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 0); /* still a member, and not let in */
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 0); /* refused, but still a member */
     assert_int_equal(world->nodes[3].removed_index, 0);
     node_knows(world, 1, 2);
     commit(world, 77, 2);
@@ -260,7 +263,8 @@ static void a_revoked_peer_is_cut_off(void **state)
     WAIT_UNTIL(world, world->nodes[1].reachable[3] && world->nodes[3].reachable[1]);
 }
 
-/* The id, name and certificate are right, the directory is not the one the others know. */
+/* The id, name and certificate are correct, but the data directory is not the one that the peers
+ * know. */
 static void a_member_that_lost_its_memory_is_refused_and_told(void **state)
 {
     struct world *world = *state;
@@ -282,7 +286,7 @@ static void a_member_that_lost_its_memory_is_refused_and_told(void **state)
     WAIT_UNTIL(world, world->nodes[2].text_count == 1);
     assert_false(world->nodes[1].reachable[3] || world->nodes[3].reachable[1]);
     assert_int_equal(world->nodes[1].text_count + world->nodes[3].text_count, 0);
-    /* The true one is taken back. */
+    /* The original incarnation is accepted again. */
     node_down(world, 3);
     world->tweak.incarnation = 0;
     node_up(world, 3);
@@ -291,7 +295,7 @@ static void a_member_that_lost_its_memory_is_refused_and_told(void **state)
     assert_int_equal(world->nodes[3].disowned_by, 0);
 }
 
-/* Both sides remember across a restart of either. */
+/* Peers remember an incarnation across a restart of either side. */
 static void who_a_member_is_outlives_a_restart_of_those_who_met_it(void **state)
 {
     struct world *world = *state;

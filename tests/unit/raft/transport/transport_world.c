@@ -179,7 +179,7 @@ int world_up(void **state)
     return 0;
 }
 
-/* That server's peers pass the handshake although they are revoked, as in production. */
+/* Lets revoked peers complete the TLS handshake with server `id`, as in production. */
 void world_judges(struct world *world, unsigned id)
 {
     char name[16];
@@ -226,7 +226,7 @@ bool all_reachable(const struct world *world, size_t count)
     return all;
 }
 
-/* All of 1..count up, knowing and reaching each other. */
+/* Starts nodes 1 to `count` and waits until all of them are connected to each other. */
 void cluster_up(struct world *world, size_t count)
 {
     for (uint64_t id = 1; id <= count; id++) {
@@ -282,7 +282,7 @@ bool end_has_data(void *ctx)
 void raw_world(struct world *world)
 {
     node_up(world, 1);
-    world->nodes[2].port = 1; /* nobody listens there: only incoming connections matter */
+    world->nodes[2].port = 1; /* closed port: only incoming connections matter */
     node_knows(world, 1, 2);
     world->nodes[2].port = 0;
 }

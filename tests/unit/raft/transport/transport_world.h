@@ -1,7 +1,9 @@
-/* Up to three peer transports with real certificates on loopback, and peers made by hand.
+/* Runs up to three peer transports on loopback with real certificates, and provides raw peers that
+ * send hand-built frames.
  *
- * Ownership: world_up and world_down are a test's setup and teardown. Thread: the test's, which
- * plays the core of all nodes. Errors: cmocka assertions. */
+ * Ownership: world_up and world_down are a test's setup and teardown.
+ * Thread: the test's thread, which acts as the core of every node.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RAFT_TRANSPORT_TRANSPORT_WORLD_H
 #define TESTS_UNIT_RAFT_TRANSPORT_TRANSPORT_WORLD_H
 
@@ -13,26 +15,26 @@
 #include "tests/unit/lib/tls/ends.h"
 
 #define CLUSTER_ID "11111111-2222-3333-4444-555555555555"
-/* WAIT_MS is only there so that a test can fail. */
+/* WAIT_MS exists only so that a broken test fails instead of hanging. */
 enum { NODES = 3, PART_SIZE = 65536, WAIT_MS = 30000, TEXT = 8, BLOB = 9 };
 
 struct node {
     struct tt_transport *transport; /* NULL: stopped */
-    struct tt_mailbox *box;         /* what the core drains: here, the test */
+    struct tt_mailbox *box;         /* the core's mailbox, drained by the test */
     uint64_t id;
     uint16_t port;
     bool reachable[NODES + 1]; /* by id */
-    bool absent[NODES + 1];    /* by id: nobody listens there */
+    bool absent[NODES + 1];    /* by peer id: its port is closed */
     bool stopped;
     struct tt_peer_book *book;
-    uint64_t disowned_by;       /* a peer that knows another directory under our id */
-    uint64_t removed_index;     /* what it says of the index */
+    uint64_t disowned_by;       /* peer that knows another incarnation of this id */
+    uint64_t removed_index;     /* index from the removal notice */
     uint64_t text_count;        /* frames of type TEXT */
     uint64_t blob_count;        /* frames of type BLOB */
-    uint64_t blob_size;         /* their bytes */
+    uint64_t blob_size;         /* total bytes in BLOB frames */
     uint64_t last_value;        /* the number in the newest TEXT frame */
-    bool in_order;              /* TEXT numbers only grew */
-    uint64_t blobs_before_text; /* blob_count when the newest TEXT frame came */
+    bool in_order;              /* TEXT numbers were strictly increasing */
+    uint64_t blobs_before_text; /* blob_count at the newest TEXT frame */
     struct tt_transport_stats stats;
 };
 
@@ -41,9 +43,9 @@ struct world {
     struct tt_tls_context *server_tls[NODES + 1]; /* by id */
     struct tt_tls_context *client_tls[NODES + 1];
     struct node nodes[NODES + 1];
-    struct tt_disk_memory *disks[NODES + 1]; /* of the peer books */
-    uint16_t ports[NODES + 1];               /* by id; kept while a node is down */
-    int port_fds[NODES + 1];                 /* keep them */
+    struct tt_disk_memory *disks[NODES + 1]; /* disks for the peer directories */
+    uint16_t ports[NODES + 1];               /* by id; reserved while a node is down */
+    int port_fds[NODES + 1];                 /* sockets that reserve the ports */
     struct tt_transport_config tweak;        /* limits for the next node_up */
 };
 

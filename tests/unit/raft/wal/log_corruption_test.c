@@ -1,18 +1,18 @@
-/* The corruption matrix of the log: every file × {flip, zero, cut, swap, stale copy, removal} ×
- * every place, below the watermark. The verdict is intact or refused; never fewer entries, another
- * term or a crash. */
+/* Tests the log's corruption matrix: each file is damaged in each way (bit flip, zeroing,
+ * truncation, swap, stale copy, removal) at each position below the watermark. Recovery must find
+ * the log intact or reject it. It must never return fewer entries or another term, or crash. */
 #include "tests/unit/raft/wal/log_support.h"
 
 #include <stdio.h>
 
 enum { LAST = 330, KEEP = 90, SNAPSHOT = 100 };
 
-/* A log over several segments, an old one already removed, cleanly stopped. Copies of all files
- * from its earlier life are in `stale`. */
+/* A cleanly stopped log of several segments, with one old segment already removed. `stale` holds
+ * earlier copies of all its files. */
 struct matrix {
     struct tt_disk_memory *memory;
     struct tt_disk_memory *stale[3];
-    size_t intact; /* verdicts */
+    size_t intact; /* number of each verdict */
     size_t refused;
 };
 
@@ -56,7 +56,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* `damaged` is freed. */
+/* Opens the log on `damaged`, asserts that it is intact or rejected as corrupt, and frees
+ * `damaged`. */
 static void expect_intact_or_refused(struct matrix *m, struct tt_disk_memory *damaged,
                                      const char *path, const char *how, size_t at)
 {
@@ -91,14 +92,15 @@ static void report(struct matrix *m, const char *what)
 static void a_flipped_bit_is_never_accepted(void **state)
 {
     struct matrix *m = *state;
-    /* Within a sector: CRC, index, count, batch number, batch header, record, payload, the end. */
+    /* Offsets within a sector: CRC, index, count, batch number, batch header, record, payload, last
+     * byte. */
     static const size_t places[] = {0, 4, 6, 8, 16, 24, 28, 32, 40, 64, 300, 511};
     const char *path = NULL;
     for (size_t i = 0; (path = tt_disk_memory_path(m->memory, i)) != NULL; i++) {
         size_t size = 0;
         (void)tt_disk_memory_bytes(m->memory, path, &size);
         for (size_t sector = 0; sector < size; sector += 512) {
-            /* All places in turn rather than all of each: 12 sectors cover the matrix once. */
+            /* Uses one offset per sector, in rotation, so 12 sectors cover every offset once. */
             size_t at = sector + places[sector / 512 % (sizeof places / sizeof *places)];
             struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
             tt_disk_memory_bytes(damaged, path, &size)[at] ^= (uint8_t)(1u << (at % 8));
@@ -190,7 +192,7 @@ static void stale_copies_never_shorten_the_log(void **state)
             struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
             tt_disk_memory_put(damaged, path, bytes, size);
             expect_intact_or_refused(m, damaged, path, "stale", s);
-            /* One stale sector at a time, too. */
+            /* Also restores one stale sector at a time. */
             size_t now_size = 0;
             const uint8_t *now = tt_disk_memory_bytes(m->memory, path, &now_size);
             for (size_t at = 0; now && at + 512 <= size; at += 512) {
@@ -238,8 +240,9 @@ static void damage_in_several_places_is_never_accepted(void **state)
     report(m, "random");
 }
 
-/* Two lives of one log that diverged (a disk image restored and used again): every sector of both
- * is valid in its place, only the chain tells that they do not belong together. */
+/* Two histories of one log have diverged, as when a disk image is restored and used again. Every
+ * sector of both is valid at its position; only the chain shows that they do not belong
+ * together. */
 static void segments_of_two_histories_are_refused(void **state)
 {
     (void)state;

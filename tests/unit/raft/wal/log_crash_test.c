@@ -1,6 +1,7 @@
-/* The crash-point sweep of the log: power fails at every single disk operation of a workload with
- * appends, truncations, votes, snapshots, installs, roll-overs and watermarks, and again during
- * some recoveries. What was synced must be there, and at most the one batch under way besides. */
+/* Sweeps the log's crash points. Power fails at each disk operation of a workload of appends,
+ * truncations, votes, snapshots, installs, segment rollovers and watermarks, and again during some
+ * recoveries. The recovered log must contain everything that was synced, plus at most the batch
+ * that was in progress. */
 #include "tests/support/effort.h"
 #include "tests/unit/raft/wal/log_support.h"
 
@@ -8,22 +9,22 @@
 
 enum { STEPS = 220, INDEX_MAX = 4096 };
 
-/* What the log must hold. */
+/* The expected contents of the log. */
 struct model {
     uint64_t term;
     uint64_t vote;
     uint64_t first;
     uint64_t last;
     uint64_t snapshot;
-    uint64_t terms[INDEX_MAX]; /* of the entries first..last */
+    uint64_t terms[INDEX_MAX]; /* terms of the entries first..last */
 };
 
 struct run {
     struct tt_disk_memory *memory;
     struct tt_wal *wal;
     struct tt_rng rng;
-    struct model acked;  /* synced */
-    struct model staged; /* after the batch under way */
+    struct model acked;  /* synced state */
+    struct model staged; /* state after the batch in progress */
 };
 
 static int step_append(struct run *run)
@@ -149,7 +150,8 @@ static void check_contents(struct run *run)
     }
 }
 
-/* Power fails, sometimes once more during recovery; then the log must be as acknowledged. */
+/* Simulates a power failure, sometimes a second one during recovery, and asserts that the log
+ * contains what was acknowledged. */
 static void crash_and_recover(struct run *run, uint64_t nth)
 {
     tt_wal_free(run->wal);
@@ -181,7 +183,8 @@ static void crash_and_recover(struct run *run, uint64_t nth)
     check_contents(run);
 }
 
-/* Returns false when the workload ended before the crash. */
+/* Runs the workload with a crash at operation `nth`. Returns false if the workload ended before
+ * that. */
 static bool sweep_one(uint64_t nth, uint64_t seed)
 {
     struct run *run = TT_NEW(struct run);
@@ -202,7 +205,7 @@ static bool sweep_one(uint64_t nth, uint64_t seed)
     bool crashed = r != 0;
     if (crashed) {
         crash_and_recover(run, nth);
-        for (int i = 0; i < 10; i++) { /* it goes on from there */
+        for (int i = 0; i < 10; i++) { /* the recovered log is usable */
             assert_int_equal(step(run), 0);
         }
         crash_and_recover(run, nth);
@@ -227,7 +230,7 @@ static void power_may_fail_at_every_operation(void **state)
     }
 }
 
-/* A torn write: any subset of the sectors of the last batch. */
+/* Simulates torn writes, which persist any subset of the last batch's sectors. */
 static void any_part_of_the_last_batch_may_be_missing(void **state)
 {
     (void)state;

@@ -1,7 +1,9 @@
-/* What the log tests share: a log in memory with small segments, and entries whose contents follow
- * from index and term, so that reading them back proves them.
+/* Provides helpers for the log tests: an in-memory log with small segments, and entries whose
+ * contents are derived from their index and term, so that reads can be verified.
  *
- * Ownership: the caller frees what the functions return. Thread: one. Errors: cmocka assertions. */
+ * Ownership: the caller frees what the functions return.
+ * Thread: single-threaded.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RAFT_WAL_LOG_SUPPORT_H
 #define TESTS_UNIT_RAFT_WAL_LOG_SUPPORT_H
 
@@ -58,7 +60,7 @@ static inline int log_flush(struct tt_wal *wal, struct tt_err *err)
     return r != 0 ? r : tt_wal_sync(wal, err);
 }
 
-/* One entry per batch from..to. */
+/* Appends and syncs the entries from..to, one per batch. */
 static inline int log_append(struct tt_wal *wal, uint64_t from, uint64_t to, uint64_t term,
                              struct tt_err *err)
 {
@@ -80,7 +82,7 @@ static inline struct tt_disk_memory *log_disk_new(void)
     return memory;
 }
 
-/* A fresh log, opened. */
+/* Creates and opens an empty log. */
 static inline struct tt_wal *log_make(struct tt_disk_memory *memory)
 {
     const struct tt_wal_config config = log_config(memory);
@@ -106,7 +108,8 @@ static inline struct tt_wal *log_reopen(struct tt_disk_memory *memory, struct tt
     return wal;
 }
 
-/* Reads from..to back from the disk and compares; all of one term. */
+/* Reads the entries from..to from the disk and asserts that they have the expected contents and
+ * `term`. */
 static inline void log_expect(struct tt_wal *wal, uint64_t from, uint64_t to, uint64_t term)
 {
     static struct tt_wal_entry entries[TT_WAL_READ_COUNT_MAX];

@@ -1,4 +1,4 @@
-/* The log engine by its behaviour: what was synced is found again, in order, nothing else. */
+/* Tests the log engine: reopening finds exactly the synced records, in order. */
 #include "tests/unit/raft/wal/log_support.h"
 
 static void finds_entries_term_and_vote_after_reopening(void **state)
@@ -43,7 +43,7 @@ static void fills_segments_exactly_to_their_end(void **state)
     struct tt_wal *wal = log_make(memory);
     struct tt_wal_recovered found;
     uint64_t index = 1;
-    /* One hard state is one sector: the 127 behind the header fill the segment to the byte. */
+    /* A hard state takes one sector, so 127 of them and the header fill a segment exactly. */
     for (uint64_t i = 0; i < 4 * (LOG_SEGMENT / 512); i++) {
         assert_int_equal(tt_wal_stage_hard_state(wal, i + 1, 1, NULL), 0);
         assert_int_equal(log_flush(wal, NULL), 0);
@@ -126,7 +126,7 @@ static void a_synced_snapshot_removes_old_segments(void **state)
     struct tt_wal_snapshot snapshot = snapshot_at(580, 1);
     assert_int_equal(tt_wal_stage_snapshot(wal, &snapshot, 561, NULL), 0);
     assert_int_equal(tt_wal_watermark(wal, NULL), 0);
-    assert_int_equal(file_count(memory), before); /* only staged: nothing goes */
+    assert_int_equal(file_count(memory), before); /* only staged: nothing is deleted */
     assert_int_equal(log_flush(wal, NULL), 0);
     for (size_t left = before; tt_wal_watermark_due(wal); left--) {
         assert_int_equal(tt_wal_watermark(wal, NULL), 0);
@@ -257,7 +257,7 @@ static void prepared_segments_are_used_without_filling_them_again(void **state)
     struct tt_disk_memory *memory = log_disk_new();
     struct tt_wal *wal = log_make(memory);
     struct tt_wal_prepare job;
-    assert_in_range(tt_wal_prepare_share(wal), 1, 5); /* hardly anything of the first is used */
+    assert_in_range(tt_wal_prepare_share(wal), 1, 5); /* the first segment is almost empty */
     for (uint64_t number = 2; number <= 3; number++) {
         assert_true(tt_wal_prepare_want(wal, &job));
         assert_int_equal(job.number, number);

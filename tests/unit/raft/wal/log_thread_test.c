@@ -1,4 +1,5 @@
-/* The log thread on the system's disk: order, group commit, reads through the pool, failure. */
+/* Tests the log thread on the system disk: ordering, group commit, reads through the pool, and
+ * failures. */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,10 +25,10 @@ struct fixture {
     struct tt_wal_thread *thread;
     struct tt_wal_queue queue;
     uint64_t done_count;
-    uint64_t next_epoch; /* completions must come in this order */
-    uint64_t sync_count; /* of the newest completion */
+    uint64_t next_epoch; /* expected epoch of the next completion */
+    uint64_t sync_count; /* from the newest completion */
     int last_result;
-    volatile int fatal_code; /* written on the log thread, read after it ended */
+    volatile int fatal_code; /* set by the log thread; read after it exits */
 };
 
 static void on_fatal(void *ctx, const struct tt_err *err)
@@ -75,7 +76,7 @@ static void thread_end(struct fixture *f)
     tt_mailbox_free(f->reply);
 }
 
-/* Drains until `count` requests are done; 20 s at most. */
+/* Drains the mailbox until `count` requests have completed. Fails after 20 s. */
 static void wait_done(struct fixture *f, uint64_t count)
 {
     uint64_t until = tt_clock_ms(tt_clock_real()) + 20000;
@@ -115,22 +116,22 @@ static struct tt_wal_req append_req(struct fixture *f, const struct tt_wal_entry
                                .owner = f};
 }
 
-/* The system's disk, whose syncs wait while the test holds `gate`, and whose removals wait while it
- * holds `unlink_gate`. Static because the operations of a file have no context of their own; one
- * test at a time uses it. */
+/* Wraps the system disk so that syncs block while the test holds `gate`, and unlinks block while it
+ * holds `unlink_gate`. It is static because file operations have no context pointer; only one test
+ * uses it at a time. */
 static struct {
     pthread_rwlock_t gate;
     pthread_rwlock_t unlink_gate;
-    atomic_uint unlink_count; /* begun */
+    atomic_uint unlink_count; /* unlinks started */
     struct tt_disk disk;
-    struct tt_disk_ops ops;           /* the system's, but for open and unlink */
-    struct tt_disk_file_ops file_ops; /* the system's, but for sync */
-    int (*sync)(struct tt_disk_file *file, struct tt_err *err); /* the system's */
+    struct tt_disk_ops ops;           /* the system's, except for open and unlink */
+    struct tt_disk_file_ops file_ops; /* the system's, except for sync */
+    int (*sync)(struct tt_disk_file *file, struct tt_err *err); /* the system's sync */
 } gated = {.gate = PTHREAD_RWLOCK_INITIALIZER, .unlink_gate = PTHREAD_RWLOCK_INITIALIZER};
 
 static int gated_sync(struct tt_disk_file *file, struct tt_err *err)
 {
-    (void)pthread_rwlock_rdlock(&gated.gate); /* fails only for a thread that has it */
+    (void)pthread_rwlock_rdlock(&gated.gate); /* fails only if this thread holds it */
     (void)pthread_rwlock_unlock(&gated.gate);
     return gated.sync(file, err);
 }
@@ -148,7 +149,7 @@ static int gated_open(void *ctx, const char *path, enum tt_disk_open how, struct
 static int gated_unlink(void *ctx, const char *path, struct tt_err *err)
 {
     (void)atomic_fetch_add(&gated.unlink_count, 1);
-    (void)pthread_rwlock_rdlock(&gated.unlink_gate); /* as above */
+    (void)pthread_rwlock_rdlock(&gated.unlink_gate); /* fails only if this thread holds it */
     (void)pthread_rwlock_unlock(&gated.unlink_gate);
     return tt_disk_system()->ops->unlink(ctx, path, err);
 }
@@ -188,7 +189,7 @@ static void many_requests_share_few_syncs_and_complete_in_order(void **state)
     assert_int_equal(pthread_rwlock_unlock(&gated.gate), 0);
     wait_done(f, COUNT);
     assert_int_equal(f->last_result, 0);
-    /* One that began before the others came, one for all of them. */
+    /* One sync may start before the other requests arrive; a second covers all of them. */
     assert_in_range(f->sync_count, 1, 2);
     struct tt_wal_req stop = {.op = TT_WAL_OP_STOP, .epoch = COUNT, .done = on_done, .owner = f};
     f->queue.submit(f->queue.ctx, &stop);
@@ -249,7 +250,7 @@ static void writes_go_on_while_a_segment_is_being_removed(void **state)
     entry.index = ENTRIES + 1;
     append = append_req(f, &entry, ENTRIES + 1);
     f->queue.submit(f->queue.ctx, &append);
-    wait_done(f, ENTRIES + 2); /* while the removal waits */
+    wait_done(f, ENTRIES + 2); /* while the unlink is blocked */
     assert_int_equal(f->last_result, 0);
     assert_true(segment_exists(f, 1));
     assert_int_equal(pthread_rwlock_unlock(&gated.unlink_gate), 0);
@@ -310,7 +311,7 @@ static void a_failed_disk_fails_all_requests_and_is_told_once(void **state)
     assert_int_equal(tt_disk_mkdir(config.disk, "log", NULL), 0);
     assert_int_equal(tt_wal_bootstrap(&config, NULL, 0, NULL), 0);
     assert_int_equal(tt_wal_open(&config, &wal, &found, NULL), 0);
-    /* The memory disk belongs to one thread: leave the pool nothing to fill. */
+    /* The memory disk is single-threaded, so this prepares all segments before the pool could. */
     while (tt_wal_prepare_want(wal, &job)) {
         assert_int_equal(tt_wal_prepare_run(&job, NULL), 0);
         tt_wal_prepare_done(wal, &job, 0);
@@ -353,7 +354,7 @@ static void the_cache_keeps_the_newest_within_its_bytes(void **state)
         const struct tt_wal_entry entry = {.index = i, .term = 1, .type = 1, .payload = payload};
         tt_wal_cache_append(cache, &entry);
     }
-    assert_int_equal(tt_wal_cache_first(cache), 198); /* pinned ones stay, over the bound */
+    assert_int_equal(tt_wal_cache_first(cache), 198); /* pinned entries may exceed the limit */
     tt_wal_cache_truncate(cache, 250);
     assert_int_equal(tt_wal_cache_last(cache), 249);
     tt_wal_cache_reset(cache);
@@ -366,7 +367,7 @@ static void the_cache_keeps_the_newest_within_its_bytes(void **state)
 static void the_cache_keeps_little_of_what_all_members_have(void **state)
 {
     (void)state;
-    enum { PAYLOAD = 4 << 10, COUNT = 40, KEPT = 3 /* with what an entry costs beside it */ };
+    enum { PAYLOAD = 4 << 10, COUNT = 40, KEPT = 3 /* counting the overhead per entry */ };
     struct tt_wal_cache *cache = tt_wal_cache_new(UINT32_MAX);
     struct tt_bytes *payload = tt_bytes_new_uninit(PAYLOAD, &(uint8_t *){NULL});
     for (uint64_t i = 1; i <= COUNT; i++) {
@@ -374,7 +375,7 @@ static void the_cache_keeps_little_of_what_all_members_have(void **state)
         tt_wal_cache_append(cache, &entry);
     }
     assert_int_equal(tt_wal_cache_first(cache), 1);
-    tt_wal_cache_settle(cache, COUNT / 2); /* somebody lacks the rest */
+    tt_wal_cache_settle(cache, COUNT / 2); /* a member lacks the rest */
     assert_int_equal(tt_wal_cache_first(cache), COUNT / 2 + 1);
     tt_wal_cache_settle(cache, COUNT);
     assert_int_equal(tt_wal_cache_first(cache), COUNT - KEPT + 1);

@@ -1,13 +1,15 @@
-/* Nodes and pods for tests of the scheduler.
+/* Creates nodes and pods for the scheduler tests.
  *
- * Ownership: nothing outlives a call but the world. Thread: the test's. Errors: assertions of
- * cmocka. */
+ * Ownership: only the world outlives a call.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_CONTAINERS_NODES_H
 #define TESTS_UNIT_RECONCILER_CONTAINERS_NODES_H
 
 #include "tests/unit/reconciler/settle.h"
 
-/* With one core and 1 GiB; labels: members; more: further members of status.allocatable. */
+/* Creates a ready node with one CPU and 1 GiB of memory. `labels` and `more` are JSON members for
+ * metadata.labels and status.allocatable. */
 static inline void add_labelled_node(struct world *world, const char *name, const char *labels,
                                      const char *more)
 {
@@ -40,7 +42,8 @@ static inline void add_node(struct world *world, const char *name, const char *m
     add_labelled_node(world, name, "", more);
 }
 
-/* requests and more: members of the container's requests and of the pod's spec. */
+/* Creates a pod. `requests` and `more` are JSON members for the container's resources and for the
+ * pod's spec. */
 static inline void add_pod(struct world *world, const char *name, const char *requests,
                            const char *more)
 {
@@ -52,7 +55,7 @@ static inline void add_pod(struct world *world, const char *name, const char *re
     world_create(world, "v1", "Pod", "default", json);
 }
 
-/* The pod is gone at once. */
+/* Removes the pod immediately, without a grace period. */
 static inline void leave(struct world *world, const char *name)
 {
     struct tt_pass *pass = world_pass(world);
@@ -63,7 +66,8 @@ static inline void leave(struct world *world, const char *name)
     world_commit(world, pass);
 }
 
-/* Where a pod is bound, into out; "" for one that waits; "-" for none. */
+/* Returns the name of the pod's node in a static buffer: "" if the pod is pending, "-" if it does
+ * not exist. */
 static inline const char *node_of(struct world *world, const char *name)
 {
     static char out[64];

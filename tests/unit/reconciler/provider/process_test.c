@@ -15,7 +15,7 @@ struct world {
     char dir[FIXTURE_PATH_SIZE]; /* where programs get theirs */
     struct tt_process_runner *runner;
     struct tt_process_call *call; /* the last one */
-    bool is_done;                 /* the last one is over; what follows is its end */
+    bool is_done;                 /* that call completed; its result follows */
     int code, exit_status;
     bool is_out_cut;
     char out[TEXT_SIZE], log[TEXT_SIZE], message[TEXT_SIZE];

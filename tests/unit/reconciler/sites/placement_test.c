@@ -449,7 +449,7 @@ static void a_stack_that_does_not_open_stops_the_plan(void **state)
     tt_pass_free(pass);
 }
 
-/* ---- too much at once ---- */
+/* ---- mass changes ---- */
 
 enum { MANY = 11, SIGN_SIZE = 9 };
 

@@ -1,4 +1,4 @@
-/* What becomes of an Execution when it is created: its first step is taken with it, if it can. */
+/* Tests admission of a new Execution, which runs the first step in the same write when possible. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,8 +18,8 @@
 
 static const struct {
     const char *name, *stored; /* a StateMachine */
-    const char *phase;         /* of its execution after admission; "": left to the reconciler */
-    size_t rows;               /* written with it */
+    const char *phase;         /* phase after admission; "" if left to the controller */
+    size_t rows;               /* additional rows in the same write */
 } machines[] = {
     {"echo", MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true")), "Succeeded", 1},
     {"late", MACHINE(STATES("\\\"Wait\\\",\\\"Seconds\\\":5,\\\"End\\\":true")), "Running", 3},
@@ -30,7 +30,7 @@ static const struct {
      1},
     {"kept", MACHINE(STATES("\\\"Fail\\\"") "\",\"ttlSecondsAfterFinished\":7,\"type\":\"Express"),
      "", 0},
-    /* Refused today: it began to run when it was not. */
+    /* A stored definition that current validation would reject still runs. */
     {"once",
      MACHINE("{\\\"Version\\\":\\\"0.9\\\",\\\"StartAt\\\":\\\"A\\\",\\\"States\\\":{\\\"A\\\":{"
              "\\\"Type\\\":\\\"Succeed\\\"}}}"),
@@ -181,7 +181,7 @@ static void whoever_wants_it_again_takes_its_stop_back(void **state)
     assert_null(tt_json_mut_get(again.root, "spec.stop"));
 }
 
-/* The reconciler is at work on the one that wants it anyway. */
+/* The controller is already running for the object that starts the execution. */
 static void what_the_control_plane_starts_is_left_to_it(void **state)
 {
     struct bench *b = *state;
@@ -190,7 +190,7 @@ static void what_the_control_plane_starts_is_left_to_it(void **state)
     assert_null(tt_json_mut_get(execution.root, "status.phase"));
 }
 
-/* With a definition of its own; spaces: in front of it. */
+/* Creates an Execution with an inline definition that is preceded by `spaces` spaces. */
 static int create_own(struct bench *b, const char *name, int spaces)
 {
     TT_AUTO_BUF struct tt_buf json;
@@ -210,8 +210,8 @@ static int create_own(struct bench *b, const char *name, int spaces)
     return tt_admit_create(&b->admission, &execution, &params, NULL);
 }
 
-/* The right to make executions is not the right to say what they do; nor is the right to do that
- * one to pass for another's machine, or to write more than its steps have room for. */
+/* Permission to create Executions does not include inline definitions. An inline definition also
+ * cannot use the name of an existing state machine or exceed the size limit. */
 static void one_with_a_definition_is_held_to_more(void **state)
 {
     struct bench *b = *state;

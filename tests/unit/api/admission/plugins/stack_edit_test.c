@@ -1,6 +1,6 @@
-/* A plan leaves out the resources that an edit leaves alone (model/stack/edit.h). Whatever the edit,
- * it tells of the Stack what it would with all of them, and admission judges it as it judges the
- * write. */
+/* A plan omits the resources that an edit does not change (model/stack/edit.h). Tests with random
+ * edits that the plan's line for the Stack, including the admission result, matches that of the
+ * full write. */
 #include "tests/support/random.h"
 
 #include "api/admission/plugin.h"
@@ -11,7 +11,7 @@
 enum { RUNS = 1500, RESOURCES_MAX = 8, NAMES = 10, TEXT_MAX = 1 << 16 };
 #define KEY "o/infra.tutti.dev/stacks/shop/s"
 
-/* What stands beside a resource's name and object; the first ones are valid. */
+/* Resource members besides name and object. The first GOOD_OPTIONS entries are valid. */
 static const char *const options[] = {"",
                                       ",\"deletionPolicy\":\"Delete\"",
                                       ",\"deletionPolicy\":\"Retain\"",
@@ -32,10 +32,10 @@ static const char *const objects[] = {
     MAP(",\"data\":null"),
     INNER(""),
     INNER("{\"name\":\"in\",\"protect\":true,\"object\":" MAP("") "}"),
-    MAP(",\"data\":{\"a\":\"${r0.data.a}\"}"), /* at first, r0 is a ConfigMap */
+    MAP(",\"data\":{\"a\":\"${r0.data.a}\"}"), /* r0 is initially a ConfigMap */
     MAP(",\"data\":{\"a\":\"${parameters.p}\"}"),
     MAP(",\"dada\":{}"),
-    "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}", /* not eve's to make */
+    "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}", /* eve may not create Secrets */
 };
 static const char *const heads[] = {"\"parameters\":{\"p\":\"1\"},",
                                     "\"parameters\":{\"p\":\"2\"},\"driftLimit\":3,",
@@ -44,20 +44,20 @@ enum { GOOD_OPTIONS = 7, GOOD_OBJECTS = 8, GOOD_HEADS = 2 };
 #define COUNT(list) (sizeof(list) / sizeof(list)[0])
 
 struct resource {
-    uint64_t name, option, object; /* a number; indexes of options and objects */
+    uint64_t name, option, object; /* name number; indexes into options and objects */
 };
 struct wish {
-    struct resource resources[RESOURCES_MAX + 3]; /* as listed; an edit adds at most three */
-    size_t count;                                 /* of resources */
-    uint64_t head;                                /* of heads */
+    struct resource resources[RESOURCES_MAX + 3]; /* in order; edits add at most three */
+    size_t count;
+    uint64_t head;                                /* index into heads */
 };
 struct play {
-    struct tt_rng rng;             /* of all runs */
-    struct store_fixture store;    /* of one */
-    struct tt_arena *arena;        /* owned; of one */
-    struct tt_admission admission; /* of eve */
-    unsigned pared_count;          /* runs in which resources were left out */
-    unsigned refused_count;        /* of those, that admission refused */
+    struct tt_rng rng;             /* shared by all runs */
+    struct store_fixture store;    /* per run */
+    struct tt_arena *arena;        /* owned; reset after each run */
+    struct tt_admission admission; /* as the user eve */
+    unsigned pared_count;          /* runs that omitted resources */
+    unsigned refused_count;        /* such runs that admission rejected */
 };
 
 static struct wish any_wish(struct tt_rng *rng)
@@ -136,7 +136,8 @@ static struct tt_stack_world world_of(const struct play *play)
                                    .text = text_of};
 }
 
-/* The stack is applied; its controller has made all, and has not yet seen what is to stay. */
+/* Stores the Stack as applied: the controller has created all resources but has not yet recorded
+ * their retention. */
 static void bring_up(struct play *play, const struct wish *wish)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -169,7 +170,8 @@ static void bring_up(struct play *play, const struct wish *wish)
     }
 }
 
-/* The Stack's own line: the first of a plan. In the arena. */
+/* Returns the first line of a plan, which describes the Stack itself. The result is allocated in
+ * the arena. */
 static const char *first_line(const struct play *play, yyjson_mut_val *changes)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -178,7 +180,7 @@ static const char *first_line(const struct play *play, yyjson_mut_val *changes)
     return tt_arena_strndup(play->arena, text.ptr, text.len);
 }
 
-/* As the write goes: the whole is merged, validated and admitted. */
+/* Returns the Stack's line for the full write, which merges, validates and admits all resources. */
 static const char *line_of_whole(struct play *play, const struct tt_part *part)
 {
     const struct tt_stack_world world = world_of(play);
@@ -197,7 +199,7 @@ static const char *line_of_whole(struct play *play, const struct tt_part *part)
         step.why = tt_err_cause(&cause);
     }
     assert_int_equal(tt_lines_add_step(&lines, &world, &step, NULL), TT_OK);
-    if (step.kind == TT_STEP_UPDATE) { /* what was not checked again is fine */
+    if (step.kind == TT_STEP_UPDATE) { /* unchecked resources are valid too */
         assert_int_equal(admission_stack_plugin.on_create(&play->admission, &step.wanted, NULL),
                          TT_OK);
     }

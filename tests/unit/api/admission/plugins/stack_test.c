@@ -1,4 +1,5 @@
-/* What a Stack may make is decided by what will be stored, not only by what is written in it. */
+/* Tests that a Stack's permissions are checked against the objects that will be stored, not only
+ * against its manifest. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,9 +27,9 @@
 #define KEPT(more)                                                                                 \
     "\"resources\":[{\"name\":\"b\"" more ",\"object\":" PROVIDER("new", ",\"secrets\":[]") "}]"
 
-/* Eve may write Providers, Stacks and ClusterRoles, and may read no Secret. */
+/* The user eve may write Providers, Stacks and ClusterRoles, but may not read Secrets. */
 static const struct {
-    const char *key, *json; /* of a row */
+    const char *key, *json;
 } stored[] = {
     {TT_RBAC_PREFIX "clusterroles//eve",
      "{\"kind\":\"ClusterRole\",\"metadata\":{\"name\":\"eve\"},\"rules\":[{\"verbs\":[\"get\","
@@ -46,20 +47,20 @@ static const struct {
 };
 
 struct wish {
-    const char *resource; /* the stack's only one */
-    int code;             /* of its admission, or of its deletion's */
+    const char *resource; /* the Stack's only resource */
+    int code;             /* expected result of admission */
 };
 static const struct wish cases[] = {
 #define TAKEN(object) "{\"name\":\"a\",\"adopt\":true,\"object\":" object "}"
     {TAKEN(PROVIDER("new", ",\"secrets\":[]")), TT_OK},
-    {TAKEN(PROVIDER("new", "")), TT_EFORBIDDEN}, /* somebody may make it later, with some */
+    {TAKEN(PROVIDER("new", "")), TT_EFORBIDDEN}, /* could be created later with secrets */
     {TAKEN(PROVIDER("new", ",\"secrets\":null")), TT_EFORBIDDEN},
     {TAKEN(PROVIDER("new", ",\"secrets\":[" SECRET "]")), TT_EFORBIDDEN},
     {TAKEN(PROVIDER("new", ",\"secrets\":\"${parameters.given}\"")), TT_EFORBIDDEN},
-    {TAKEN(PROVIDER("cloud", "")), TT_EFORBIDDEN}, /* it has one already */
+    {TAKEN(PROVIDER("cloud", "")), TT_EFORBIDDEN}, /* already references a Secret */
     {TAKEN(ROLE("new", ",\"rules\":[]")), TT_OK},
     {TAKEN(ROLE("new", "")), TT_EFORBIDDEN},
-    {TAKEN(ROLE("strong", "")), TT_EFORBIDDEN}, /* who may view would get what it allows */
+    {TAKEN(ROLE("strong", "")), TT_EFORBIDDEN}, /* aggregation would grant its rules to viewers */
     {INNER("", KEPT("")), TT_OK},
     {INNER("", "\"parameters\":{\"of\":\"others\"}"), TT_EFORBIDDEN},
     {INNER(",\"adopt\":true", KEPT("")), TT_EFORBIDDEN},
@@ -69,28 +70,28 @@ static const struct wish cases[] = {
 #undef TAKEN
 };
 
-#define GIVEN "[" SECRET "]" /* a parameter, which gives a Provider a Secret */
+#define GIVEN "[" SECRET "]" /* a parameter that gives a Provider a Secret */
 
 /* Stacks without resources. */
 static const struct {
-    const char *given;   /* the parameter */
-    const char *outputs; /* members */
-    int code;            /* of the stack's admission */
+    const char *given;   /* parameter value */
+    const char *outputs; /* JSON members of spec.outputs */
+    int code;            /* expected result of admission */
 } empty[] = {
     {GIVEN, "\"x\":\"${provider/cloud:metadata.name}\"", TT_OK},
     {GIVEN, "\"x\":\"${configmap/private:data.y}\"", TT_EFORBIDDEN},
-    {"[\"at ${provider/cloud:metadata.name}\"]", "", TT_EINVALID}, /* nobody fills it in */
+    {"[\"at ${provider/cloud:metadata.name}\"]", "", TT_EINVALID}, /* parameters are not interpolated */
     {"\"echo ${HOME} $${a.b}\"", "", TT_OK},
 };
 
-/* What the deletion of such a stack comes to. */
+/* Expected results of deleting the Stack. */
 static const struct wish deletions[] = {
     {INNER("", KEPT("")), TT_OK},
     {INNER("", KEPT(",\"protect\":true")), TT_EFORBIDDEN},
     {INNER(",\"deletionPolicy\":\"Retain\"", KEPT(",\"protect\":true")), TT_OK},
 };
 
-/* Judges a stack of this spec as it is made, or deleted. */
+/* Asserts that creating or deleting a Stack with this spec returns `code`. */
 static void judge(struct tt_admission *admission, const char *spec, bool is_deletion, int code)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 24);
@@ -103,7 +104,7 @@ static void judge(struct tt_admission *admission, const char *spec, bool is_dele
     tt_issues_init(&causes, arena);
     admission->arena = arena;
     admission->causes = &causes;
-    admission->compares = NULL; /* they lie in the arena, too */
+    admission->compares = NULL; /* the old ones were in a freed arena */
     admission->compare_count = admission->compare_cap = 0;
     TT_AUTO_FREE char *json =
         tt_xasprintf("{\"metadata\":{\"name\":\"s\",\"namespace\":\"shop\"},\"spec\":{%s}}", spec);

@@ -1,4 +1,4 @@
-/* Versions and aliases of StateMachines as they are written and deleted. */
+/* Tests admission of writes and deletions of StateMachine versions and aliases. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -137,7 +137,7 @@ static void a_version_is_what_its_machine_is(void **state)
     assert_true(tt_str_eq_c(tt_json_mut_get_str(made.root, "spec.type"), "Express"));
     assert_true(tt_json_mut_get_str(made.root, "spec.definition").len > 0);
     assert_null(tt_json_mut_get(made.root, "spec.tags"));
-    /* The machine knows its number with the same write. */
+    /* The same write updates the StateMachine's latest version. */
     assert_int_equal(b->admission.also_count, 1);
     assert_true(tt_str_eq_c(b->admission.also[0].key, KEY "statemachines/shop/m"));
     assert_true(tt_str_find_str(b->admission.also[0].value.bytes,
@@ -150,7 +150,8 @@ static struct tt_str machine_text(const struct bench *b)
     return tt_version_get(b->admission.version, TT_STR(KEY "statemachines/shop/m"))->value.bytes;
 }
 
-/* What began with the StateMachine finds it by its revision, however often it is published. */
+/* Running executions find the StateMachine by revision, so publishing must not change its spec
+ * revision. */
 static void a_machine_knows_since_when_it_is_the_same(void **state)
 {
     struct bench *b = *state;
@@ -171,7 +172,7 @@ static void a_machine_knows_since_when_it_is_the_same(void **state)
         assert_int_equal(tt_json_read(b->arena, machine_text(b), &doc, NULL), TT_OK);
         assert_int_equal(tt_workflow_since(yyjson_doc_get_root(doc), 1000), first);
     }
-    /* Another definition is another generation. */
+    /* A new definition is a new generation. */
     (void)store_fixture_put(&b->fixture, KEY "statemachines/shop/m",
                             "{\"metadata\":{\"generation\":4},\"status\":{\"specGeneration\":3,"
                             "\"specRevision\":5}}");
@@ -180,7 +181,7 @@ static void a_machine_knows_since_when_it_is_the_same(void **state)
     assert_int_equal(tt_workflow_since(yyjson_doc_get_root(doc), 1000), 1000);
 }
 
-/* The stored object of this key, as a change begins with it. */
+/* Loads the stored object at `key` as the base of an update. */
 static void load(const struct bench *b, const char *kind, const char *key, struct tt_object *ret)
 {
     const struct tt_item *item = tt_version_get(b->admission.version, tt_str_c(key));
@@ -189,7 +190,7 @@ static void load(const struct bench *b, const char *kind, const char *key, struc
                      TT_OK);
 }
 
-/* kubectl replace sends the manifest: who owns the object is not in there. */
+/* kubectl replace sends a manifest without owner references. */
 static void what_replaces_them_belongs_to_the_machine(void **state)
 {
     static const char *const rows[][2] = {
@@ -218,7 +219,7 @@ static void tags_are_no_new_generation(void **state)
     assert_true(tt_json_set_str(object.doc, object.root, "spec.tags.new", TT_STR("one")));
     assert_int_equal(tt_object_prepare_update(&object, &old, TT_PART_MAIN, NULL), TT_OK);
     assert_int_equal(tt_json_mut_get_i64(object.root, "metadata.generation", 0), 3);
-    assert_false(tt_object_equal(&object, &old)); /* it is written all the same */
+    assert_false(tt_object_equal(&object, &old)); /* the change is still written */
     assert_true(tt_json_set_str(object.doc, object.root, "spec.roleArn", TT_STR("r")));
     assert_int_equal(tt_object_prepare_update(&object, &old, TT_PART_MAIN, NULL), TT_OK);
     assert_int_equal(tt_json_mut_get_i64(object.root, "metadata.generation", 0), 4);
@@ -258,7 +259,7 @@ static void nothing_else_is_published(void **state)
         {VERSION("m.3", OF_M ",\"definition\":\"{}\""), TT_ECONFLICT},
         {VERSION("m.3", OF_M ",\"maxPayloadBytes\":2000"), TT_ECONFLICT},
         {VERSION("n.1", "\"stateMachine\":\"n\""), TT_ENOTFOUND},
-        {VERSION("m.3", OF_M ",\"description\":\"\""), TT_OK}, /* an empty text says nothing */
+        {VERSION("m.3", OF_M ",\"description\":\"\""), TT_OK}, /* an empty string counts as unset */
     };
     struct tt_object made;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -282,7 +283,7 @@ static void there_are_at_most_a_thousand_versions(void **state)
                      TT_ETOOLARGE);
 }
 
-/* A small request copies a large definition. */
+/* A small request can copy a large definition. */
 static void versions_have_so_many_bytes(void **state)
 {
     enum { COUNT = 64, SIZE = 1 << 20 };
@@ -352,7 +353,7 @@ static void an_alias_leads_to_versions_that_are_there(void **state)
                             "},\"spec\":{\"stateMachine\":\"m\",\"version\":1}}");
     assert_int_equal(create(b, "StateMachineAlias", rows[0].json, "u", &made), TT_ENOTFOUND);
     put_version(b, 1);
-    /* Those of a machine that had the same name are no versions of this one. */
+    /* Versions of an earlier StateMachine with the same name do not belong to this one. */
     (void)store_fixture_put(&b->fixture, KEY "statemachines/shop/m", MACHINE("two", "0"));
     assert_int_equal(create(b, "StateMachineAlias", rows[0].json, "u", &made), TT_ENOTFOUND);
 }
@@ -376,7 +377,7 @@ static void a_version_stays_while_an_alias_leads_to_it(void **state)
     put_alias(b, "a", ROUTE("1", "100"));
     assert_int_equal(delete_version(b, KEY "statemachineversions/shop/m.1"), TT_ECONFLICT);
     assert_int_equal(delete_version(b, KEY "statemachineversions/shop/m.2"), TT_OK);
-    assert_true(relies_on(b, "t/workflow/aliases")); /* nobody leads one there meanwhile */
+    assert_true(relies_on(b, "t/workflow/aliases")); /* guards against concurrent alias changes */
 }
 
 static void an_alias_shares_out_executions(void **state)
@@ -397,10 +398,10 @@ static void an_alias_shares_out_executions(void **state)
     }
     assert_int_equal(counts[0], 0);
     assert_in_range(counts[1], 50, 150);
-    /* Without the alias there is nothing to choose from. */
+    /* No version is chosen when the alias does not exist. */
     assert_int_equal(create(b, "Execution", VERSION("e", OF_M ",\"alias\":\"b\""), uid, &made),
                      TT_OK);
-    assert_true(relies_on(b, KEY "statemachinealiases/shop/m.b")); /* nor is there later on */
+    assert_true(relies_on(b, KEY "statemachinealiases/shop/m.b")); /* guards against its concurrent creation */
     assert_null(tt_json_mut_get(made.root, "spec.version"));
     assert_null(tt_json_mut_get(made.root, "status.phase"));
 }

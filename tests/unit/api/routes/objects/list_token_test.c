@@ -45,7 +45,7 @@ static void a_foreign_token_stays_inside_the_list_it_is_used_on(void **state)
 
 static void nonsense_is_refused(void **state)
 {
-    /* the last ones: "2 x 1 a", "2 1 x a", "2 1 1 " */
+    /* The last three decode to "2 x 1 a", "2 1 x a" and "2 1 1 ". */
     static const char *const texts[] = {"",           "!",          "MQ",      "YWJj",
                                         "MiB4IDEgYQ", "MiAxIHggYQ", "MiAxIDEg"};
     struct api_list_token back;

@@ -1,16 +1,17 @@
-/* Keys in the order in which they were created, whatever they are. */
+/* Tests iteration in reverse creation order, independent of key order. */
 #include "tests/unit/store/store_support.h"
 
 #include "api/routes/objects/newest.h"
 
-enum { KEYS = 1000, STEP = 389 /* has no divisor with it in common */ };
+enum { KEYS = 1000, STEP = 389 /* coprime with KEYS */ };
 
 static struct tt_str key_of(char text[16], unsigned i)
 {
     return tt_str(text, (size_t)snprintf(text, 16, "k/%04u", i * STEP % KEYS));
 }
 
-/* Of those created by revision `until`, all or those that are left. */
+/* Asserts that iteration yields the first `newest` keys in reverse order. `until` limits it to keys
+ * created up to that revision; 0 means no limit. */
 static void assert_order(struct tt_store *store, uint64_t until, unsigned newest)
 {
     char text[16];
@@ -41,7 +42,7 @@ static void what_was_created_last_comes_first(void **state)
     for (unsigned i = 0; i < KEYS; i++) {
         (void)test_put(store, &index, key_of(text, i), TT_STR("1"));
     }
-    (void)test_put(store, &index, key_of(text, 5), TT_STR("2")); /* a change makes nothing new */
+    (void)test_put(store, &index, key_of(text, 5), TT_STR("2")); /* an update keeps the creation order */
     tt_store_publish(store);
     struct tt_version *version = tt_store_version(store);
     uint64_t half = tt_version_get(version, key_of(text, KEYS / 2 - 1))->create_revision;
@@ -51,7 +52,8 @@ static void what_was_created_last_comes_first(void **state)
     tt_store_free(store);
 }
 
-/* Whoever looks for few among many asks again, and others have their turn. */
+/* A client that filters a large list must continue with another request, so other requests are not
+ * starved. */
 static void there_are_no_more_than_a_request_should_read(void **state)
 {
     enum { COUNT = API_NEWEST_MAX + 500 };

@@ -1,4 +1,4 @@
-/* Links of pages that come by way of the API. */
+/* Tests rewriting of links in HTML pages served through the API proxy. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 #define HERE "/api/v1/namespaces/a/pods/https:b:443/proxy"
 
-/* In pieces of `size` bytes. */
+/* Asserts that `page`, fed in chunks of `size` bytes, is rewritten to `expected`. */
 static void assert_becomes(const char *page, const char *expected, size_t size)
 {
     struct proxy_links links;

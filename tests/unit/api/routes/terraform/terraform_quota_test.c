@@ -1,4 +1,4 @@
-/* What all Terraform states together may take, and that who has a lock has his room. */
+/* Tests the total storage quota for Terraform states, and that a lock reserves space. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -42,8 +42,8 @@ static void new_ones_go_without_first_and_nobody_has_more_than_there_is(void **s
 {
     static const struct {
         uint64_t stored, promised, growth; /* MiB */
-        bool new_may, known_may;           /* write it */
-        size_t revisions;                  /* that each may have */
+        bool new_may, known_may;           /* whether a new or existing state may be written */
+        size_t revisions;                  /* revisions kept per state */
     } cases[] = {
         {0, 0, 1, true, true, 10},    {200, 55, 1, true, true, 10},  {200, 56, 1, false, true, 10},
         {256, 0, 1, false, true, 1},  {300, 211, 1, false, true, 1}, {300, 212, 1, false, false, 1},

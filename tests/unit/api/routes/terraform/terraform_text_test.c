@@ -1,4 +1,4 @@
-/* What is read of Terraform's states, and that they come back as they were. */
+/* Tests parsing of Terraform state headers, and that packing a state is lossless. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -61,7 +61,7 @@ static void what_is_no_state_is_refused(void **state)
     }
 }
 
-/* Lines that repeat, as resources do, up to the size that the API takes. */
+/* Uses repetitive lines, as real resources have, up to the API's size limit. */
 static void a_large_state_comes_back_as_it_was(void **state)
 {
     TT_AUTO_BUF struct tt_buf text;

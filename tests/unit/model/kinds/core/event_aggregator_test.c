@@ -1,5 +1,6 @@
-/* Events are counted, told once, limited and bounded: the cases of tests/golden/kinds/events.json,
- * and what is written. A note is "OBJECT [!]REASON MESSAGE", ! for a warning. */
+/* Tests counting, deduplication, rate limiting and bounds of Events against
+ * tests/golden/kinds/events.json, and the JSON that is written. A "note" has the form "OBJECT
+ * [!]REASON MESSAGE", where ! marks a warning. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -198,7 +199,7 @@ static void long_names_and_messages_are_cut(void **state)
     char message[3000];
     memset(name, 'n', sizeof name);
     for (size_t i = 0; i < sizeof message; i++) {
-        message[i] = i % 2 == 0 ? '\xc3' : '\xa9'; /* two bytes each */
+        message[i] = i % 2 == 0 ? '\xc3' : '\xa9'; /* two-byte characters */
     }
     const struct tt_event_note what = {.api_version = TT_STR("v1"),
                                        .kind = TT_STR("Node"),
@@ -209,7 +210,7 @@ static void long_names_and_messages_are_cut(void **state)
     tt_event_book_note(book, &what, 1);
     const struct tt_event *event = tt_event_book_take(book);
     assert_int_equal(strlen(event->name), TT_EVENT_NAME_SIZE - 1);
-    assert_int_equal(event->message.len, TT_EVENT_MESSAGE_MAX - 1); /* no half character */
+    assert_int_equal(event->message.len, TT_EVENT_MESSAGE_MAX - 1); /* no split character */
     assert_true(tt_str_eq_c(event->ns, "default"));
     tt_event_book_settle(book, event, TT_EVENT_DROPPED);
     assert_int_equal(tt_event_book_stats(book).dropped, 1);

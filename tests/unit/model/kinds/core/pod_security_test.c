@@ -1,4 +1,4 @@
-/* What each level lets pods ask of their nodes. */
+/* Tests what each Pod Security Standards level forbids. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,7 +16,7 @@
     "{\"spec\":{" of_pod "\"containers\":[{\"name\":\"a\"," of_container "}]}}"
 #define PLAIN "\"image\":\"i\""
 
-/* NULL: nothing is wrong. */
+/* The expected findings per level; NULL means none. */
 static const struct {
     const char *pod, *baseline, *restricted;
 } cases[] = {
@@ -94,7 +94,8 @@ static void each_level_forbids_what_it_should(void **state)
     }
 }
 
-/* It would take all the room that there is for findings, and one without findings is allowed. */
+/* A long value must not overflow the findings buffer, because a pod with no findings is
+ * admitted. */
 static void a_long_value_hides_nothing(void **state)
 {
     char value[9000];

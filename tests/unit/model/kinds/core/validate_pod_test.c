@@ -1,5 +1,5 @@
-/* Which pods are refused and why, and which are not: the cases of tests/golden/kinds/pods.json,
- * each over a pod that is valid without it. */
+/* Tests pod validation against tests/golden/kinds/pods.json. Each case is overlaid on an otherwise
+ * valid pod. */
 #include "tests/unit/model/fixture.h"
 
 #include "base/file.h"
@@ -35,7 +35,7 @@ static struct tt_str pod_of(struct fixture *f, yyjson_mut_val *golden)
     return tt_str(tt_arena_strndup(f->arena, f->buf.ptr, f->buf.len), f->buf.len);
 }
 
-/* As a request that creates it goes. */
+/* Decodes, prepares and validates a pod as a create request does. */
 static int create(struct fixture *f, struct tt_str json)
 {
     struct tt_object object;

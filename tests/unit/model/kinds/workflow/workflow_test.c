@@ -1,4 +1,4 @@
-/* How clients name what is run. */
+/* Tests the names by which clients refer to state machines, versions and aliases. */
 #include "model/kinds/workflow/workflow.h"
 
 #include <setjmp.h>
@@ -44,7 +44,7 @@ static void an_alias_is_no_number(void **state)
     }
 }
 
-/* Those of "a.b" and of "a" lie in the same namespace. */
+/* The aliases of the state machines "a.b" and "a" share a namespace. */
 static void no_two_aliases_have_one_name(void **state)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 12, 1 << 16);

@@ -1,4 +1,5 @@
-/* Programs find the servers by the service `kubernetes`, which nobody has to make. */
+/* Tests the Service `kubernetes`, which is created automatically and lets clients find the API
+ * servers. */
 #include "reconciler/containers/containers.h"
 #include "store/proposer.h"
 #include "tests/unit/reconciler/settle.h"
@@ -7,8 +8,8 @@ static const struct tt_object_ref slice_ref = {
     {"discovery.k8s.io", 16}, {"endpointslices", 14}, {"default", 7}, {"kubernetes", 10}};
 
 struct servers {
-    struct tt_cluster base;          /* first member: what the controller asks */
-    struct tt_cluster_status status; /* what it is told */
+    struct tt_cluster base;          /* must be first; queried by the controller */
+    struct tt_cluster_status status; /* returned to the controller */
     struct world *world;             /* owned */
 };
 
@@ -43,7 +44,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* The text of the object's member. */
+/* Asserts that the field at `path` serializes to `expected`. */
 static void assert_member(struct world *world, struct tt_object_ref ref, const char *path,
                           const char *expected)
 {
@@ -64,7 +65,7 @@ static void it_has_its_address_and_the_servers(void **state)
     struct world *world = servers->world;
     add_server(servers, "10.0.0.1:6443");
     add_server(servers, "10.0.0.2:6443");
-    add_server(servers, "10.0.0.3:7443"); /* a slice has one port */
+    add_server(servers, "10.0.0.3:7443"); /* skipped: a slice has only one port */
     add_server(servers, "s4.example:6443");
     world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");
     world_settle(world);
@@ -94,7 +95,7 @@ static void it_comes_back_and_follows_the_members(void **state)
                   "\"name\":\"https\",\"port\":6443,\"protocol\":\"TCP\"}]}]");
 }
 
-/* Endpoints may not be there: a cluster on one machine has the Service alone. */
+/* Loopback addresses are not valid endpoints, so a single-machine cluster has only the Service. */
 static void servers_that_only_their_machine_reaches_are_no_endpoints(void **state)
 {
     struct servers *servers = *state;

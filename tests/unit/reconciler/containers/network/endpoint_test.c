@@ -1,4 +1,4 @@
-/* A Service leads to the pods that it selects, and to nobody else. */
+/* Tests that a Service routes to exactly the pods that it selects. */
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "tests/unit/reconciler/settle.h"
@@ -42,7 +42,7 @@ static void remove_pod(struct world *world, const char *name)
     world_commit(world, pass);
 }
 
-/* What all slices say: "10.244.0.2:8080 ready, …" in the order of the names. */
+/* Asserts the endpoints of all slices, in name order, as "10.244.0.2:8080 ready, ...". */
 static void assert_slices(struct world *world, const char *expected)
 {
     struct tt_pass *pass = world_pass(world);
@@ -102,7 +102,7 @@ static void it_leads_to_the_pods_with_all_labels(void **state)
     add_pod(world, "d", "front", 8080, "10.244.1.4");
     world_settle(world);
     assert_slices(world, "10.244.0.2:8080 ready, 10.244.1.2:8080 not, 10.244.1.4:8080 ready, ");
-    remove_pod(world, "c"); /* it has ended */
+    remove_pod(world, "c"); /* the pod has terminated */
     world_settle(world);
     assert_slices(world, "10.244.0.2:8080 ready, 10.244.1.4:8080 ready, ");
 }
@@ -157,7 +157,7 @@ static void select_db(struct tt_object *service)
     assert_true(tt_json_set_str(service->doc, service->root, "spec.selector.app", TT_STR("db")));
 }
 
-/* They have an owner that is no Service, as those that operators write. */
+/* The Endpoints have an owner that is not a Service, like those that operators write. */
 static void endpoints_that_others_write_count_until_there_is_a_selector(void **state)
 {
     struct world *world = *state;

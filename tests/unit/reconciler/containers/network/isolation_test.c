@@ -1,5 +1,5 @@
-/* What NetworkPolicies amount to: the cases of tests/golden/containers/isolation.json, and what has
- * to change when pods, labels and policies do. */
+/* Tests how NetworkPolicies resolve to addresses: the cases in
+ * tests/golden/containers/isolation.json, and updates when pods, labels and policies change. */
 #include "base/file.h"
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
@@ -79,7 +79,8 @@ static void write_traffic(yyjson_val *policy, const char *side, struct tt_buf *o
     }
 }
 
-/* "web 10.244.0.2 ingress 0,1 egress 0" for each pod, then what the policies let through. */
+/* Writes a line such as "web 10.244.0.2 ingress 0,1 egress 0" for each pod, then the traffic that
+ * the policies allow. */
 static void write_isolation(struct world *world, const char *ns, struct tt_buf *out)
 {
     struct tt_view view;
@@ -180,7 +181,7 @@ static void policies_amount_to_addresses(void **state)
     yyjson_doc *doc = NULL;
     size_t i, n;
     yyjson_val *one;
-    (void)state; /* each case has a world of its own */
+    (void)state; /* each case creates its own world */
     assert_int_equal(tt_file_read("tests/golden/containers/isolation.json", 1 << 20, &file, NULL),
                      0);
     assert_int_equal(tt_json_read(arena, tt_buf_view(&file), &doc, NULL), 0);
@@ -251,7 +252,7 @@ static void without_policies_nothing_is_isolated(void **state)
     world_settle(world);
     assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n");
     world_delete(world, world_ref("network.tutti.dev", "networkisolations", "default", "policies"));
-    world_settle(world); /* whoever deletes it opens nothing for long */
+    world_settle(world); /* a deleted NetworkIsolation is recreated */
     assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n");
     world_delete(world, world_ref("networking.k8s.io", "networkpolicies", "default", "friends"));
     world_settle(world);
@@ -288,7 +289,7 @@ static void a_policy_that_cannot_be_read_closes(void **state)
                want_too_many_values);
     add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
     world_settle(world);
-    assert_isolation(world, ""); /* it is there, and lists no pod */
+    assert_isolation(world, ""); /* the object exists but lists no pods */
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-/* Every node gets a range of addresses of its own, for as long as there are any. */
+/* Tests that every node gets its own pod CIDR while free ranges remain. */
 #include "reconciler/containers/containers.h"
 #include "tests/unit/reconciler/settle.h"
 

@@ -1,4 +1,5 @@
-/* A ranking that serves many pods gives each the node that a fresh look at all nodes would. */
+/* Tests that a ranking shared by many pods chooses the same node as a fresh evaluation of all
+ * nodes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,11 +18,11 @@ static const struct placement_pod somebody = {.priority = 0};
 
 struct scene {
     struct tt_arena *arena;              /* owned */
-    struct placement placement;          /* only its nodes count */
-    struct placement_node nodes[NODES];  /* in it */
-    struct placement_node *order[NODES]; /* placement.nodes */
-    struct tt_view pods[KINDS_OF_PODS];  /* one of each kind */
-    struct room rooms[KINDS_OF_PODS];    /* what they take */
+    struct placement placement;          /* only its nodes are used */
+    struct placement_node nodes[NODES];  /* the scheduler cache's nodes */
+    struct placement_node *order[NODES]; /* the cache's array of node pointers */
+    struct tt_view pods[KINDS_OF_PODS];  /* one pod of each kind */
+    struct room rooms[KINDS_OF_PODS];    /* resources that each pod requests */
 };
 
 static yyjson_val *parse(struct scene *scene, const char *text)
@@ -69,7 +70,8 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
     }
 }
 
-/* Asks the old ranking and a new one about a pod, and charges the node that both name. */
+/* Asserts that the shared ranking and a fresh one choose the same node for a pod, and charges that
+ * node. Returns false if no node fits. */
 static bool place(struct scene *scene, struct rankings *kept, size_t kind)
 {
     struct rankings *fresh = rankings_new();
@@ -104,12 +106,12 @@ static void a_shared_ranking_finds_what_a_fresh_look_finds(void **state)
     struct rankings *kept = rankings_new();
     for (size_t i = 0; i < STEPS; i++) {
         placed += place(&scene, kept, tt_rng_below(&rng, KINDS_OF_PODS)) ? 1 : 0;
-        if (tt_rng_below(&rng, 300) == 0) { /* another pass: a node was emptied meanwhile */
+        if (tt_rng_below(&rng, 300) == 0) { /* new pass, after a node was emptied */
             room_fini(&scene.nodes[tt_rng_below(&rng, NODES)].used);
             rankings_begin(kept);
         }
     }
-    assert_in_range(placed, 100, STEPS - 100); /* both ends were seen */
+    assert_in_range(placed, 100, STEPS - 100); /* both outcomes occurred */
     rankings_free(kept);
     tt_arena_free(scene.arena);
 }

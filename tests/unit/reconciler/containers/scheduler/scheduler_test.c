@@ -1,5 +1,5 @@
-/* The scheduler alone: what frees room wakes it, however many pods there are, and what it keeps
- * from changes equals what a new leader finds by listing everything. */
+/* Tests the scheduler in isolation: freed resources wake it regardless of the number of pods, and
+ * its incrementally updated cache equals what a new leader builds from a full list. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
 #include <time.h>
@@ -37,7 +37,7 @@ static void label(struct tt_object *object)
 
 static void uncordon(struct tt_object *object)
 {
-    (void)tt_json_remove_path(object->root, "spec.unschedulable"); /* it may not be there */
+    (void)tt_json_remove_path(object->root, "spec.unschedulable"); /* the field may be absent */
 }
 
 static void cordon(struct tt_object *object)
@@ -90,7 +90,8 @@ static void a_device_that_no_node_has_is_waited_for(void **state)
     assert_string_equal(node_of(world, "b"), "n1");
 }
 
-/* Thousands of pods a second may be bound: each would cost a look at its node. */
+/* Thousands of pods may be bound per second, so a binding must not trigger a reconcile of its
+ * node. */
 static void a_pod_bound_to_a_calm_node_costs_no_pass(void **state)
 {
     enum { NODE_CONTROLLER = 1 };
@@ -106,7 +107,7 @@ static void a_pod_bound_to_a_calm_node_costs_no_pass(void **state)
     assert_false(tt_key_queue_take(world->queues[NODE_CONTROLLER], world->now_ms, &key));
 }
 
-/* One random thing happens to a pod or a node. */
+/* Applies one random change to a pod or a node. */
 static void disturb(struct world *world, struct tt_rng *rng)
 {
     static const char *const requests[] = {"\"cpu\":\"100m\"", "\"cpu\":\"400m\"",
@@ -131,7 +132,7 @@ static void disturb(struct world *world, struct tt_rng *rng)
 
 static int charge(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct room *used = ctx; /* of each node */
+    struct room *used = ctx; /* one per node */
     struct tt_str node = tt_view_str(pod, "spec.nodeName");
     struct room room;
     (void)err;
@@ -143,7 +144,8 @@ static int charge(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return 0;
 }
 
-/* Nodes have one core and 1 GiB. On n1 there may be more: pods are put there by hand. */
+/* Asserts that no node uses more than its one CPU and 1 GiB. Node n1 is exempt, because pods are
+ * bound to it directly. */
 static void assert_nobody_is_overfull(struct world *world)
 {
     struct room used[NODES] = {{.pods = 0}};
@@ -171,8 +173,8 @@ static void what_it_keeps_equals_what_listing_finds(void **state)
     for (int i = 0; i < STEPS; i++) {
         disturb(world, &rng);
         world_settle(world);
-        assert_nobody_is_overfull(world); /* what is thought to be free is */
-        if (i % 10 == 0) {                /* a new leader has nothing to do either */
+        assert_nobody_is_overfull(world); /* resources counted as free are free */
+        if (i % 10 == 0) {                /* a new leader also has nothing to do */
             uint64_t index = world->index;
             tt_controller_reset(world->controllers[0]);
             world->cursor.next_revision = 1;
@@ -182,7 +184,7 @@ static void what_it_keeps_equals_what_listing_finds(void **state)
     }
 }
 
-/* More than one pass could parse; finished ones, too. */
+/* Creates more pods than one pass could parse. */
 static void thousands_of_pods_do_not_stop_it(void **state)
 {
     enum { MANY = 9000 };
@@ -246,7 +248,7 @@ static void a_port_is_one_of_a_protocol_and_an_address(void **state)
     assert_string_equal(node_of(world, "one"), "");
 }
 
-/* As many containers as fit, each with as many devices and a host port of its own. */
+/* Returns a pod with 400 containers, each with 64 distinct devices and its own host port. */
 static char *pod_of_many_names(void)
 {
     enum { CONTAINERS = 400, NAMES = 64 };
@@ -287,7 +289,7 @@ static void sidecars_take_room_beside_all_others(void **state)
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     room_of_pod(&view, &room);
-    assert_int_equal(room.cpu_milli, 400); /* c beside b: more than a alone, and than b and d */
+    assert_int_equal(room.cpu_milli, 400); /* c + b exceeds both a alone and b + d */
     room_fini(&room);
     tt_pass_free(pass);
 }
@@ -320,7 +322,7 @@ static void a_pod_of_many_names_takes_little_time(void **state)
     tt_pass_free(pass);
 }
 
-/* A pod with an annotation of `size` bytes; returns how long its stored text is. */
+/* Creates a pod with an annotation of `size` bytes and returns the size of its stored text. */
 static size_t add_large_pod(struct world *world, const char *name, size_t size)
 {
     char *padding = tt_xcalloc(1, size + 1);
@@ -345,7 +347,7 @@ static void shrink(struct tt_object *object)
     assert_true(tt_json_remove_path(object->root, "metadata.annotations"));
 }
 
-/* Clients leave that room. */
+/* The size limit for clients leaves headroom for the fields that binding and deletion add. */
 static void the_largest_pod_of_a_client_is_bound_and_deleted(void **state)
 {
     enum { ONE = 1 << 10 };
@@ -370,7 +372,7 @@ static void a_pod_without_room_for_its_node_holds_nobody_up(void **state)
     assert_int_equal(add_large_pod(world, "full2", TT_OBJECT_GROWN_MAX - rest),
                      TT_OBJECT_GROWN_MAX);
     add_pod(world, "small", "\"cpu\":\"1m\"", "");
-    for (int i = 0; i < 4; i++) { /* each of them begins a pass, a moment later */
+    for (int i = 0; i < 4; i++) { /* each large pod starts a later pass */
         world_run(world);
         world->now_ms += 10;
     }
@@ -389,7 +391,7 @@ static void large_pods_share_transactions(void **state)
     add_node(world, "n0", "");
     for (int i = 0; i < 5; i++) {
         (void)snprintf(name, sizeof name, "large%d", i);
-        (void)add_large_pod(world, name, 750 << 10); /* about that, too */
+        (void)add_large_pod(world, name, 750 << 10); /* the stored size is about the same */
     }
     world_settle(world);
     for (int i = 0; i < 5; i++) {
@@ -437,12 +439,12 @@ static void a_more_important_pod_ends_the_least_that_helps(void **state)
     assert_false(is_ending(world, "plain"));
     add_pod(world, "high", "\"cpu\":\"400m\"", HIGH);
     world_settle(world);
-    assert_true(is_ending(world, "plain")); /* of no class: priority 0, and enough alone */
+    assert_true(is_ending(world, "plain")); /* no class, so priority 0; enough by itself */
     assert_false(is_ending(world, "low0"));
     assert_false(is_ending(world, "low1"));
     assert_string_equal(node_of(world, "high"), "");
     assert_true(world_noted(world, "Pod/plain Normal Preempted"));
-    leave(world, "plain"); /* as its agent does it in the end */
+    leave(world, "plain"); /* as its agent eventually does */
     world_settle(world);
     assert_string_equal(node_of(world, "high"), "n0");
     assert_string_equal(node_of(world, "waits"), "");
@@ -517,7 +519,7 @@ static void a_budget_counts_those_who_would_go_together(void **state)
     assert_true(is_ending(world, "other0") && is_ending(world, "other1"));
 }
 
-/* Others would come in their place at once. */
+/* DaemonSet pods are not preempted, because they would be recreated immediately. */
 static void pods_of_daemonsets_stay(void **state)
 {
     struct world *world = *state;
@@ -534,7 +536,8 @@ static void pods_of_daemonsets_stay(void **state)
     assert_string_equal(node_of(world, "high"), "");
 }
 
-/* It is told the same as the first time, so that no change of it wakes the scheduler. */
+/* The second preemption writes the same status to the pod as the first, so no change to the pod
+ * wakes the scheduler. */
 static void a_pod_whose_room_was_taken_ends_others_once_more(void **state)
 {
     struct world *world = *state;
@@ -561,7 +564,7 @@ static void those_who_make_way_go_together_or_not_at_all(void **state)
         NODES_FULL = 3,
         SMALL = 300,
         NEEDED = 40
-    }; /* two such pods fill most of a transaction */
+    }; /* preempting for two pods nearly fills a transaction */
     struct world *world = *state;
     char name[16];
     size_t ending = 0;

@@ -1,4 +1,4 @@
-/* What the census keeps from changes equals what counting everybody finds. */
+/* Tests that incrementally updated selector counts equal a full recount. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,15 +32,15 @@ static const char *const asked[ASKED] = {
 
 struct somebody {
     struct resident resident;
-    bool is_there; /* it came */
-    size_t space;  /* of spaces */
-    size_t label;  /* of labels */
-    size_t holds;  /* of asked; ASKED: nothing */
+    bool is_there; /* added to the selector counts */
+    size_t space;  /* index into spaces */
+    size_t label;  /* index into labels */
+    size_t holds;  /* index into selectors; SELECTORS for none */
 };
 struct scene {
     struct tt_arena *arena;     /* owned */
     struct census *census;      /* owned */
-    struct somebody pods[PODS]; /* in it or not */
+    struct somebody pods[PODS]; /* present or not */
     bool is_of_team[SPACES];    /* namespaces with the label team=x */
 };
 
@@ -51,7 +51,7 @@ static yyjson_val *parse(struct scene *scene, const char *text)
     return yyjson_doc_get_root(doc);
 }
 
-/* In plain words what the texts of `asked` say. */
+/* Reports whether `pod` matches selectors[`selector`], using an independent implementation. */
 static bool is_meant(const struct scene *scene, size_t headcount, const struct somebody *pod)
 {
     bool is_web = pod->label == 1 || pod->label == 3;
@@ -67,7 +67,7 @@ static bool is_meant(const struct scene *scene, size_t headcount, const struct s
     case 4:
         return pod->space == 0 && pod->label == 3;
     default:
-        return pod->holds == headcount; /* those who keep others away are counted themselves */
+        return pod->holds == headcount; /* anti-affinity counts the pods that hold it */
     }
 }
 
@@ -150,13 +150,13 @@ static void counts_equal_what_a_look_at_everybody_finds(void **state)
         }
     }
     for (size_t i = 0; i < PODS; i++) {
-        resident_leave(&scene.pods[i].resident); /* fine for those who are not there */
+        resident_leave(&scene.pods[i].resident); /* a no-op for absent pods */
     }
     census_free(scene.census);
     tt_arena_free(scene.arena);
 }
 
-/* Asks for so many headcounts that nobody asked for before; returns how many there were. */
+/* Requests `count` new selector counts for a pod in `ns` and returns how many were granted. */
 static size_t hold_new(struct scene *scene, struct resident *resident, const char *ns, size_t count)
 {
     const struct tt_view view = {.root = parse(scene, "{}"), .ref = {.ns = tt_str_c(ns)}};
@@ -186,7 +186,7 @@ static void a_namespace_has_its_share_of_headcounts(void **state)
         resident_leave(&other);
         assert_int_equal(hold_new(&scene, &pods[i], greedy[i], SHARE + 1), SHARE);
     }
-    assert_int_equal(hold_new(&scene, &other, "shop", 1), 0); /* which it is told */
+    assert_int_equal(hold_new(&scene, &other, "shop", 1), 0); /* the global limit is reached */
     resident_leave(&other);
     resident_leave(&pods[0]);
     assert_int_equal(hold_new(&scene, &other, "shop", 1), 1);

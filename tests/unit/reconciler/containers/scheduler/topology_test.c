@@ -1,4 +1,5 @@
-/* Pods go where their terms about other pods let them, and are told why they go nowhere. */
+/* Tests inter-pod affinity and topology spread: pods are placed according to their terms, and
+ * unschedulable pods get an Event with the reason. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
 #include "reconciler/containers/containers.h"
@@ -17,7 +18,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Two nodes in each of the zones a and b, one in c; "plain" has no labels. */
+/* Adds two nodes in each of the zones a and b, and one in zone c. */
 static void add_nodes(struct world *world)
 {
     add_labelled_node(world, "a0", "\"zone\":\"a\",\"host\":\"a0\"", "");
@@ -107,7 +108,7 @@ static void a_pod_waits_for_those_it_must_be_near_to(void **state)
     assert_string_equal(node_of(world, "web"), node);
 }
 
-/* The first has nobody to be near to but those who are like it. */
+/* The first pod has no existing match, but it is scheduled because it matches its own term. */
 static void pods_that_want_each_other_share_a_zone(void **state)
 {
     struct world *world = *state;
@@ -123,7 +124,7 @@ static void pods_that_want_each_other_share_a_zone(void **state)
     }
 }
 
-/* How many of w0 to w9 are in zones a, b and c. */
+/* Counts the pods w0 to w9 in each of the zones a, b and c. */
 static void count_zones(struct world *world, int ret_counts[3])
 {
     for (const char *name = "0123456789"; *name != '\0'; name++) {
@@ -162,7 +163,7 @@ static void close_zone_c(struct tt_object *object)
                             yyjson_mut_bool(object->doc, true)));
 }
 
-/* A zone that takes none holds the others up, unless they need not be even. */
+/* A zone that accepts no pods blocks the other zones, unless the constraint is ScheduleAnyway. */
 static void an_uneven_pod_waits_or_not_as_it_says(void **state)
 {
     struct world *world = *state;
@@ -201,7 +202,7 @@ static void wishes_count_among_nodes_that_fit(void **state)
     assert_string_equal(node_of(world, "near"), "b1");
     add(world, "far", "web", WISHED("podAntiAffinity", TERM("zone", APP("db"))));
     assert_true(node_of(world, "far")[0] != 'b' && node_of(world, "far")[0] != '\0');
-    for (const char *name = "0123"; *name != '\0'; name++) { /* no host has none by then */
+    for (const char *name = "0123"; *name != '\0'; name++) { /* afterwards every host has one */
         const char pod[] = {'s', *name, '\0'};
         add(world, pod, "web", SPREAD("host", "ScheduleAnyway", ""));
     }
@@ -281,7 +282,8 @@ static void a_namespace_that_is_meant_no_more_lets_its_pods_go(void **state)
     assert_string_equal(node_of(world, "web"), "a0");
 }
 
-/* All in one pass: what was found for the first does not hold for the last. */
+/* All pods are scheduled in one pass, so the result for the first pod must not be reused for the
+ * last. */
 static void who_came_a_moment_ago_keeps_newcomers_away(void **state)
 {
     struct world *world = *state;
@@ -299,7 +301,7 @@ static void who_came_a_moment_ago_keeps_newcomers_away(void **state)
     assert_string_equal(node_of(world, "w1"), node);
 }
 
-/* A pod that has a node and as many terms as one may have, all of its own. */
+/* Creates a bound pod with the maximum number of spread constraints, all of them unique. */
 static void add_greedy(struct world *world, int number, const char *when)
 {
     enum { TERMS = 64 };
@@ -321,7 +323,7 @@ static void add_greedy(struct world *world, int number, const char *when)
     world_create(world, "v1", "Pod", "default", tt_buf_view(&json).ptr);
 }
 
-enum { GREEDY = 64 }; /* they need all headcounts that a namespace can have */
+enum { GREEDY = 64 }; /* uses up a namespace's selector counts */
 
 static void wishes_leave_room_for_what_must_hold(void **state)
 {

@@ -1,4 +1,4 @@
-/* PersistentVolumes and claims as their users see them; the test plays the nodes. */
+/* Tests the user-visible behaviour of PersistentVolumes and claims. The test acts as the nodes. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "lib/json/build.h"
@@ -85,7 +85,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* A text of an object; "-": there is no such object. */
+/* Returns the string at `path` in an object, or "-" if the object does not exist. */
 static const char *text(struct world *world, struct tt_object_ref ref, const char *path)
 {
     static char out[4][128];
@@ -136,7 +136,7 @@ static void a_claim_gets_its_volume_where_its_first_pod_goes(void **state)
     assert_string_equal(text(world, claim("c"), "status.phase"), "Pending");
     assert_string_equal(text(world, claim("c"), "spec.storageClassName"), "local");
     add_pod(world, "a", "c");
-    add_pod(world, "b", "c"); /* in the same pass: it follows */
+    add_pod(world, "b", "c"); /* same pass: placed on the same node */
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "status.phase"), "Bound");
     assert_string_equal(text(world, claim("c"), "status.capacity.storage"), "1Gi");
@@ -145,7 +145,8 @@ static void a_claim_gets_its_volume_where_its_first_pod_goes(void **state)
     const char *node = text(world, world_ref("", "pods", NS, "a"), "spec.nodeName");
     assert_true(node[0] == 'n');
     assert_string_equal(text(world, world_ref("", "pods", NS, "b"), "spec.nodeName"), node);
-    /* The claim stays while a pod uses it, the volume until its node has removed the directory. */
+    /* The claim remains while a pod uses it, and the volume until its node has removed the
+     * directory. */
     world_delete(world, claim("c"));
     leave(world, "a");
     world_settle(world);
@@ -176,7 +177,7 @@ static void what_is_to_be_kept_outlives_its_claim(void **state)
     assert_string_equal(text(world, claim("c"), "status.phase"), "-");
     assert_string_equal(text(world, volume(name), "status.phase"), "Released");
     assert_string_equal(text(world, volume(name), "metadata.deletionTimestamp"), "");
-    /* A new claim of the same name is another one. */
+    /* A new claim with the same name does not get the old volume. */
     world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
     add_pod(world, "a", "c");
     world_settle(world);
@@ -210,7 +211,7 @@ static void volumes_made_by_hand_are_taken_by_size_and_kept(void **state)
     leave(world, "a");
     world_delete(world, claim("c"));
     world_settle(world);
-    assert_string_equal(text(world, volume("right"), "status.phase"), "Failed"); /* not ours */
+    assert_string_equal(text(world, volume("right"), "status.phase"), "Failed"); /* not provisioned by tutti */
     assert_string_equal(text(world, volume("large"), "status.phase"), "Released");
     world_delete(world, volume("right"));
     world_settle(world);
@@ -244,7 +245,7 @@ static void data_stays_while_a_pod_writes_there(void **state)
     add_pod(world, "a", "c");
     world_settle(world);
     (void)snprintf(name, sizeof name, "%s", text(world, claim("c"), "spec.volumeName"));
-    world_edit(world, claim("c"), drop_finalizers); /* somebody does not want to wait */
+    world_edit(world, claim("c"), drop_finalizers); /* a user forces the deletion */
     world_delete(world, claim("c"));
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "status.phase"), "-");
@@ -340,7 +341,7 @@ static bool is_valid(struct world *world, struct tt_object_ref ref)
     return r == TT_OK;
 }
 
-/* The API refuses it, but what is stored may be older. */
+/* The API rejects duplicate templates, but a stored object may predate that check. */
 static void two_templates_of_one_name_are_one_claim(void **state)
 {
     const struct tt_object_ref set = world_ref("apps", "statefulsets", NS, "s");
@@ -365,7 +366,7 @@ static void a_claim_made_anew_does_not_keep_the_old_data(void **state)
     world_delete(world, claim("data-s-0"));
     leave(world, "s-0");
     world_settle(world);
-    world->now_ms += 60000; /* the set looks again */
+    world->now_ms += 60000; /* the StatefulSet is requeued */
     world_settle(world);
     assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "Bound");
     assert_string_not_equal(text(world, claim("data-s-0"), "spec.volumeName"), name);

@@ -1,5 +1,6 @@
-/* Pods and ReplicaSets find whoever selects them, whatever is relabelled, let go or deleted: after
- * each settling nobody has anything left to do (settle.h). */
+/* Tests that pods and ReplicaSets are adopted by the controller that selects them, whatever is
+ * relabelled, released or deleted. After each world_settle(), no controller has work left
+ * (settle.h). */
 #include "tests/unit/reconciler/settle.h"
 
 #include "base/rng.h"
@@ -36,7 +37,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* The pods of a color that count: how many, and the keys of the first ones. */
+/* The pods with one `app` label that are not being deleted: their number, and the names of the
+ * first 64. */
 struct census {
     const char *app;
     size_t count;
@@ -98,9 +100,9 @@ static void a_pod_that_is_relabelled_is_adopted(void **state)
     label(world, "alone", "red");
     world_settle(world);
     take_census(world, "red", &census);
-    assert_int_equal(census.count, REPLICAS); /* one of the four had to go */
+    assert_int_equal(census.count, REPLICAS); /* one of the four was deleted */
     assert_int_equal(census.controlled, REPLICAS);
-    label(world, census.names[0], "blue"); /* let go by one, taken by the other */
+    label(world, census.names[0], "blue"); /* released by one, adopted by the other */
     world_settle(world);
     take_census(world, "blue", &census);
     assert_int_equal(census.controlled, REPLICAS);

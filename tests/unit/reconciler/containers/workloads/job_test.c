@@ -1,4 +1,4 @@
-/* Jobs and CronJobs as their users see them; the test plays the nodes. */
+/* Tests the user-visible behaviour of Jobs and CronJobs. The test acts as the nodes. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "reconciler/containers/containers.h"
@@ -33,14 +33,14 @@ static void add_job(struct world *world, const char *spec)
     world_settle(world);
 }
 
-/* What happens to the pods that run; ends at most `left` of them. */
+/* Describes how to terminate running pods. At most `left` pods are terminated. */
 struct ending {
     struct tt_pass *pass;
     const char *phase;
     int64_t exit_code;
-    size_t skip; /* first, so many go on */
+    size_t skip; /* pods to leave running first */
     size_t left;
-    size_t running; /* before */
+    size_t running; /* pods that were running before */
 };
 
 static int end_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
@@ -69,7 +69,7 @@ static int end_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return tt_pass_replace(ending->pass, pod, &object, NULL);
 }
 
-/* Returns how many ran before. */
+/* Terminates pods as `ending` describes, and returns how many were running before. */
 static size_t end_some(struct world *world, struct ending ending)
 {
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
@@ -141,7 +141,7 @@ static void failures_are_counted_once_and_waited_after(void **state)
     add_job(world, "\"backoffLimit\":1,");
     assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
     assert_string_equal(job_text(world, "status.failed", text), "1");
-    assert_int_equal(end_pods(world, "Failed", 1, 1), 0); /* it waits */
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 0); /* backing off */
     world->now_ms += 11000;
     world_settle(world);
     assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
@@ -213,7 +213,7 @@ static void a_policy_tells_what_a_failure_means(void **state)
     assert_string_equal(job_text(world, "status.failed", text), "-1"); /* absent */
     assert_int_equal(end_pods(world, "Failed", 7, 1), 1);
     assert_true(job_is(world, "FailureTarget", "PodFailurePolicy"));
-    (void)end_pods(world, "Failed", 7, 0); /* what was deleted is gone now */
+    (void)end_pods(world, "Failed", 7, 0); /* removes the deleted pods */
     assert_true(job_is(world, "Failed", "PodFailurePolicy"));
 }
 
@@ -255,7 +255,7 @@ static void a_job_rests_and_goes_on_and_ends_in_time(void **state)
     add_job(world, "\"suspend\":true,\"activeDeadlineSeconds\":60,\"ttlSecondsAfterFinished\":5,");
     assert_true(job_is(world, "Suspended", "JobSuspended"));
     assert_int_equal(end_pods(world, "Succeeded", 0, 0), 0);
-    world->now_ms += 90000; /* its time has not begun */
+    world->now_ms += 90000; /* the deadline has not started */
     world_edit(world, world_ref("batch", "jobs", NS, "work"), resume);
     world_settle(world);
     assert_int_equal(end_pods(world, "Succeeded", 0, 0), 1);
@@ -290,7 +290,7 @@ static void a_job_has_to_select_its_own_pods_and_no_others(void **state)
         assert_int_equal(
             tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
             0);
-        /* The last one is refused only since its namespace is not there. */
+        /* The last Job is rejected only because its namespace does not exist. */
         assert_int_equal(tt_pass_create(pass, kind, TT_STR(NS), doc, NULL),
                          i < 3 ? TT_EINVALID : TT_ENOTFOUND);
     }
@@ -329,10 +329,11 @@ static void a_cron_job_makes_one_job_for_each_time(void **state)
         world->now_ms += 60000;
         world_settle(world);
     }
-    assert_int_equal(count_jobs(world), 4); /* three that ended are kept */
+    assert_int_equal(count_jobs(world), 4); /* three finished Jobs are kept */
 }
 
-/* As `kubectl create job --from=cronjob/tick` does, under the name of the time that comes next. */
+/* Creates a Job as `kubectl create job --from=cronjob/tick` does, with the name of the next
+ * scheduled run. */
 static void make_by_hand(struct world *world)
 {
     char json[1024];
@@ -364,10 +365,10 @@ static void a_job_made_by_hand_stands_for_that_of_its_time(void **state)
     world->now_ms += 60000;
     world_settle(world);
     assert_int_equal(count_jobs(world), 1);
-    assert_int_equal(end_pods(world, "Succeeded", 0, 0), 1); /* it runs on */
+    assert_int_equal(end_pods(world, "Succeeded", 0, 0), 1); /* it keeps running */
     world->now_ms += 60000;
     world_settle(world);
-    assert_int_equal(count_jobs(world), 1); /* the next one took its place */
+    assert_int_equal(count_jobs(world), 1); /* the next run replaced it */
 }
 
 static void run_ahead(struct tt_object *cron)

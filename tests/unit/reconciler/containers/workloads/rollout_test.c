@@ -1,4 +1,5 @@
-/* The rolling update's arithmetic: bounds hold at every step and every rollout ends. */
+/* Tests the rolling update arithmetic: the bounds hold at every step, and every rollout
+ * finishes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,8 +19,8 @@ static int64_t sum_available(const struct rollout_set *sets, size_t count)
     return sum;
 }
 
-/* The world obeys: sizes become what was asked; all old pods stay available, new ones become so
- * one a step. */
+/* Simulates one step: each set takes its requested size, old pods stay available, and one new pod
+ * becomes available. */
 static void obey(struct rollout_set *sets, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -108,7 +109,7 @@ static void a_paused_rollout_scales_in_proportion(void **state)
     rollout_next(&limits, sets, 2);
     assert_int_equal(sets[0].next, 2);
     assert_int_equal(sets[1].next, 8);
-    limits.max_before = 0; /* nobody scales it */
+    limits.max_before = 0; /* not being scaled */
     rollout_next(&limits, sets, 2);
     assert_int_equal(sets[0].next, 1);
     assert_int_equal(sets[1].next, 4);
@@ -137,7 +138,7 @@ static void what_is_scaled_while_it_rolls_keeps_its_shares(void **state)
     limits.desired = 0;
     rollout_next(&limits, sets, 3);
     assert_int_equal(sets[0].next + sets[2].next, 0);
-    for (int64_t desired = 1; desired < 40; desired++) { /* whatever it is: the whole is right */
+    for (int64_t desired = 1; desired < 40; desired++) { /* the total is right for any size */
         limits.desired = desired;
         rollout_next(&limits, sets, 3);
         assert_int_equal(sets[0].next + sets[1].next + sets[2].next, desired + 3);
